@@ -91,8 +91,8 @@ function show(main, leaving, id) {
     to.placeholder = it.document.buyer.email ?? "";
     const send = async () => {
       const address = to.value || to.placeholder || "the customer";
-      if (!confirm(`${isDraft ? "Finalise this draft and mail it" : `Mail ${it.number}`} to ${address}?`)) return;
-      await post("send", { to: to.value ? [to.value] : [] }, "The mail is on its way.");
+      if (!confirm(`${isDraft ? "Finalise this draft and email it" : `Email ${it.number}`} to ${address}?`)) return;
+      await post("send", { to: to.value ? [to.value] : [] }, "Email queued for sending.");
     };
     const amounts = ["total", "paid", "refunded", "credited", "written_off", "open", "overpaid"].filter((name) => it[name]);
     const paper = make("pre", {}, text);
@@ -102,7 +102,7 @@ function show(main, leaving, id) {
       members({ customer: it.customer_name, ...Object.fromEntries(amounts.map((name) => [name, money(it[name], it)])), sent_on: it.sent_on }),
       make("form", { class: "buttons", submit: attempt(send) },
         it.status === "void" ? null : [make("label", { for: "to" }, "To"), to, make("button", {}, "Send")],
-        isDraft ? button("Finalise", async () => confirm("Finalise it? It cannot be changed afterwards.") && post("finalize", null, "It is final.")) : null,
+        isDraft ? button("Finalise", async () => confirm("Finalise this invoice? It cannot be changed afterwards.") && post("finalize", null, "Invoice finalised.")) : null,
         button("PDF", () => download(id, "pdf")),
         isDraft || it.status === "void" ? null : [button("UBL", () => download(id, "ubl")), button("CII", () => download(id, "cii"))]),
       told,
@@ -118,7 +118,7 @@ function show(main, leaving, id) {
 
 function history({ invoice, events, credit_notes, tasks, books_agree, unread, faults }) {
   const open = tasks.filter(({ state }) => state !== "done").map(({ state, work, reason }) => ({ task: Object.keys(work)[0], state, reason }));
-  const books = books_agree ? "The books agree." : faults.join(". ") || (unread ? `The books were not compared: ${unread}.` : "Entries are under way.");
+  const books = books_agree ? "Reconciled with the ledger." : faults.join(". ") || (unread ? `Not compared with the ledger: ${unread}.` : "Some ledger entries are still pending.");
   return [
     make("h2", {}, "History of ", link(invoice)),
     table(events, ["timestamp", "type", "detail"]),

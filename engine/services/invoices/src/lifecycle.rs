@@ -31,7 +31,7 @@ impl Lifecycle for Monitor {
                 return;
             };
             page.family("holdfast_invoice_tasks", Kind::Gauge,
-"Entries, mail, charges and webhooks that are not done, by their state; up to 10,000.");
+"Unfinished ledger entries, emails, charges and webhook calls, by state; capped at 10,000.");
             for (state, count) in backlog.tasks {
                 page.sample(&[("state", state)], count as f64);
             }

@@ -197,16 +197,17 @@ fn trouble(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
         let how = match state {
             TaskState::Running if seconds < SLOW_SECONDS => continue,
             TaskState::Running => format!(
-                "is under way for {seconds} s. Does its server answer, and have all members the same [invoices] and [ledger]?"
+                "has been running for {seconds} s. Check that its server responds and that all members have the same \
+                 [invoices] and [ledger] settings."
             ),
             TaskState::Waiting => format!("waits: {why}."),
-            _ => format!("has failed: {why}. Say `retry` or `drop-tasks` for it."),
+            _ => format!("has failed: {why}. Run `retry` or `drop-tasks` for the invoice."),
         };
         let invoice = store::at(tables, place)?
             .map(|found| found.summary.name().to_owned())
             .unwrap_or_default();
         return Ok(Some(format!(
-            "the {} of invoice {invoice} {how} `engine invoices tasks` lists all",
+            "the {} for invoice {invoice} {how} `engine invoices tasks` lists all tasks",
             task.work.name()
         )));
     }

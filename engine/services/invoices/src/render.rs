@@ -108,9 +108,9 @@ impl Printable {
         let currency = self.document.currency;
         Some(match () {
             () if self.document.number.is_none() => {
-                "a draft is no e-invoice: finalise it first".to_owned()
+                "a draft cannot be exported as an e-invoice: finalise it first".to_owned()
             }
-            () if self.is_void => "a void invoice is no e-invoice".to_owned(),
+            () if self.is_void => "a void invoice cannot be exported as an e-invoice".to_owned(),
             () if currency.exponent() > 2 => {
                 format!("BR-DEC-23: EN 16931 allows two decimals, and {currency} has more")
             }
@@ -161,7 +161,7 @@ pub fn file_name(number: &str, format: Format) -> String {
 pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
     let document = read(file)?;
     match format {
-        Format::Ubl | Format::Cii => Err("it is not written as another e-invoice, which would lose parts of it. Choose html or text".to_owned()),
+        Format::Ubl | Format::Cii => Err("converting it to another e-invoice format would lose data. Use html or text".to_owned()),
         Format::Pdf => holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string()),
         Format::Html | Format::Text => Printable { document, open: None, logo: None, is_void: false }.write(format),
     }
@@ -187,31 +187,31 @@ pub fn read(file: &[u8]) -> Result<Document, String> {
     holdfast_invoice::read(&xml_of(file)?).map_err(|error| error.to_string())
 }
 
-/// The result of checking a file against EN 16931.
+/// The result of validating a file against EN 16931.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceValidation")]
 pub struct Validation {
-    /// True if no fatal rule is broken.
+    /// Whether no fatal rule is violated.
     pub is_valid: bool,
     /// UBL or CII.
     pub syntax: String,
-    /// The broken rules, fatal ones first.
+    /// The violated rules, fatal ones first.
     pub findings: Vec<Finding>,
 }
 
-/// A broken rule.
+/// A rule violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceFinding")]
 pub struct Finding {
-    /// Its official id, such as BR-CO-10.
+    /// The official rule id, such as BR-CO-10.
     pub rule: String,
-    /// False for a warning.
+    /// Whether the violation is fatal rather than a warning.
     pub is_fatal: bool,
-    /// The element.
+    /// The path of the element.
     pub path: String,
-    /// Its line in the XML.
+    /// The line number in the XML.
     pub line: u32,
-    /// The fault, and what would be right.
+    /// A description of the violation and of what is expected.
     pub message: String,
 }
 

@@ -5,27 +5,28 @@ use serde::Deserialize;
 use std::fmt;
 use url::Url;
 
-/// `[invoices]`. All members of a cluster need the same, since whichever leads does the work.
+/// `[invoices]`. Must be the same on all cluster members, because the leader does the work.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct InvoicesSection {
-    /// Lets this node book, mail, charge, call webhooks and bill subscriptions when it leads. Invoices are kept either way.
+    /// Whether this node, as leader, books entries, sends emails, charges customers, calls webhooks and bills
+    /// subscriptions. Invoices are stored either way.
     pub enabled: bool,
     /// The mail server: `smtp://host:587` with STARTTLS, or `smtps://host:465`.
     pub smtp: Option<String>,
-    /// The name with which the node logs in there.
+    /// The SMTP user name.
     pub smtp_user: Option<String>,
-    /// Its password.
+    /// The SMTP password.
     pub smtp_password: Option<Secret>,
-    /// Sends mail without TLS. A server on loopback never needs TLS.
+    /// Sends email without TLS. A server on loopback never requires TLS.
     pub smtp_plain: bool,
-    /// The format of the file in a mail.
+    /// The format of the email attachment.
     pub attachment: Format,
-    /// The secret key for Stripe's API.
+    /// The Stripe API secret key.
     pub stripe_key: Option<Secret>,
-    /// The secret with which Stripe signs its events.
+    /// The Stripe webhook signing secret.
     pub stripe_webhook_secret: Option<Secret>,
-    /// The address of Stripe's API.
+    /// The base URL of the Stripe API.
     pub stripe_url: String,
 }
 
@@ -69,16 +70,16 @@ impl InvoicesSection {
             .map(|text| url(text, ["smtp", "smtps"]));
         let fault = match smtp {
             Some(None) => {
-                "invoices.smtp must be like smtp://mail.example.org:587 or smtps://mail.example.org:465"
+                "invoices.smtp must be a URL such as smtp://mail.example.org:587 or smtps://mail.example.org:465"
             }
             Some(Some(url)) if !url.username().is_empty() || url.password().is_some() => {
-                "invoices.smtp takes no name or password: they are invoices.smtp_user and invoices.smtp_password"
+                "invoices.smtp must not contain a user name or password: set invoices.smtp_user and invoices.smtp_password"
             }
             _ if self.smtp_user.is_some() != self.smtp_password.is_some() => {
-                "invoices.smtp_user and invoices.smtp_password are needed together"
+                "invoices.smtp_user and invoices.smtp_password must be set together"
             }
             _ if url(&self.stripe_url, ["http", "https"]).is_none() => {
-                "invoices.stripe_url must be like https://api.stripe.com"
+                "invoices.stripe_url must be a URL such as https://api.stripe.com"
             }
             _ => return None,
         };

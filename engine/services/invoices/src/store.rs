@@ -21,7 +21,7 @@ pub(crate) fn json(value: &impl Serialize) -> String {
 pub fn word(variant: &impl Serialize) -> String {
     match serde_json::to_value(variant) {
         Ok(Value::String(word)) => word,
-        _ => unreachable!("a variant without members is a text"),
+        _ => unreachable!("a unit variant serializes as a string"),
     }
 }
 
@@ -128,14 +128,14 @@ pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
         _ => match (by_id(tables, name)?, by_number(tables, name)?) {
             (Some(one), Some(other)) if one.place != other.place => {
                 return Err(invalid(format!(
-                    "`{name}` is the id of one invoice and the number of another: write id:{name} or number:{name}"
+                    "`{name}` is the id of one invoice and the number of another: use id:{name} or number:{name}"
                 )));
             }
             (None, None) => by_number(tables, &name.to_uppercase())?,
             (one, other) => one.or(other),
         },
     };
-    found.ok_or_else(|| not_found(format!("there is no invoice `{name}`")))
+    found.ok_or_else(|| not_found(format!("invoice `{name}` not found")))
 }
 
 pub(crate) fn document(tables: Reader<'_>, place: i64) -> Result<Document, SqlError> {
@@ -176,7 +176,7 @@ pub(crate) fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription
         [id],
         body,
     )?;
-    found.ok_or_else(|| not_found(format!("there is no subscription `{id}`")))
+    found.ok_or_else(|| not_found(format!("subscription `{id}` not found")))
 }
 
 /// A task with its row.

@@ -30,7 +30,7 @@ await sees("Walnut desk");
 
 await button("Send").click();
 await sees("invoice.sent");
-await sees("The books agree.");
+await sees("Reconciled with the ledger.");
 const [saved] = await Promise.all([page.waitForEvent("download"), button("PDF").click()]);
 assert.match(saved.suggestedFilename(), /-0056\.pdf$/);
 assert.equal(readFileSync(await saved.path(), "latin1").slice(0, 5), "%PDF-");

@@ -34,7 +34,7 @@ class Life(Case):
         before = self.ask("GET", "/c/file")
         self.say("set-seller", "--name", "Another name", "--tax", 7)
         self.assertEqual(self.ask("GET", "/RE%2F25%2F041/file"), before)
-        self.refuses("is final", "delete", "c")
+        self.refuses("is finalised", "delete", "c")
         self.assertEqual(self.issue(line(5), id="order-1")["number"], self.issue(line(5), id="order-1")["number"])
         self.ask("POST", "", {"id": "order-1", "customer": "arts", "lines": [line(6)]}, 409)
         self.assertEqual([one["id"] for one in self.ask("GET", "?search=re/25")["items"]], ["c", "b"])
@@ -47,7 +47,7 @@ class Life(Case):
         for _ in range(2):
             self.say("pay", "a", "--amount", "7.79", "--id", "first")
         self.assertEqual(self.state("a", "status", "open"), ("partly-paid", 10000))
-        self.refuses("100.00 EUR open, not 100.01", "pay", "a", "--amount", "100.01")
+        self.refuses("100.00 EUR outstanding, less than 100.01", "pay", "a", "--amount", "100.01")
         self.refuses("has payments", "void", "a")
         self.say("write-off", "a")
         self.say("pay", "a", "--amount", 40, "--method", "cash")
@@ -121,11 +121,11 @@ class Life(Case):
         for change, words in [
             ({"lines": []}, "`lines`: BR-16"),
             ({"lines": [line(1), line(1, unit="bushels")]}, "`lines[1].unit`: BR-CL-23"),
-            ({"lines": [line("1,50")]}, "lines[0].price: `1,50` is no number"),
+            ({"lines": [line("1,50")]}, "lines[0].price: `1,50` is not a valid number"),
             ({"lines": [line(1, tax=0.19)]}, "`lines[0].tax`: a rate is in percent"),
             ({"lines": [{"product": "nothing"}]}, "`lines[0].product`: there is no product"),
             ({"lines": [line(1), line(1, tax="outside-scope")]}, "BR-O-11"),
-            ({"lines": [line("1e30")]}, "is no number"),
+            ({"lines": [line("1e30")]}, "is not a valid number"),
             ({"lines": [line("99999999999999", quantity=1000)]}, "more than 15 digits"),
             ({"discounts": [{"amount": 2}]}, "`discounts` are more than the lines"),
             ({"issue_date": "2262-12-24"}, "`issue_date`: 2262-12-24"),
@@ -163,13 +163,13 @@ class Life(Case):
 {today},100.00,Somebody,INV-0007
 {today},-20.00,Bank,fees
 """)
-        self.assertIn("3 matched, 2 unmatched; 0 were imported before, 1 outgoing", self.say("statement", "bank.csv"))
-        self.assertIn("5 were imported before", self.say("statement", "bank.csv"))
+        self.assertIn("3 matched, 2 unmatched; 0 already imported, 1 outgoing", self.say("statement", "bank.csv"))
+        self.assertIn("5 already imported", self.say("statement", "bank.csv"))
         doubtful, by_hand = self.ask("GET", "/bank-lines")["items"]
         self.assertEqual(doubtful["invoices"], ["INV-0005", "INV-0006"])
         self.say("assign", doubtful["id"], "INV-0006")
         self.say("dismiss", by_hand["id"])
-        self.refuses("has paid INV-0006", "assign", doubtful["id"], "INV-0005")
+        self.refuses("already matched to INV-0006", "assign", doubtful["id"], "INV-0005")
         self.assertEqual([one["open"] for one in self.ask("GET", "")["items"]][::-1], [4000, 0, 0, 0, 50000, 0, 60000])
 
         (self.folder / "bank.csv").write_text(f"Date,Amount,Payer,Description\n{today},-60.00,Bank,return of INV-0001\n{day(-30)},500.00,Café des Arts SARL,an older one\n")
@@ -213,7 +213,7 @@ class Subscriptions(Case):
         self.assertEqual([one["start"] for one in periods], [day(-2), day(-9), day(-16)])
 
         self.say("set-product", "seat", "--price", "EUR=14")
-        self.refuses("needs this product", "delete-product", "seat")
+        self.refuses("this product is used by subscription", "delete-product", "seat")
         self.say("change", "team", "--from", day(0), *self.seats(3))
         self.refuses("`--from` must be from", "change", "team", "--from", day(-1), *self.seats(4))
         self.assertIn("ended", self.say("cancel", "team", "--from", day(3)))
@@ -225,7 +225,7 @@ class Subscriptions(Case):
         self.open_shop()
         for id in "abc":
             self.say("subscribe", id, "--customer", "arts", "--interval", "week", "--start", day(-1), "--prices-include-tax", "--line", json.dumps(line(70)))
-        self.refuses("needs this customer", "delete-customer", "arts")
+        self.refuses("this customer is used by subscription", "delete-customer", "arts")
         self.say("void", "sub:b:1")
         self.say("credit", "sub:c:1", "--amount", 35)
         for id in "abc":

@@ -91,7 +91,7 @@ impl Books {
         if options.mends
             && let Some(file) = noted_damage(disk, &options.directory)?
         {
-            let why = "as was found before";
+            let why = "detected in an earlier run";
             return Err(SegmentsError::Damaged { file, why });
         }
         let segments = Options {
@@ -308,7 +308,7 @@ fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
     source.read_exact(&mut length).map_err(|e| text(&e))?;
     let length = u64::from_le_bytes(length);
     if length > MAX_SESSIONS_BYTES {
-        return Err("the table of clients is too long".into());
+        return Err("the client session table is too large".into());
     }
     let (mut sessions, mut part) = (Vec::new(), source.take(length));
     part.read_to_end(&mut sessions).map_err(|e| text(&e))?;

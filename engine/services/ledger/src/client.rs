@@ -55,7 +55,7 @@ impl Client {
     ) -> Result<Client, Evicted> {
         assert!(
             !nodes.is_empty() && id != 0,
-            "it needs a name, and somebody to ask"
+            "a client needs a nonzero id and at least one node address"
         );
         let mut client = Client {
             host: host.clone(),

@@ -77,7 +77,7 @@ impl Door {
             let (door, open) = (self.clone(), open.clone());
             self.host.spawn("ledger-client", async move {
                 let end = door.talk(stream).await;
-                tracing::debug!(%from, ?end, "a client of the ledger has gone");
+                tracing::debug!(%from, ?end, "ledger client disconnected");
                 open.fetch_sub(1, Ordering::Relaxed);
             });
         }

@@ -121,7 +121,7 @@ impl Frame {
     pub fn with(mut self, body: &[u8]) -> Vec<u8> {
         assert!(
             body.len() <= MAX_BODY_BYTES,
-            "a body of {} bytes",
+            "frame body too large: {} bytes",
             body.len()
         );
         let size = (HEADER_BYTES + body.len()) as u32;

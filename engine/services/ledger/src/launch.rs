@@ -20,9 +20,9 @@ const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Segments,
     files: "books",
     lazy_since: None,
-    remedy: "Put a good copy of this file in its place, and start the node again. Files of the history never change, so any \
-             backup has them. A copy of the whole data folder would lose what came since. Until then, old transfers cannot be \
-             read, and sending one again stops the ledger",
+    remedy: "Replace this file with an intact copy and restart the node. History files are immutable, so any backup has them. \
+     Restoring the whole data directory would lose newer data. Until then, old transfers cannot be read, and resending \
+     one stops the ledger",
 };
 
 /// A simulator's overrides for the ledger.
@@ -63,7 +63,7 @@ impl Launcher for LedgerSection {
             let names = host.blocking(move |disk| disk.list(&directory)).await;
             if names.is_ok_and(|names| !names.is_empty()) {
                 tracing::warn!(
-                    "this node has books, and keeps none now: say ledger.enabled = true"
+                    "this node has ledger data, but the ledger is disabled: set ledger.enabled = true"
                 );
             }
             Ok(())
@@ -102,7 +102,7 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
         };
         match listener {
             Some(TigerBeetleListener(listener)) => {
-                tracing::info!(clients = %listener.local_addr(), "the ledger serves TigerBeetle's clients");
+                tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
                 server.serve(listener).await;
             }
             None => server.end_reservations().await,

@@ -159,7 +159,7 @@ impl Operation {
                 let found = ledger.query_transfers(&query());
                 found.iter().for_each(|one| add(&one.to_bytes()));
             }
-            GetChangeEvents => unreachable!("it has no batches"),
+            GetChangeEvents => unreachable!("this operation has no batches"),
         }
     }
 

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LedgerSection {
-    /// Turns the ledger on. All members of the cluster need the same. Setting `listen` turns it on, too.
+    /// Enables the ledger. Must be the same on all cluster members. Setting `listen` also enables it.
     pub enabled: bool,
-    /// The address for TigerBeetle's clients. Without it, the ledger is reached over HTTP only.
+    /// The listen address for TigerBeetle clients. If unset, the ledger is reachable only over HTTP.
     pub listen: Option<SocketAddr>,
-    /// The cluster's number, as TigerBeetle's clients are told it.
+    /// The cluster id that TigerBeetle clients must use.
     pub cluster: u64,
 }
 
@@ -24,9 +24,9 @@ impl LedgerSection {
         let listen = self.listen.filter(|listen| !listen.ip().is_loopback())?;
         (!is_insecure).then(|| {
             format!(
-                "ledger.listen is {listen}, which other machines can reach, and TigerBeetle's protocol has no keys: whoever \
-                 reaches it can read and change the books. Listen on 127.0.0.1, or say --insecure (node.insecure = true) \
-                 when the network itself keeps strangers out"
+                "ledger.listen is {listen}, which other machines can reach, and the TigerBeetle protocol has no \
+                 authentication: any client that connects can read and modify the ledger. Listen on 127.0.0.1, or pass \
+                 --insecure (node.insecure = true) if the network is trusted"
             )
         })
     }

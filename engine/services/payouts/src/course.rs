@@ -62,16 +62,17 @@ impl Course {
     pub fn brake(&self, now: i64) -> Option<String> {
         let cause = match self.seen {
             _ if self.is_restored => {
-                "a backup was restored, or a node recovered. First give `engine payouts read` the files that were sent and received after its data end".to_owned()
+                "a backup was restored, or a node recovered. First run `engine payouts read` on the files that were \
+                 sent and received after the restore point".to_owned()
             }
             Some(seen) if self.doubts(now) => {
-                format!("this node's clock says {}, and payouts were last worked on at {}. Mend the clock, unless it is right", time(now), time(seen))
+                format!("this node's clock reads {}, but payouts were last processed at {}. Correct the clock if it is wrong", time(now), time(seen))
             }
-            _ if self.is_paused => "an operator has said so".to_owned(),
+            _ if self.is_paused => "requested by an operator".to_owned(),
             _ => return None,
         };
         Some(format!(
-            "payouts are paused: {cause}. `engine payouts resume` lets them go on"
+            "payouts are paused: {cause}. Run `engine payouts resume` to continue"
         ))
     }
 }

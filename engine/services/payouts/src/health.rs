@@ -80,18 +80,18 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
         |row| row.get::<_, String>(0),
     )?;
     troubles.extend(first.map(|text| {
-        format!("{text}. `engine payouts findings` lists all {findings}, and `dismiss` closes them")
+        format!("{text}. `engine payouts findings` lists all {findings} findings, and `dismiss` closes them")
     }));
     if let Some(entry) = store::entries(tables, course.booked, 1)?
         .pop()
         .filter(|entry| entry.time < now - SLOW)
     {
-        troubles.push(format!("the ledger has not booked since {}. Have all members ledger.enabled and payouts.enabled?", time(entry.time)));
+        troubles.push(format!("ledger entries have been pending since {}. Check that ledger.enabled and payouts.enabled are set on all members", time(entry.time)));
     }
     let sql =
         "SELECT id, body ->> 1 FROM payouts_records WHERE kind = ?1 AND body ->> 0 < ?2 LIMIT 1";
     troubles.extend(tables.first(sql, params![kind::UNFINISHED, now - SLOW], |row| <(String, i64)>::try_from(row))?.map(|(list, left)| {
-        format!("the import of the list {list} was cut short, and {left} rows are not ordered. Import it again, or `dismiss all`")
+        format!("the import of list {list} was interrupted with {left} rows remaining. Import it again, or run `dismiss all`")
     }));
     troubles.extend(of_holds(tables)?);
     troubles.extend(of_files(tables, now)?);
@@ -108,7 +108,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
         )?;
         troubles.extend(next.filter(|next| *next < now - SLOW_HOOK).map(|next| {
             format!(
-                "the webhook `{id}` has not taken the events since {}",
+                "webhook `{id}` has undelivered events since {}",
                 time(next)
             )
         }));
@@ -121,20 +121,20 @@ pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<Str
     let name = attempt.end_to_end();
     let reason: String =
         store::note(tables, kind::HELD, &attempt.id.to_string())?.unwrap_or_default();
-    let approve = format!("`engine payouts approve {name}` lets it leave unchanged");
+    let approve = format!("`engine payouts approve {name}` releases it unchanged");
 
     Ok(match attempt.file {
         None => format!(
-            "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` stops it"
+            "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` cancels it"
         ),
         Some(place) if attempt.status == Status::Batched => format!(
-            "{name} is held, and its file with it: {reason}. {approve}, and `engine payouts resolve-file {} withdrawn` fails all payouts \
-             of the file",
+            "{name} is held, and its file is held too: {reason}. {approve}, and `engine payouts resolve-file {} \
+             withdrawn` fails all payouts in the file",
             store::file(tables, place)?.id
         ),
         Some(_) => format!(
-            "{name} stays settled: {reason}. Unless the money comes back, ask the bank and run `engine payouts resolve {name} settled` \
-             or `failed`"
+            "{name} remains settled: {reason}. Unless the funds are returned, ask the bank and run `engine payouts \
+             resolve {name} settled` or `failed`"
         ),
     })
 }
@@ -165,11 +165,12 @@ fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
         };
         let (id, name) = (&file.id, file.name.as_deref().unwrap_or("not written"));
         troubles.push(match state {
-            FileState::Cut => format!("the file {id} is not written: the leader's log says why"),
-            FileState::Written => format!("the file {id} has not left. If a member has an outbox, `check` there says why. If none has, `engine payouts take {id}` gives it to you for the bank"),
+            FileState::Cut => format!("file {id} has not been written: see the leader's log for the cause"),
+            FileState::Written => format!("file {id} has not been sent. If a member has an outbox, run `check` on that member for the cause. \
+             Otherwise, run `engine payouts take {id}` and upload it to the bank"),
             _ => format!(
-                "it is not known whether the bank has the file {id} ({name}). Start the node that was handing it over, or ask the bank and say \
-                 `engine payouts resolve-file {id} arrived` or `lost`"
+                "it is unknown whether the bank received file {id} ({name}). Start the node that was delivering it, or \
+                 ask the bank and run `engine payouts resolve-file {id} arrived` or `lost`"
             ),
         });
     }
@@ -206,10 +207,11 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
         };
         let (name, due) = (it.end_to_end(), time(it.due.unwrap_or_default()));
         troubles.push(match status {
-            Status::AwaitingApproval => format!("{name} was to leave at {due}, and awaits an approval: approve or cancel it"),
-            Status::Approved if !terms.is_enabled() => format!("{name} was to leave at {due}, and the rail `{rail}` is disabled"),
-            Status::Approved => format!("{name} was to leave on the rail `{rail}` at {due}, and is in no file"),
-            _ => format!("the bank was to settle or reject {name} by {due}. Ask it, and `engine payouts resolve` it. It is not tried again until then"),
+            Status::AwaitingApproval => format!("{name} was due to be sent at {due}, but still awaits an approval: approve or cancel it"),
+            Status::Approved if !terms.is_enabled() => format!("{name} was due to be sent at {due}, but rail `{rail}` is disabled"),
+            Status::Approved => format!("{name} was due to be sent on rail `{rail}` at {due}, but is not in a file"),
+            _ => format!("the bank was to settle or reject {name} by {due}, but has not. Ask the bank, then run `engine payouts \
+             resolve`. The payout is not retried until then"),
         });
     }
     // Only the days that statements cover can lack a line.
@@ -226,7 +228,7 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
         ] {
             troubles.extend(overdue(tables, terms, status, covered)?.map(|it| {
                 let way = if it.is(store::Mark::Debited) { "come back" } else { "leave" };
-                format!("{} is {status}, and no statement shows its money {way}. Look at `engine payouts unmatched`, or ask the bank", it.end_to_end())
+                format!("{} is {status}, but no bank statement shows the funds {way}. See `engine payouts unmatched`, or ask the bank", it.end_to_end())
             }));
         }
     }
@@ -238,7 +240,7 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
     let mut troubles: Vec<String> = suspect
         .map(|(id, why)| {
-            format!("the bank's line {id} does not fit: {why}. See `engine payouts unmatched`")
+            format!("bank statement line {id} does not match: {why}. See `engine payouts unmatched`")
         })
         .into_iter()
         .collect();
@@ -254,7 +256,7 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
             && gap != 0
         {
             let gap = currency.show(gap);
-            troubles.push(format!("the statements of `{id}` from {} to {} lack lines of {gap}: one of them is missing", first.date, last.date));
+            troubles.push(format!("the statements of `{id}` from {} to {} have a gap of {gap}: a statement is missing", first.date, last.date));
         }
     }
     Ok(troubles)

@@ -31,14 +31,14 @@ impl Lifecycle for Monitor {
             check.raise(match &backlog.troubles[..] {
                 [] => None,
                 [only] => Some(only.clone()),
-                [first, ..] => Some(format!("{first}. `engine payouts check` tells more")),
+                [first, ..] => Some(format!("{first}. Run `engine payouts check` for more")),
             });
 
             let Some(page) = check.metrics() else {
                 return;
             };
             page.family("holdfast_payouts_waiting", Kind::Gauge,
-"Entries that are not booked, files that have not left, open findings and unmatched lines; up to 10,000.");
+"Unbooked ledger entries, unsent files, open findings and unmatched lines; capped at 10,000.");
             for (kind, count) in backlog.waiting {
                 page.sample(&[("kind", kind)], count as f64);
             }

@@ -59,8 +59,8 @@ impl<'a> Planner<'a> {
         let known_id = known.id.as_deref().unwrap_or_default();
         if self.has_checks && !ids::is_repetition(known_id, id) {
             return Err(conflict(format!(
-                "the id `{id}` differs from that of the payout `{known_id}` only in letter case, which banks ignore: \
-                 use `{known_id}` to repeat that request, or another id for a new payout"
+                "id `{id}` differs from that of payout `{known_id}` only in letter case, which banks ignore: use \
+                 `{known_id}` to repeat that request, or another id for a new payout"
             )));
         }
         let differences = [
@@ -79,7 +79,7 @@ impl<'a> Planner<'a> {
         ];
         match differences.iter().find(|(_, differs)| *differs) {
             Some((member, _)) => Err(conflict(format!(
-                "there is a payout `{id}` already, with another {member}"
+                "payout `{id}` already exists with a different {member}"
             ))),
             None => Ok(Some(place)),
         }
@@ -91,7 +91,7 @@ impl<'a> Planner<'a> {
             Some(id) => {
                 let recipient = store::record::<Recipient>(self.tables, id)?;
                 recipient
-                    .ok_or_else(|| not_found(format!("there is no recipient `{id}`")))?
+                    .ok_or_else(|| not_found(format!("recipient `{id}` not found")))?
                     .payee()
             }
             None => wish.payee.clone(),
@@ -107,7 +107,7 @@ impl<'a> Planner<'a> {
         }) = notice.flatten()
         {
             return Err(conflict(format!(
-                "a payout to {id} has come back before ({reason}). `engine payouts forget-notice {id}` allows it again"
+                "an earlier payout to {id} was returned ({reason}). Run `engine payouts forget-notice {id}` to unblock the account"
             )));
         }
         let mut plan = self.route(wish, payee, &[])?;
@@ -118,7 +118,7 @@ impl<'a> Planner<'a> {
         {
             if rule.refuse == Some(true) {
                 return Err(conflict(format!(
-                    "the rule `{}` refuses a payout of {}",
+                    "rule `{}` rejects a payout of {}",
                     rule.id,
                     wish.currency.show(wish.amount)
                 )));
@@ -137,7 +137,7 @@ impl<'a> Planner<'a> {
             .filter(|rail| !self.rails.contains_key(*rail))
         {
             return Err(not_found(format!(
-                "there is no rail `{rail}`: `engine payouts rails` lists them"
+                "rail `{rail}` not found: `engine payouts rails` lists the rails"
             )));
         }
         // The test rail pays nobody, so it must not stand in for a real one.
@@ -174,10 +174,10 @@ impl<'a> Planner<'a> {
             });
             return Err(invalid(match why.collect::<Vec<_>>().join("; ") {
                 why if why.is_empty() => {
-                    "there is no rail yet: see `engine payouts set-account` and `set-rail`"
+                    "no rail is configured: see `engine payouts set-account` and `set-rail`"
                         .to_owned()
                 }
-                why => format!("no rail can carry it: {why}"),
+                why => format!("no rail can send this payout: {why}"),
             }));
         };
         Ok(Plan {
@@ -200,12 +200,12 @@ impl<'a> Planner<'a> {
                 .as_ref()
                 .is_some_and(|text| text.len() > ACH_REFERENCE)
         {
-            return Err(format!("takes a reference of {ACH_REFERENCE} characters"));
+            return Err(format!("limits the reference to {ACH_REFERENCE} characters"));
         }
         let slot = self
             .timetable
             .slot(&terms.rail.id, wish.on.map_or(0, Date::number));
-        match (slot.ok_or("was added just now: ask again")?, wish.arrive_by) {
+        match (slot.ok_or("was just added: try again")?, wish.arrive_by) {
             (slot, Some(last)) if slot.arrives > last => {
                 Err(format!("would arrive on {}", slot.arrives))
             }

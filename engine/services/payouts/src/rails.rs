@@ -162,7 +162,7 @@ impl Terms {
                 Some("SEPA needs an account in EUR with an `iban`")
             }
             _ if scheme.is_ach() != (format == Format::Nacha) || format == Format::Camt056 => {
-                Some("`format` is nacha for ACH, and else pain.001 or pacs.008")
+                Some("`format` must be nacha for ACH, and pain.001 or pacs.008 otherwise")
             }
             _ if format == Format::Pacs008
                 && account.bic.is_none()
@@ -174,7 +174,7 @@ impl Terms {
                 .file_size
                 .is_some_and(|size| (1..=MAX_FILE_SIZE).contains(&size)) =>
             {
-                Some("`file_size` is between 1 and 10,000")
+                Some("`file_size` must be between 1 and 10,000")
             }
             _ => None,
         };
@@ -219,25 +219,25 @@ impl Terms {
         };
         let words = match scheme {
             _ if !self.is_enabled() => "is disabled",
-            _ if currency != self.currency => return Some(format!("pays in {}", self.currency)),
-            _ if amount > most => return Some(format!("takes at most {}", currency.show(most))),
+            _ if currency != self.currency => return Some(format!("supports only {}", self.currency)),
+            _ if amount > most => return Some(format!("allows at most {}", currency.show(most))),
             _ if scheme.is_ach() && payee.routing.is_none() => {
                 "needs a `routing` and an `account_number`"
             }
             _ if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) => {
-                "needs the IBAN of a country in SEPA"
+                "needs an IBAN from a SEPA country"
             }
             _ if scheme.is_sepa()
                 && iban.is_some_and(banking::needs_address)
                 && !(payee.has_address() && self.account.payee().has_address()) =>
             {
-                "needs the `town` and `country` of the recipient and of our account outside the EEA"
+                "needs the `town` and `country` of both the recipient and the paying account for payouts outside the EEA"
             }
             Scheme::Wire | Scheme::Instant if payee.bic.is_none() && payee.routing.is_none() => {
                 "needs a `bic` or a `routing`"
             }
             Scheme::Wire if !payee.has_address() => "needs the recipient's `town` and `country`",
-            Scheme::Instant if !is_at_home() => "stays within the country",
+            Scheme::Instant if !is_at_home() => "supports only domestic payouts",
             _ => return None,
         };
         Some(words.to_owned())

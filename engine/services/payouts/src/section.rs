@@ -8,20 +8,21 @@ use url::Url;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PayoutsSection {
-    /// Lets this node book, write and hand over files, read answers and call webhooks. It also needs a ledger for that.
+    /// Whether this node books entries, writes and delivers payment files, imports bank responses and calls webhooks.
+    /// Requires the ledger.
     pub enabled: bool,
-    /// The folder or WebDAV URL from which the bank takes files.
+    /// The directory or WebDAV URL from which the bank collects payment files.
     pub outbox: Option<String>,
-    /// The folder or WebDAV URL into which the bank puts its answers.
+    /// The directory or WebDAV URL to which the bank delivers its response files.
     pub inbox: Option<String>,
-    /// The name with which the node logs in at a WebDAV server.
+    /// The WebDAV user name.
     pub user: Option<String>,
-    /// Its password.
+    /// The WebDAV password.
     pub password: Option<Password>,
-    /// The most bytes of a list or an answer that a client sends.
+    /// The maximum size in bytes of an uploaded payout list or bank response file.
     #[serde(deserialize_with = "holdfast_api::units::bytes")]
     pub upload_bytes: u64,
-    /// Other outboxes and inboxes, by the id of the account that uses them.
+    /// Per-account outboxes and inboxes, keyed by account id.
     pub accounts: BTreeMap<String, DropSection>,
 }
 
@@ -110,10 +111,10 @@ impl PayoutsSection {
                 |(_, other): &(_, DropSection)| bare(&other.outbox) == bare(&drop.inbox);
             match faults.next() {
                 None if drop.inbox.is_some() && drops.iter().any(is_outbox) => Some(format!(
-                    "{table}.inbox is an outbox, too: the node would take its own files away"
+                    "{table}.inbox is also an outbox: the node would consume its own files"
                 )),
                 None if drop.user.is_some() != drop.password.is_some() => Some(format!(
-                    "{table}.user and {table}.password are needed together"
+                    "{table}.user and {table}.password must be set together"
                 )),
                 fault => fault,
             }
@@ -127,15 +128,16 @@ fn fault_of(place: &str) -> Option<&'static str> {
             let is_bad = place.is_empty()
                 || place.starts_with('~')
                 || place.split('/').any(|part| part == "..");
-            is_bad.then_some("must be a folder without `..` or `~`, or a WebDAV URL")
+            is_bad.then_some("must be a directory without `..` or `~`, or a WebDAV URL")
         }
         Ok(url) if !matches!(url.scheme(), "http" | "https") => Some(
-            "must be a folder or a WebDAV URL. For SFTP, mount the server with sshfs, or put `rclone serve webdav` before it",
+            "must be a directory or a WebDAV URL. For SFTP, mount the server with sshfs, or put `rclone serve webdav` \
+             in front of it",
         ),
         Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-            Some("takes no name or password: they have the keys `user` and `password`")
+            Some("must not contain a user name or password: set the keys `user` and `password`")
         }
         Ok(_) => None,
-        Err(_) => Some("must be like https://files.example.org/outbox"),
+        Err(_) => Some("must be a URL such as https://files.example.org/outbox"),
     }
 }

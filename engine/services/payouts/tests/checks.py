@@ -138,7 +138,7 @@ class Checks(Case):
         outbox = self.folder / "out"
         outbox.mkdir()
         self.serve("ledger.enabled=true", f"payouts.outbox={outbox}")
-        self.until(lambda: "A-A1 is held, and its file with it: its reservation" in self.troubles())
+        self.until(lambda: "A-A1 is held, and its file is held too: its reservation" in self.troubles())
         self.pay("b", "20")
         self.ask("POST", "/send")
         self.reaches("b", "sent")

@@ -19,19 +19,19 @@ class Life(Case):
         self.open_bank()
         for words, more in [
             ("check digits", {"iban": THEIRS[:-1] + "2"}),
-            ("not in cents", {"amount": 1250}),
+            ("not cents", {"amount": 1250}),
             ("more than the 2 decimals", {"amount": "1.250"}),
             ("more than 0", {"amount": "0.00"}),
-            ("`sepa` pays in EUR", {"currency": "USD"}),
-            ("country in SEPA", {"iban": "TR330006100519786457841326"}),
+            ("`sepa` supports only EUR", {"currency": "USD"}),
+            ("SEPA country", {"iban": "TR330006100519786457841326"}),
             ("would arrive on", {"arrive_by": "2020-01-01"}),
             ("`routing`", {**IN_AMERICA, "iban": None, "routing": "231380105"}),
-            ("word of the paths", {"id": "files"}),
+            ("reserved API path segment", {"id": "files"}),
         ]:
             self.assertIn(words, self.ask("POST", "", {"amount": "5", "name": "A", "iban": THEIRS, **more}, 400)["detail"])
         self.assertEqual((self.ask("GET", "")["items"], self.balances()), ([], {}))
         self.assertEqual(self.pay("INV 2027/1", "5")["id"], self.pay("inv 2027/1", "5.00")["id"])
-        self.assertIn("with another amount", self.pay("INV 2027/1", "6", 409)["detail"])
+        self.assertIn("with a different amount", self.pay("INV 2027/1", "6", 409)["detail"])
 
     def test_rails_are_chosen_and_limits_hold(self):
         self.open_bank(rails=["sepa", "sepa-instant", "wire", "test"])
@@ -79,12 +79,12 @@ class Life(Case):
             who("create", "--id", id, "--amount", "100.01", "--name", "A", "--iban", THEIRS, "--rail", "sepa")
         self.assertIn("approvals:write", maker("approve", "a", code=1).stderr)
         self.assertIn("treasury:write", maker("delete-rule", "large", code=1).stderr)
-        self.assertIn("another must approve it", first("approve", "b", code=1).stderr)
+        self.assertIn("a different key must approve it", first("approve", "b", code=1).stderr)
         for _ in range(2):
             self.assertIn("approvals missing: 1", first("approve", "a").stdout)
         self.assertIn("no approved payout", maker("send").stdout)
         second("approve", "a")
-        self.assertIn("1 payouts are on their way", maker("send").stdout)
+        self.assertIn("1 payouts were batched for sending", maker("send").stdout)
 
     def test_a_list_is_paid_once_and_whole(self):
         self.open_bank()
@@ -98,11 +98,11 @@ class Life(Case):
         self.assertIn("2230.50 EUR", imported(rows, "--dry-run"))
         self.assertEqual(self.ask("GET", "")["items"], [])
         list = imported(rows).split()[1].strip(":")
-        self.assertIn("2 rows were imported before", imported(rows))
+        self.assertIn("2 rows were already imported", imported(rows))
         self.assertIn("--only-new", imported(rows.replace("980", "990"), code=1))
-        self.assertIn("the same as row 5", imported(rows + rows.splitlines()[-1].upper(), code=1))
-        self.assertIn("2 payouts are ordered", imported(rows, "--name", "february"))
-        self.assertIn("0 payouts are ordered", imported(rows.replace("Lohn", "LOHN"), "--name", "February"))
+        self.assertIn("duplicate of row 5", imported(rows + rows.splitlines()[-1].upper(), code=1))
+        self.assertIn("2 payouts created", imported(rows, "--name", "february"))
+        self.assertIn("0 payouts created", imported(rows.replace("Lohn", "LOHN"), "--name", "February"))
         self.assertEqual(self.say("cancel-list", list), "2 cancelled\n")
         self.assertEqual([len(self.say("list", *flags).splitlines()) for flags in [[], ["--status", "cancelled"], ["--search", "jürgen"], ["--search", "rency"]]], [4, 2, 2, 0])
 
@@ -114,13 +114,13 @@ class Life(Case):
         days = [statement(90000, (-10000, "A-A1", "")), statement(80000, (-20300, "B-A1", ""), (-10000, "A-A1", ""), day=1), statement(49700, (-30000, None, "Invoice cc"), (12, None, "Interest"), day=2)]
         for day in [days[2], days[0], days[2]]:
             self.hear(day)
-        self.assertIn("lack lines of -303.00 EUR", self.engine("payouts", "check", code=1).stdout)
+        self.assertIn("have a gap of -303.00 EUR", self.engine("payouts", "check", code=1).stdout)
         self.refuses("differ", "reconcile")
         self.hear(days[1])
         self.assertIn("the books agree", self.say("reconcile"))
         unnamed, interest, twice = self.ask("GET", "/lines")["items"]
         self.assertEqual((unnamed["candidates"][0]["id"], twice["why"]), ("C-A1", "A-A1 was debited before"))
-        self.refuses("does not fit", "assign", interest["id"], "--to", "c")
+        self.refuses("does not match", "assign", interest["id"], "--to", "c")
         self.say("assign", unnamed["id"], "--to", "c")
         self.say("assign", interest["id"], "--ledger-account", "income:interest")
         self.assertEqual([self.status(id) for id in "abc"], ["settled"] * 3)
@@ -148,7 +148,7 @@ class Life(Case):
         for attempt, reason in [("A-A1", "CNOR"), ("A-A2", "AC04")]:
             self.send()
             self.hear(status(attempt, "RJCT", reason))
-        self.refuses("has come back before (AC04", "retry", "a")
+        self.refuses("was returned (AC04", "retry", "a")
         self.say("set-recipient", "dorn", "--iban", "AT611904300234573201")
         self.say("retry", "a", "--rail", "sepa")
         self.assertIn(b"AT611904300234573201", self.send()[0])

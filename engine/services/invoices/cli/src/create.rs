@@ -16,7 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Make a draft, or with --finalize or --send an invoice that is final at once
+/// Create a draft invoice, or with --finalize or --send a finalised one
 #[derive(Debug, Args)]
 #[command(
     after_help = r#"A file in JSON may have everything that /openapi.json lists for InvoiceDraft:
@@ -25,30 +25,30 @@ use std::{
 A spreadsheet has a row for each line, under headers such as Description, Quantity, Unit, Price, VAT and Discount."#
 )]
 pub struct Create {
-    /// The invoice in JSON, or its lines in CSV or xlsx; `-` reads standard input
+    /// The invoice as JSON, or its lines as CSV or xlsx; `-` reads standard input
     file: Option<PathBuf>,
-    /// A further line, such as '{"name": "Design", "quantity": 8, "price": "95.00"}'
+    /// An additional line, such as '{"name": "Design", "quantity": 8, "price": "95.00"}'
     #[arg(long = "line", value_name = "JSON", value_parser = |text: &str| serde_json::from_str::<Value>(text))]
     lines: Vec<Value>,
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
     options: holdfast_tabular::Options,
-    /// Change this draft: what is given replaces what it has
+    /// Update this draft; the given fields replace its current values
     #[arg(long, value_name = "ID")]
     replace: Option<String>,
 }
 
-/// The members of a draft that flags set, before those of the file.
+/// The draft fields that flags can set. They take precedence over the file.
 #[derive(Debug, Args, Serialize)]
 struct Flags {
-    /// The id of the customer
+    /// The customer id
     #[arg(long, value_name = "ID")]
     customer: Option<String>,
-    /// An id of your choice; the same request with the same id makes one invoice
+    /// A client-chosen id; repeating the request with the same id creates only one invoice
     #[arg(long)]
     id: Option<String>,
-    /// The VAT of lines that name none: a percentage, the id of a rate, or a category such as reverse-charge
+    /// The default VAT for lines: a percentage, a rate id, or a category such as reverse-charge
     #[arg(long)]
     tax: Option<String>,
     /// Prices include VAT
@@ -60,28 +60,28 @@ struct Flags {
     /// The language
     #[arg(long, value_parser = ["en", "de", "fr"])]
     language: Option<String>,
-    /// The date of the invoice [default: the day on which it is finalised]
+    /// The invoice date [default: the date of finalisation]
     #[arg(long, value_name = "DATE")]
     issue_date: Option<String>,
-    /// The day by which it must be paid
+    /// The due date
     #[arg(long, value_name = "DATE")]
     due_date: Option<String>,
-    /// The day of the delivery [default: its date]
+    /// The delivery date [default: the invoice date]
     #[arg(long, value_name = "DATE")]
     delivery_date: Option<String>,
-    /// The number of the buyer's order
+    /// The buyer's purchase order number
     #[arg(long, value_name = "TEXT")]
     order_reference: Option<String>,
-    /// A text for the buyer
+    /// A note to the buyer
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
-    /// The series of its number
+    /// The invoice number series
     #[arg(long, value_name = "ID")]
     series: Option<String>,
-    /// Give it its number, freeze it, and book it
+    /// Finalise the invoice: assign its number, lock it, and book it in the ledger
     #[arg(long, alias = "finalise")]
     finalize: bool,
-    /// Finalise it and mail it to the customer
+    /// Finalise the invoice and email it to the customer
     #[arg(long)]
     send: bool,
 }
@@ -103,19 +103,19 @@ fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, 
     {
         let names = options.values().map(|(name, _)| name);
         options.reject(&names, "JSON").map_err(about(file))?;
-        let text = text.ok_or_else(|| about(file)("JSON must be UTF-8: save it so"))?;
+        let text = text.ok_or_else(|| about(file)("JSON must be encoded as UTF-8"))?;
         return match serde_json::from_str(&text).map_err(about(file))? {
             Value::Object(members) => Ok(members),
             lines @ Value::Array(_) => Ok(Map::from_iter([("lines".to_owned(), lines)])),
             _ => Err(about(file)(
-                "it must be one object with `customer` and `lines`",
+                "expected one JSON object with `customer` and `lines`",
             )),
         };
     }
     let sheet = sheet::read_with(&bytes, options).map_err(about(file))?;
     if !sheet.ignored.is_empty() {
         eprintln!(
-            "note: these columns are not used: {}",
+            "note: ignored columns: {}",
             sheet.ignored.join(", ")
         );
     }
@@ -149,12 +149,12 @@ impl Create {
         let all = known;
         if !all.contains_key("lines") {
             return Err(Failure::Invalid(
-                "an invoice needs lines: give a file with them, or --line".to_owned(),
+                "an invoice needs lines: pass a file or --line".to_owned(),
             ));
         }
         if !all.contains_key("customer") {
             return Err(Failure::Invalid(
-                "--customer must name the customer's id".to_owned(),
+                "--customer is required: pass the customer id".to_owned(),
             ));
         }
         let (all, types) = (

@@ -33,40 +33,41 @@ const STATEMENT_PATIENCE: Duration = Duration::from_secs(120);
 #[derive(Debug, Subcommand)]
 pub enum Invoices {
     Create(create::Create),
-    /// Write an invoice as a PDF with its e-invoice attached (Factur-X, ZUGFeRD)
+    /// Export an invoice as a PDF with an embedded e-invoice (Factur-X, ZUGFeRD)
     Pdf(Target),
-    /// Write an invoice as UBL, CII, HTML or text
+    /// Export an invoice as UBL, CII, HTML or text
     Export {
         #[command(flatten)]
         target: Target,
-        /// The format
+        /// The output format
         #[arg(long, value_parser = Format::NAMES, default_value = "ubl")]
         format: String,
     },
-    /// Check e-invoices against the rules of EN 16931, without a node
+    /// Validate e-invoices against the rules of EN 16931; needs no node
     ///
-    /// Each broken rule has a line that begins with its official id. The XML Schemas and national rules are not checked.
+    /// Prints one line per violated rule, starting with its official id. XML Schemas and national rules are not
+    /// checked.
     #[command(
-        after_help = "Exit codes: 0 all are valid, 1 a fatal rule is broken or a file is no e-invoice"
+        after_help = "Exit codes: 0 all files are valid, 1 a fatal rule is violated or a file is not an e-invoice"
     )]
     Validate {
         /// UBL, CII, or PDFs with Factur-X; `-` reads standard input
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Print an e-invoice that somebody else has written, without a node
+    /// Print a third-party e-invoice; needs no node
     Read {
         /// UBL, CII, or a PDF with Factur-X; `-` reads standard input
         file: PathBuf,
     },
-    /// Match the lines of a bank statement to invoices; a line that comes again counts once
+    /// Import a bank statement and match its lines to invoices; lines already imported are skipped
     Statement {
         /// camt.053, camt.054, MT940 or CSV; `-` reads standard input
         file: PathBuf,
     },
-    /// Set the logo of later invoices
+    /// Set the logo for future invoices
     SetLogo {
-        /// PNG or JPEG, of at most 512 KiB
+        /// PNG or JPEG, at most 512 KiB
         #[arg(required_unless_present = "none")]
         file: Option<PathBuf>,
         /// Remove the logo
@@ -75,12 +76,13 @@ pub enum Invoices {
     },
 }
 
-/// An invoice to write, and its file.
+/// An invoice to export, and the output file.
 #[derive(Debug, Args)]
 pub struct Target {
-    /// Its id or its number; or a file with an e-invoice, which needs no node and gets no attachment
+    /// The invoice id or number; or an e-invoice file, which is rendered without a node and without an attachment
     invoice: String,
-    /// The file to write, or `-` for standard output [default: for a PDF, the number and .pdf; else standard output]
+    /// The output file, or `-` for standard output
+    /// [default: the invoice number plus .pdf for a PDF, otherwise standard output]
     #[arg(long, short, value_name = "FILE", alias = "output")]
     out: Option<PathBuf>,
 }
@@ -149,7 +151,7 @@ impl Target {
             // It may be the original, or its copy for people.
             None if is_file && exists(&name) => {
                 return Err(about(&name)(
-                    "it is there already. --out names a file to replace",
+                    "file already exists; name it with --out to overwrite it",
                 ));
             }
             None => Some(name),
@@ -232,11 +234,11 @@ fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
     match (invalid, files) {
         (0, _) => Ok(()),
         (_, [file]) => Err(Failure::Incomplete(format!(
-            "{} is no valid e-invoice",
+            "{} is not a valid e-invoice",
             file.display()
         ))),
         _ => Err(Failure::Incomplete(format!(
-            "{invalid} of {} files are no valid e-invoices",
+            "{invalid} of {} files are not valid e-invoices",
             files.len()
         ))),
     }
@@ -272,7 +274,7 @@ async fn set_logo(
     let bytes = file.map(contents).transpose()?.unwrap_or_default();
     if let Some(file) = file.filter(|_| !(1..=MAX_LOGO_BYTES).contains(&bytes.len())) {
         return Err(about(file)(
-            "a logo has 1 byte to 512 KiB, since every PDF holds it. About 800 pixels across are enough",
+            "the logo must be 1 byte to 512 KiB, because every PDF embeds it. A width of about 800 pixels is enough",
         ));
     }
     connection

@@ -166,7 +166,7 @@ impl Reader<'_> {
         if row.name.is_none() && row.product.is_none() {
             return Err(SheetError::of_row(
                 row.row,
-                "the line has no name: write one, or the id of a product",
+                "the line has no name: enter a name, or the id of a product",
             ));
         }
         self.divide_price(record, &mut row)?;
@@ -186,7 +186,7 @@ impl Reader<'_> {
             Some(column) if row.price.is_none() && row.product.is_none() => Err(self.table.error(
                 record,
                 column.index,
-                "is no price: write one, or 0 for a free item",
+                "is not a valid price: enter a price, or 0 for a free item",
             )),
             _ => Ok(row),
         }
@@ -216,7 +216,7 @@ impl Reader<'_> {
         sign: &str,
     ) -> Result<(), SheetError> {
         let Some(named) = Currencies::of_sign(sign) else {
-            let cause = "is no amount such as 1234.50 or 1.234,50 €, and no currency such as EUR";
+            let cause = "is not a valid amount such as 1234.50 or 1.234,50 €, or a currency such as EUR";
             return Err(self.table.error(record, column.index, cause));
         };
         self.note_currency(record, column, &named)
@@ -229,7 +229,7 @@ impl Reader<'_> {
         named: &Currencies,
     ) -> Result<(), SheetError> {
         let Some(both) = self.currencies.as_ref().unwrap_or(named).and(named) else {
-            let cause = "names another currency than the cells before it: an invoice has only one";
+            let cause = "has a different currency than the preceding cells: an invoice can have only one";
             return Err(self.table.error(record, column.index, cause));
         };
         self.currencies = Some(both);
@@ -266,7 +266,7 @@ impl Reader<'_> {
             Some(rate) => Ok(Some(rate.trimmed().to_string())),
             None => {
                 let cause =
-                    "is no rate such as 19 %: if the column has amounts, name it `VAT amount`";
+                    "is not a valid rate such as 19 %: if the column contains amounts, name it `VAT amount`";
                 Err(self.table.error(record, column.index, cause))
             }
         }
@@ -318,9 +318,9 @@ impl Reader<'_> {
         let cause = match (readings.len(), column.is_percent) {
             (1, _) => return Ok(readings.remove(0)),
             (0, _) => {
-                "is more than 100 %: write a percentage up to that, or an amount with its currency"
+                "is more than 100 %: enter a percentage up to 100, or an amount with its currency"
             }
-            (_, true) => "may be a percentage or a fraction: write it with its sign, such as 10 %",
+            (_, true) => "may be a percentage or a fraction: add a percent sign, such as 10 %",
             (_, false) => {
                 "may be a percentage or an amount: name the column `Discount %` or `Discount amount`"
             }
@@ -333,14 +333,14 @@ impl Reader<'_> {
         let decimals = self.decimals();
         let Some(price) = row.price else {
             if self.must_add_tax() {
-                return Err("includes VAT, and the prices do not: write the price".into());
+                return Err("includes VAT, but the prices do not: enter the price".into());
             }
             let price = price_for(row, total, decimals);
             row.price =
-                Some(price.ok_or("follows from no price with this quantity: write the price")?);
+                Some(price.ok_or("does not correspond to any unit price at this quantity: enter the price")?);
             return Ok(());
         };
-        let expected = line_total(row, price).ok_or("cannot be checked: the line is too large")?;
+        let expected = line_total(row, price).ok_or("cannot be checked: the line amount is too large")?;
         match self.fit(row, total) {
             Some(Prices::Gross) => self.totals_add_tax = true,
             Some(Prices::Net) => {}

@@ -36,7 +36,7 @@ pub fn read(xml: &[u8]) -> Result<Document, ReadError> {
             "Invoice" | "CreditNote" => ubl::read(content),
             "CrossIndustryInvoice" => cii::read(content),
             _ => Err(content.error(
-                "this is no e-invoice: expected Invoice or CreditNote (UBL), or CrossIndustryInvoice (CII)".into(),
+                "this is not an e-invoice: expected Invoice or CreditNote (UBL), or CrossIndustryInvoice (CII)".into(),
             )),
         }
     })
@@ -185,7 +185,7 @@ pub(crate) fn read_category(element: Element) -> Result<Category, ReadError> {
     let known = Category::ALL.into_iter().find(|one| one.code() == code);
     known.ok_or_else(|| {
         let codes = Category::ALL.map(Category::code).join(", ");
-        element.error(format!("`{code}` is none of the VAT categories {codes}"))
+        element.error(format!("`{code}` is not one of the VAT categories {codes}"))
     })
 }
 
@@ -210,7 +210,7 @@ pub(crate) fn read_quantity_and_price(
     let (quantity, stated): (Number, Number) = (quantity.value()?, price.need(amount)?.value()?);
     let price = match price.optional(base, Element::value::<Number>)? {
         Some(base) if base != Number::ZERO && base != Number::ONE => {
-            let too_large = || price.error("the price of one unit is too large".into());
+            let too_large = || price.error("the unit price is too large".into());
             Number(stated.0.checked_div(base.0).ok_or_else(too_large)?).trimmed()
         }
         _ => stated,

@@ -170,7 +170,7 @@ impl<'a> Element<'a> {
         currency.exact(number).ok_or_else(|| {
             let decimals = currency.exponent();
             self.error(format!(
-                "{number} is no amount of {currency}, which has {decimals} decimals and at most 15 digits"
+                "{number} is not a valid amount in {currency}, which has {decimals} decimals and at most 15 digits"
             ))
         })
     }

@@ -192,7 +192,7 @@ enum Cause {
     OtherDocument(String),
     #[error("the root element must be in the namespace {0}")]
     WrongNamespace(&'static str),
-    #[error("the StandardBusinessDocument envelope holds no document")]
+    #[error("the StandardBusinessDocument envelope contains no document")]
     EmptyEnvelope,
     #[error(transparent)]
     Xml(ErrorKind),

@@ -129,7 +129,7 @@ impl Section {
         self.counted.extend(counter.map(|_| index));
         assert!(
             self.counted.len() <= MAX_COUNTERS,
-            "{id} needs one counter too many"
+            "{id} exceeds the maximum number of counters"
         );
         let names: Vec<_> = steps
             .map(|step| step.split_once(':').map_or(step, |(_, local)| local))

@@ -399,7 +399,7 @@ fn other_input_is_refused_with_its_cause_and_line() {
         ),
         (
             "<StandardBusinessDocument/>".to_owned(),
-            "line 1: the StandardBusinessDocument envelope holds no",
+            "line 1: the StandardBusinessDocument envelope contains no",
         ),
         (
             "<!DOCTYPE a [<!ENTITY b 'c'>]><a/>".to_owned(),
@@ -458,7 +458,7 @@ fn malformed_xml_is_refused_with_its_cause_and_line() {
         ),
         (
             format!("{UBL}<more/>"),
-            "line 62: the XML is not well-formed: there is more",
+            "line 62: the XML is not well-formed: there is content",
         ),
     ] {
         let message = refusal(input);

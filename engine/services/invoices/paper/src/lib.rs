@@ -74,10 +74,10 @@ pub enum PaperError {
     #[error("the PDF is encrypted, which an electronic invoice must not be")]
     Encrypted,
     /// The PDF cannot be read, for this reason.
-    #[error("the PDF is damaged: {0}")]
+    #[error("the PDF is corrupt: {0}")]
     Damaged(String),
     /// A part of the PDF is too large when it is unpacked.
-    #[error("a part of the PDF unpacks to more than {limit} bytes")]
+    #[error("a stream in the PDF decompresses to more than {limit} bytes")]
     TooLarge {
         /// The most bytes that this part may have.
         limit: usize,

@@ -32,11 +32,11 @@ const LINES_AT_ONCE: usize = 100;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "BankStatementImport")]
 pub struct StatementReply {
-    /// The number of lines that were new.
+    /// The number of new lines.
     pub new: u32,
-    /// The number of lines by which money went out, and which name no invoice that was paid. They are left alone.
+    /// The number of outgoing lines that do not reference a paid invoice. They are ignored.
     pub outgoing: u32,
-    /// The other lines, as they stand now.
+    /// The remaining lines, in their current state.
     pub lines: Vec<BankLine>,
 }
 
@@ -51,7 +51,7 @@ impl StatementReply {
         );
         let lines: String = self.lines.iter().map(show::bank_line).collect();
         format!(
-            "{lines}{matched} matched, {unmatched} unmatched; {known} were imported before, {} outgoing\n",
+            "{lines}{matched} matched, {unmatched} unmatched; {known} already imported, {} outgoing\n",
             self.outgoing
         )
     }
@@ -67,11 +67,11 @@ impl ImportStatement {
         Method::POST,
         [
             "invoicesImportStatement",
-            "Match the lines of a bank statement to invoices; a line that comes again counts once",
+            "Import a bank statement and match its lines to invoices; lines already imported are skipped",
             "camt.053, camt.054, MT940 or CSV.",
         ],
         Reply::json::<StatementReply>(
-            "The lines, each matched or with the invoices that it may be for.",
+            "The lines, each matched or with candidate invoices.",
         ),
         |call| Box::pin(import(call)),
     );
@@ -124,22 +124,22 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 list_request! {
-    /// Asks for lines of bank statements.
+    /// A request to list bank statement lines.
     pub struct BankLinesRequest {
-        /// Those in this state; the unmatched ones without it.
+        /// The state to filter by. Defaults to unmatched.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub state: Option<LineState>,
     }
 }
 
 operations! {
-    /// Lists lines of bank statements.
+    /// Lists bank statement lines.
     BankLines: BankLinesRequest => Page<BankLine>, at "/v1/invoices/bank-lines", by bank_lines,
         Operation::read::<Self>(
             "invoicesBankLines",
             READS,
-            "List the bank lines that no invoice was found for",
-            "A page, the oldest first.",
+            "List unmatched bank statement lines",
+            "A page of lines, oldest first.",
         )
         .refusing(OF_READS)
         .verb("bank-lines", &[]),
@@ -151,7 +151,7 @@ operations! {
             Method::POST,
             "invoicesAssign",
             WRITES,
-            "Record a bank line as the payment of invoices",
+            "Record a bank statement line as a payment of invoices",
             Reply::json::<BankLine>("The line."),
         )
         .refusing(OF_CHANGES)
@@ -159,14 +159,14 @@ operations! {
         .verb("assign", &[("invoices", "")]),
         show: show::bank_line;
 
-    /// Notes that a bank line pays no invoice.
+    /// Dismisses a bank line that is not an invoice payment.
     Dismiss: Named => BankLine, at "/v1/invoices/bank-lines/{id}/dismiss",
         by |asked, Named { id }| assign(asked, id, Vec::new()),
         Operation::change::<Self>(
             Method::POST,
             "invoicesDismiss",
             WRITES,
-            "Note that a bank line pays no invoice",
+            "Dismiss a bank statement line that is not an invoice payment",
             Reply::json::<BankLine>("The line."),
         )
         .refusing(OF_CHANGES)
@@ -198,9 +198,9 @@ async fn bank_lines(asked: Asked<'_>, request: BankLinesRequest) -> HandlerResul
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "BankLineAssignment")]
 pub struct AssignRequest {
-    /// The id of the line.
+    /// The line id.
     pub id: String,
-    /// Their ids or numbers. Each gets what it has open, and the last one all that is left.
+    /// The invoice ids or numbers. Each invoice receives its outstanding amount, and the last receives the remainder.
     pub invoices: Vec<String>,
 }
 
@@ -230,7 +230,7 @@ async fn handle_assign(
     AssignRequest { id, invoices }: AssignRequest,
 ) -> HandlerResult<BankLine> {
     match invoices.is_empty() {
-        true => Err(Problem::bad_request("`invoices` names none")),
+        true => Err(Problem::bad_request("`invoices` must not be empty")),
         false => assign(asked, id, invoices).await,
     }
 }
@@ -244,7 +244,7 @@ pub(super) const STRIPE: &[Path] = &[Path {
         method: Method::POST,
         head: Head::No,
         id: "invoicesStripeEvent",
-        summary: "Take in an event of Stripe",
+        summary: "Receive a Stripe webhook event",
         access: Access::Open,
         effect: Effect::Change,
         parameters: &[],
@@ -254,7 +254,7 @@ pub(super) const STRIPE: &[Path] = &[Path {
             limit: BodyLimit::Value,
             about: "The event.",
         }),
-        reply: Reply::text("application/json", "It is taken in, or of no concern."),
+        reply: Reply::text("application/json", "The event was processed or ignored."),
         refusals: OF_CHANGES,
         run: |call| Box::pin(stripe_event(call)),
     }],
@@ -265,7 +265,7 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
     let secret = secret.ok_or_else(|| {
         Problem::new(
             P::NotFound,
-            "the node's configuration has no invoices.stripe_webhook_secret",
+            "invoices.stripe_webhook_secret is not set in the node's configuration",
         )
     })?;
     let body = call.read_body().await?;
@@ -282,9 +282,9 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
             .swap(now / 60, Ordering::Relaxed)
             != now / 60
         {
-            tracing::warn!(why, "an event of Stripe is refused");
+            tracing::warn!(why, "rejected a Stripe event");
         }
-        return Err(Problem::bad_request(format!("the event is refused: {why}")));
+        return Err(Problem::bad_request(format!("event rejected: {why}")));
     }
     let event: Value =
         serde_json::from_slice(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
@@ -302,7 +302,7 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
             tracing::warn!(
                 event = event["id"].as_str(),
                 why = problem.detail,
-                "Stripe reports a payment that no invoice takes"
+                "Stripe reported a payment that cannot be applied to any invoice"
             );
         })?;
     }

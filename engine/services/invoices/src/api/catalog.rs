@@ -23,7 +23,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
-    store::record(tables, id)?.ok_or_else(|| not_found(format!("there is no {} `{id}`", R::KIND)))
+    store::record(tables, id)?.ok_or_else(|| not_found(format!("{} `{id}` not found", R::KIND)))
 }
 
 async fn set<R: Record>(asked: Asked<'_>, mut record: R) -> Result<Answer<R>, Problem> {
@@ -66,10 +66,10 @@ const fn setting<T: Typed>(
     verb: &'static str,
     summary: &'static str,
 ) -> Operation {
-    let reply = Reply::json::<T::Reply>("The whole record.");
+    let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, WRITES, summary, reply)
         .refusing(OF_CHANGES)
-        .with_body::<T>("The members to set. The others stay, and an empty text removes one.")
+        .with_body::<T>("The fields to set. Omitted fields are unchanged, and an empty string clears a field.")
         .verb(
             verb,
             &[
@@ -85,11 +85,11 @@ const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "A page, in the order of the ids.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.").refusing(OF_READS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    let reply = Reply::nothing("It is deleted.");
+    let reply = Reply::nothing("The record was deleted.");
     Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
@@ -117,11 +117,11 @@ async fn delete<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answ
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
-/// Asks for the seller.
+/// A request to read the seller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SellerRequest {
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -129,62 +129,62 @@ pub struct SellerRequest {
 operations! {
     GetSeller: SellerRequest => Seller, at "/v1/invoices/seller",
         by |asked, SellerRequest { consistency }| get(asked, ReadRequest { id: SELLER.to_owned(), consistency }),
-        Operation::read::<Self>("invoicesSeller", READS, "Read the seller", "The seller.").refusing(OF_READS).verb("seller", &[]);
+        Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").refusing(OF_READS).verb("seller", &[]);
 
     SetSeller: Seller => Seller, at "/v1/invoices/seller", by set,
-        setting::<Self>("invoicesSetSeller", "set-seller", "Set or change the company that issues the invoices");
+        setting::<Self>("invoicesSetSeller", "set-seller", "Create or update the seller, the company that issues the invoices");
 
     SetCustomer: Customer => Customer, at "/v1/invoices/customers/{id}", by set,
-        setting::<Self>("invoicesSetCustomer", "set-customer", "Add or change a customer");
+        setting::<Self>("invoicesSetCustomer", "set-customer", "Create or update a customer");
 
     GetCustomer: ReadRequest => Customer, at "/v1/invoices/customers/{id}", by get,
-        getting::<Self>("invoicesCustomer", "Read a customer").verb("customer", &[]);
+        getting::<Self>("invoicesCustomer", "Show a customer").verb("customer", &[]);
 
     DeleteCustomer: Named => (), at "/v1/invoices/customers/{id}", by delete::<Customer>,
-        deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices stay").verb("delete-customer", &[]), show: deleted;
+        deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices are kept").verb("delete-customer", &[]), show: deleted;
 
     Customers: ListRequest => Page<Customer>, at "/v1/invoices/customers", by list,
-        listing::<Self>("invoicesCustomers", "List the customers").verb("customers", &[]),
+        listing::<Self>("invoicesCustomers", "List customers").verb("customers", &[]),
         show: |page| show::columns(&page.items, &["id", "name", "country", "email"]);
 
     SetProduct: Product => Product, at "/v1/invoices/products/{id}", by set,
-        setting::<Self>("invoicesSetProduct", "set-product", "Add or change a product and its prices");
+        setting::<Self>("invoicesSetProduct", "set-product", "Create or update a product and its prices");
 
     GetProduct: ReadRequest => Product, at "/v1/invoices/products/{id}", by get,
-        getting::<Self>("invoicesProduct", "Read a product").verb("product", &[]);
+        getting::<Self>("invoicesProduct", "Show a product").verb("product", &[]);
 
     DeleteProduct: Named => (), at "/v1/invoices/products/{id}", by delete::<Product>,
         deleting::<Self>("invoicesDeleteProduct", "Delete a product").verb("delete-product", &[]), show: deleted;
 
     Products: ListRequest => Page<Product>, at "/v1/invoices/products", by list,
-        listing::<Self>("invoicesProducts", "List the products").verb("products", &[]),
+        listing::<Self>("invoicesProducts", "List products").verb("products", &[]),
         show: |page| show::columns(&page.items, &["id", "name", "prices", "tax"]);
 
     SetRate: TaxRate => TaxRate, at "/v1/invoices/rates/{id}", by set,
-        setting::<Self>("invoicesSetRate", "set-rate", "Add or change a rate of VAT");
+        setting::<Self>("invoicesSetRate", "set-rate", "Create or update a VAT rate");
 
     DeleteRate: Named => (), at "/v1/invoices/rates/{id}", by delete::<TaxRate>,
-        deleting::<Self>("invoicesDeleteRate", "Delete a rate of VAT").verb("delete-rate", &[]), show: deleted;
+        deleting::<Self>("invoicesDeleteRate", "Delete a VAT rate").verb("delete-rate", &[]), show: deleted;
 
     Rates: ListRequest => Page<TaxRate>, at "/v1/invoices/rates", by list,
-        listing::<Self>("invoicesRates", "List the rates of VAT").verb("rates", &[]),
+        listing::<Self>("invoicesRates", "List VAT rates").verb("rates", &[]),
         show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "reason"]);
 
     SetSeries: Series => Series, at "/v1/invoices/series/{id}", by set,
-        setting::<Self>("invoicesSetSeries", "set-series", "Add or change a series of numbers");
+        setting::<Self>("invoicesSetSeries", "set-series", "Create or update a number series");
 
     SeriesList: ListRequest => Page<Series>, at "/v1/invoices/series", by list,
-        listing::<Self>("invoicesSeries", "List the series that were set").verb("series", &[]),
+        listing::<Self>("invoicesSeries", "List the configured number series").verb("series", &[]),
         show: |page| show::columns(&page.items, &["id", "pattern", "first"]);
 
     SetWebhook: Webhook => Webhook, at "/v1/invoices/webhooks/{id}", by set,
-        setting::<Self>("invoicesSetWebhook", "set-webhook", "Add or change a webhook");
+        setting::<Self>("invoicesSetWebhook", "set-webhook", "Create or update a webhook");
 
     DeleteWebhook: Named => (), at "/v1/invoices/webhooks/{id}", by delete::<Webhook>,
-        deleting::<Self>("invoicesDeleteWebhook", "Delete a webhook, and drop the events that wait for it").verb("delete-webhook", &[]),
+        deleting::<Self>("invoicesDeleteWebhook", "Delete a webhook and drop its pending events").verb("delete-webhook", &[]),
         show: deleted;
 
     Webhooks: ListRequest => Page<Webhook>, at "/v1/invoices/webhooks", by list,
-        listing::<Self>("invoicesWebhooks", "List the webhooks").verb("webhooks", &[]),
+        listing::<Self>("invoicesWebhooks", "List webhooks").verb("webhooks", &[]),
         show: |page| show::columns(&page.items, &["id", "url", "events"]);
 }

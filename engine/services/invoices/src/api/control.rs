@@ -10,13 +10,13 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A request without members.
+/// An empty request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NoMembers {}
 
 const fn control<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    let reply = Reply::nothing("It is done.");
+    let reply = Reply::nothing("The operation succeeded.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
@@ -26,12 +26,12 @@ async fn order(asked: Asked<'_>, order: Order) -> HandlerResult<()> {
 
 operations! {
     Pause: NoMembers => (), at "/v1/invoices/billing/pause", by |asked, _| order(asked, Order::Pause),
-        control::<Self>("invoicesPause", "Stop numbers, subscriptions, reminders, mail and charges; payments are still recorded")
+        control::<Self>("invoicesPause", "Pause finalisation, subscriptions, reminders, emails and charges; payments are still recorded")
             .verb("pause", &[]);
 
     Resume: NoMembers => (), at "/v1/invoices/billing/resume", by |asked, _| order(asked, Order::Resume),
-        control::<Self>("invoicesResume", "Let billing go on after a pause, a restore, or a jump of the clock").verb("resume", &[]);
+        control::<Self>("invoicesResume", "Resume billing after a pause, a restore, or a clock jump").verb("resume", &[]);
 
     RetryAll: NoMembers => (), at "/v1/invoices/tasks/retry", by |asked, _| order(asked, Order::Retry { invoice: None }),
-        control::<Self>("invoicesRetryAll", "Try all waiting and failed tasks again now").verb("retry-all", &[]);
+        control::<Self>("invoicesRetryAll", "Retry all waiting and failed tasks now").verb("retry-all", &[]);
 }

@@ -62,14 +62,14 @@ const FILE: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "invoicesFile",
-    summary: "Write an invoice as PDF with Factur-X, as UBL, CII, HTML or text",
+    summary: "Export an invoice as PDF with Factur-X, UBL, CII, HTML or text",
     access: Access::Scope(READS),
     effect: Effect::Read,
     parameters: &[
         Parameter::query(
             "format",
             Kind::Choice(&Format::NAMES),
-            "The format; PDF without one.",
+            "The format. Defaults to PDF.",
         ),
         Parameter::CONSISTENCY,
     ],
@@ -87,10 +87,10 @@ const VALIDATE: Operation = upload(
     Method::POST,
     [
         "invoicesValidate",
-        "Check an e-invoice against the rules of EN 16931",
+        "Validate an e-invoice against the rules of EN 16931",
         "UBL, CII, or a PDF with Factur-X.",
     ],
-    Reply::json::<Validation>("The broken rules."),
+    Reply::json::<Validation>("The violated rules."),
     |call| Box::pin(validate(call)),
 );
 
@@ -108,10 +108,10 @@ const SHEET: Operation = {
         Method::POST,
         [
             "invoicesReadSheet",
-            "Read the lines of an invoice from a spreadsheet",
-            "CSV or xlsx; CSV also in gzip or zip.",
+            "Parse invoice lines from a spreadsheet",
+            "CSV or xlsx. CSV may be compressed with gzip or zip.",
         ],
-        Reply::json::<SheetReply>("A draft that lacks only its customer. Nothing is stored."),
+        Reply::json::<SheetReply>("A draft without a customer. Nothing is stored."),
         |call| Box::pin(read_sheet(call)),
     );
     operation.parameters = SHEET_PARAMETERS;
@@ -122,10 +122,10 @@ const SET_LOGO: Operation = upload(
     Method::PUT,
     [
         "invoicesSetLogo",
-        "Set the logo of later invoices",
+        "Set the logo for future invoices",
         "PNG or JPEG. An empty body removes the logo.",
     ],
-    Reply::nothing("It is set."),
+    Reply::nothing("The logo was set."),
     |call| Box::pin(set_logo(call)),
 );
 
@@ -136,7 +136,7 @@ pub(super) const PATHS: &[Path] = &[
             name: "invoice",
             place: Place::Path,
             kind: Kind::Text,
-            about: "Its id or its number.",
+            about: "The invoice id or number.",
         }],
         operations: &[FILE],
         ..PATH
@@ -217,13 +217,13 @@ async fn validate(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     ))
 }
 
-/// The lines of a spreadsheet.
+/// The invoice lines parsed from a spreadsheet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceSheet")]
 struct SheetReply {
-    /// A draft with them.
+    /// A draft that contains the lines.
     draft: Draft,
-    /// The headers of the columns that were not used.
+    /// The headers of the ignored columns.
     ignored: Vec<String>,
 }
 
@@ -248,7 +248,7 @@ async fn set_logo(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         return Err(Problem::new(
             P::TooLarge,
             format!(
-                "a logo has at most {} KiB, since every PDF holds it",
+                "the logo must be at most {} KiB, because every PDF embeds it",
                 MAX_LOGO_BYTES >> 10
             ),
         ));

@@ -33,7 +33,7 @@ async fn change(asked: &Asked<'_>, order: Order) -> Result<Answer<Invoice>, Prob
         whole(
             tables,
             store::at(tables, outcome.place)?
-                .ok_or_else(|| not_found("the draft has been deleted since"))?,
+                .ok_or_else(|| not_found("the draft has since been deleted"))?,
         )
     });
     Ok(Answer::from(invoice.await?).replayed(is_replayed))
@@ -56,33 +56,33 @@ fn row(invoice: &Invoice) -> String {
     show::row(&invoice.summary)
 }
 
-/// Names an invoice.
+/// Identifies an invoice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InvoiceName {
-    /// Its id or its number.
+    /// The invoice id or number.
     pub invoice: String,
 }
 
-/// Names an invoice to read.
+/// A request to read an invoice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InvoiceRequest {
-    /// Its id or its number.
+    /// The invoice id or number.
     pub invoice: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
 
-/// Another draft in the place of one.
+/// A request to replace a draft.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceReplacement")]
 pub struct ReplaceRequest {
-    /// The id of the draft.
+    /// The draft id.
     pub invoice: String,
-    /// All that it is to say.
+    /// The complete new content.
     pub draft: Draft,
 }
 
@@ -91,24 +91,24 @@ pub struct ReplaceRequest {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceSendRequest")]
 pub struct SendRequest {
-    /// Its id or its number.
+    /// The invoice id or number.
     pub invoice: String,
-    /// The addresses; the customer's without one.
+    /// The recipient addresses. Defaults to the customer's address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
-    /// Sends no mail, and notes that the invoice has reached the customer on another way.
+    /// Marks the invoice as sent by other means, without sending an email.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_hand: bool,
 }
 
-/// An invoice to give up.
+/// An invoice to void or write off.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceReason")]
 pub struct ReasonRequest {
-    /// Its id or its number.
+    /// The invoice id or number.
     pub invoice: String,
-    /// The reason, for its history.
+    /// The reason, recorded in the invoice's history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -144,13 +144,13 @@ fn sending(
     match to.len() {
         0 if by_hand => Ok(Order::MarkSent { invoice }),
         _ if by_hand => Err(Problem::bad_request(
-            "`by_hand` sends no mail, so it takes no `to`",
+            "`by_hand` sends no email, so it cannot be combined with `to`",
         )),
         ..=MAX_ADDRESSES => {
             require(asked, &[(true, Need::Mail)]).map(|()| Order::Send { invoice, to })
         }
         _ => Err(Problem::bad_request(format!(
-            "`to` has at most {MAX_ADDRESSES} addresses"
+            "`to` must have at most {MAX_ADDRESSES} addresses"
         ))),
     }
 }
@@ -162,62 +162,62 @@ fn crediting(asked: &Asked<'_>, request: CreditRequest) -> Result<Order, Problem
 
 operations! {
     Create: Draft => Invoice, at "/v1/invoices", by proposing(|asked, draft| checked(asked, draft).map(Order::Create)),
-        changing::<Self>(Method::POST, "invoicesCreate", "Make a draft, or an invoice that is final at once")
+        changing::<Self>(Method::POST, "invoicesCreate", "Create a draft or a finalised invoice")
             .with_body::<Self>("The invoice."), show: row;
 
     Replace: ReplaceRequest => Invoice, at "/v1/invoices/{invoice}",
         by proposing(|asked, ReplaceRequest { invoice, draft }| checked(asked, draft).map(|draft| Order::Replace { invoice, draft })),
-        changing::<Self>(Method::PUT, "invoicesReplace", "Replace what a draft says").with_body::<Self>("The new draft."), show: row;
+        changing::<Self>(Method::PUT, "invoicesReplace", "Replace a draft").with_body::<Self>("The new draft."), show: row;
 
     Finalize: InvoiceName => Invoice, at "/v1/invoices/{invoice}/finalize",
         by proposing(|_, InvoiceName { invoice }| Ok(Order::Finalize { invoice })),
-        changing::<Self>(Method::POST, "invoicesFinalize", "Give a draft its number, freeze it, and book it").verb("finalize", &[]),
+        changing::<Self>(Method::POST, "invoicesFinalize", "Finalise a draft: assign its number, lock it, and book it in the ledger").verb("finalize", &[]),
         show: row;
 
     SendInvoice: SendRequest => Invoice, at "/v1/invoices/{invoice}/send", by proposing(sending),
-        changing::<Self>(Method::POST, "invoicesSend", "Mail an invoice with its PDF; a draft is finalised first")
-            .with_body::<Self>("The addresses.").verb("send", &[]), show: row;
+        changing::<Self>(Method::POST, "invoicesSend", "Email an invoice with its PDF; a draft is finalised first")
+            .with_body::<Self>("The recipient addresses.").verb("send", &[]), show: row;
 
     Remind: InvoiceName => Invoice, at "/v1/invoices/{invoice}/remind",
         by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice })),
-        changing::<Self>(Method::POST, "invoicesRemind", "Mail a reminder of an overdue invoice now").verb("remind", &[]), show: row;
+        changing::<Self>(Method::POST, "invoicesRemind", "Email a reminder for an overdue invoice now").verb("remind", &[]), show: row;
 
     Pay: PayRequest => Invoice, at "/v1/invoices/{invoice}/payments", by proposing(|_, request| payment(request).map(Order::Pay)),
-        changing::<Self>(Method::POST, "invoicesPay", "Record a payment, of a part or of all that is open")
+        changing::<Self>(Method::POST, "invoicesPay", "Record a full or partial payment")
             .with_body::<Self>("The payment.").verb("pay", &[]), show: row;
 
     Refund: PayRequest => Invoice, at "/v1/invoices/{invoice}/refunds", by proposing(|_, request| payment(request).map(Order::Refund)),
-        changing::<Self>(Method::POST, "invoicesRefund", "Record money that went back, or take a wrong payment back")
+        changing::<Self>(Method::POST, "invoicesRefund", "Record a refund, or reverse an incorrect payment")
             .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
 
     Collect: InvoiceName => Invoice, at "/v1/invoices/{invoice}/collect",
         by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice })),
         changing::<Self>(Method::POST, "invoicesCollect",
-            "Have the payment provider charge what is open; `prove` and webhooks tell the result")
+            "Charge the outstanding amount through the payment provider; `prove` and webhooks report the result")
             .verb("collect", &[]), show: row;
 
     Credit: CreditRequest => Invoice, at "/v1/invoices/{invoice}/credit-notes", by proposing(crediting),
-        changing::<Self>(Method::POST, "invoicesCredit", "Issue a credit note for an invoice, or for a part of it")
+        changing::<Self>(Method::POST, "invoicesCredit", "Issue a full or partial credit note for an invoice")
             .with_body::<Self>("The credit note.").verb("credit", &[("lines", "line")]), show: row;
 
     Void: ReasonRequest => Invoice, at "/v1/invoices/{invoice}/void",
         by proposing(|_, ReasonRequest { invoice, reason }| Ok(Order::Void { invoice, reason })),
-        changing::<Self>(Method::POST, "invoicesVoid", "Cancel an invoice without payments; it keeps its number")
+        changing::<Self>(Method::POST, "invoicesVoid", "Void an invoice that has no payments; it keeps its number")
             .with_body::<Self>("The reason.").verb("void", &[]), show: row;
 
     WriteOff: ReasonRequest => Invoice, at "/v1/invoices/{invoice}/write-off",
         by proposing(|_, ReasonRequest { invoice, reason }| Ok(Order::WriteOff { invoice, reason })),
-        changing::<Self>(Method::POST, "invoicesWriteOff", "Give up what is open as uncollectible")
+        changing::<Self>(Method::POST, "invoicesWriteOff", "Write off the outstanding amount as uncollectible")
             .with_body::<Self>("The reason.").verb("write-off", &[]), show: row;
 
     Retry: InvoiceName => Invoice, at "/v1/invoices/{invoice}/retry",
         by proposing(|_, InvoiceName { invoice }| Ok(Order::Retry { invoice: Some(invoice) })),
-        changing::<Self>(Method::POST, "invoicesRetry", "Try an invoice's waiting and failed tasks again now").verb("retry", &[]),
+        changing::<Self>(Method::POST, "invoicesRetry", "Retry an invoice's waiting and failed tasks now").verb("retry", &[]),
         show: row;
 
     DropTasks: InvoiceName => Invoice, at "/v1/invoices/{invoice}/drop-tasks",
         by proposing(|_, InvoiceName { invoice }| Ok(Order::DropTasks { invoice })),
-        changing::<Self>(Method::POST, "invoicesDropTasks", "Give up an invoice's mail, webhooks and charges that wait or have failed")
+        changing::<Self>(Method::POST, "invoicesDropTasks", "Drop an invoice's waiting and failed emails, webhook calls and charges")
             .verb("drop-tasks", &[]), show: row;
 
     /// Reads an invoice.
@@ -225,7 +225,7 @@ operations! {
         Operation::read::<Self>(
             "invoicesShow",
             READS,
-            "Read an invoice or a credit note",
+            "Show an invoice or a credit note",
             "The document and its state.",
         )
         .refusing(OF_READS)
@@ -239,7 +239,7 @@ operations! {
             "invoicesDelete",
             WRITES,
             "Delete a draft",
-            Reply::nothing("It is deleted."),
+            Reply::nothing("The draft was deleted."),
         )
         .refusing(OF_CHANGES)
         .verb("delete", &[]),

@@ -15,24 +15,24 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 list_request! {
-    /// Asks for invoices and credit notes.
+    /// A request to list invoices and credit notes.
     pub struct ListInvoices {
-        /// Only those with this status.
+        /// Filters by status.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub status: Option<Status>,
-        /// Only those of the customer with this id.
+        /// Filters by customer id.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub customer: Option<String>,
-        /// Only those of which something is open.
+        /// Lists only invoices with an outstanding amount.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub unpaid: bool,
-        /// Only those with this text in their number, id, customer or references.
+        /// Text to search for in the number, id, customer and references.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub search: Option<String>,
-        /// Only those of this date or a later one.
+        /// The earliest issue date, inclusive.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub since: Option<Date>,
-        /// Only those of this date or an earlier one.
+        /// The latest issue date, inclusive.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub until: Option<Date>,
     }
@@ -45,7 +45,7 @@ operations! {
             "invoicesList",
             READS,
             "List and search invoices and credit notes",
-            "A page, the newest first.",
+            "A page of invoices and credit notes, newest first.",
         )
         .refusing(OF_READS)
         .verb("list", &[]),
@@ -57,18 +57,18 @@ operations! {
             "invoicesEvents",
             READS,
             "List the events of all invoices",
-            "A page, the oldest first.",
+            "A page of events, oldest first.",
         )
         .refusing(OF_READS)
         .verb("events", &[]),
         show: show_events;
 
-    /// Lists the tasks that are not done.
+    /// Lists unfinished tasks.
     Tasks: TasksRequest => Page<OpenTask>, at "/v1/invoices/tasks", by tasks,
         Operation::read::<Self>(
             "invoicesTasks",
             READS,
-            "List the entries, mail, charges and webhooks that are under way or have failed",
+            "List pending and failed ledger entries, emails, charges and webhook calls",
             "A page.",
         )
         .refusing(OF_READS)
@@ -110,19 +110,19 @@ async fn list(asked: Asked<'_>, request: ListInvoices) -> HandlerResult<Page<Sum
 }
 
 list_request! {
-    /// Asks for events.
+    /// A request to list events.
     pub struct EventsRequest {
-        /// Only those behind the one with this `sequence`.
+        /// Lists only events after this `sequence`.
         #[serde(default)]
         pub after: u32,
     }
 }
 
-/// An event with its place among all.
+/// An event with its sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceListedEvent")]
 pub struct ListedEvent {
-    /// Its number, which rises with each event.
+    /// The sequence number, which increases with each event.
     pub sequence: i64,
     /// The event.
     #[serde(flatten)]
@@ -154,19 +154,19 @@ fn show_events(page: &Page<ListedEvent>) -> String {
 }
 
 list_request! {
-    /// Asks for tasks that are not done.
+    /// A request to list unfinished tasks.
     pub struct TasksRequest {
-        /// Only those in this state.
+        /// Filters by state.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub state: Option<TaskState>,
     }
 }
 
-/// A task that is not done, with its invoice.
+/// An unfinished task and its invoice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceOpenTask")]
 pub struct OpenTask {
-    /// The number of its invoice, or the id of a draft.
+    /// The invoice number, or the id of a draft.
     pub invoice: String,
     /// The task.
     pub task: Task,

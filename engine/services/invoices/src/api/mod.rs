@@ -49,8 +49,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "invoices",
-    about: "Invoices from draft to paid, as EN 16931 wants them, with their entries in the ledger. Amounts in replies are whole numbers of \
-            the minor unit, such as cents. A draft has them as they are to stand on the invoice.",
+    about: "Invoicing from draft to payment, compliant with EN 16931 and booked in the ledger. Amounts in responses are \
+     integers in minor units, such as cents. Amounts in a draft are written as they appear on the invoice.",
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: bank::STRIPE,
     tables: Some(|services, planted| {
@@ -133,22 +133,22 @@ impl Position for AtId {
     const LIST: u8 = 23;
 }
 
-/// Names a record, a subscription or a bank line.
+/// Identifies a record, a subscription or a bank line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceRecordName")]
 pub struct Named {
-    /// Its id.
+    /// The id.
     pub id: String,
 }
 
-/// Names a record or a subscription to read.
+/// A request to read a record or a subscription.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReadRequest {
-    /// Its id.
+    /// The id.
     pub id: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -205,9 +205,10 @@ fn require(asked: &Asked<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
     let mut wanted = needs.iter().filter(|(is_wanted, _)| *is_wanted);
     let lack = wanted.find_map(|(_, need)| match need {
         Need::Mail if section.smtp.is_none() => {
-            Some("there is no mail server: set invoices.smtp in the node's configuration. `by_hand` marks an invoice as sent without mail")
+            Some("no mail server is configured: set invoices.smtp in the node's configuration, or use `by_hand` to mark an \
+             invoice as sent without an email")
         }
-        Need::Provider if section.stripe_key.is_none() => Some("there is no payment provider: set invoices.stripe_key in the node's configuration"),
+        Need::Provider if section.stripe_key.is_none() => Some("no payment provider is configured: set invoices.stripe_key in the node's configuration"),
         _ => None,
     });
     lack.map_or(Ok(()), |lack| Err(Problem::new(P::WrongStatus, lack)))

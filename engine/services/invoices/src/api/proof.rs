@@ -14,47 +14,48 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Every record that belongs to an invoice. That of a credit note is the proof of its invoice.
+/// The audit trail of an invoice: all of its records. For a credit note, this is the audit trail of the corrected
+/// invoice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceProof")]
 pub struct Proof {
     /// The invoice.
     pub invoice: Summary,
-    /// Its events, the oldest first.
+    /// The events, oldest first.
     pub events: Vec<Event>,
-    /// Its payments and refunds.
+    /// The payments and refunds.
     pub payments: Vec<Payment>,
-    /// Its credit notes.
+    /// The credit notes.
     pub credit_notes: Vec<Summary>,
-    /// Its entries, each with what the ledger has.
+    /// The ledger entries, each with the postings found in the ledger.
     pub entries: Vec<ProvenEntry>,
-    /// The mail, charges and webhooks of the invoice and its credit notes.
+    /// The emails, charges and webhook calls of the invoice and its credit notes.
     pub tasks: Vec<Task>,
-    /// The number of entries and tasks that have not ended.
+    /// The number of unfinished entries and tasks.
     pub under_way: u32,
-    /// True if the ledger has every entry, and they add up to the invoice's amounts.
+    /// Whether the ledger contains every entry and the entries add up to the invoice's amounts.
     pub books_agree: bool,
-    /// The reason why the ledger could not be read.
+    /// The error if the ledger could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unread: Option<String>,
-    /// Contradictions between the records. There must be none.
+    /// Inconsistencies between the records. Must be empty.
     pub faults: Vec<String>,
 }
 
-/// An entry of an invoice, and the ledger's transaction with its id.
+/// An invoice's ledger entry and the ledger transaction with the same id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceProvenEntry")]
 pub struct ProvenEntry {
-    /// The id of the transaction in the ledger.
+    /// The ledger transaction id.
     pub id: String,
-    /// The state of its task.
+    /// The state of the booking task.
     pub state: TaskState,
-    /// The reason why it waits.
+    /// The reason why the task is waiting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The entry.
     pub entry: Entry,
-    /// The ledger's postings; none until it is booked.
+    /// The postings found in the ledger. Empty until the entry is booked.
     pub booked: BTreeMap<String, i64>,
 }
 
@@ -110,7 +111,7 @@ impl Proof {
     async fn look_into(&mut self, books: Option<&dyn Books>) -> Result<(), NotBooked> {
         for proven in &mut self.entries {
             let none = || {
-                NotBooked("this node keeps no ledger. Entries are booked once its configuration says ledger.enabled = true".to_owned())
+                NotBooked("the ledger is disabled on this node. Set ledger.enabled = true to book the entries".to_owned())
             };
             proven.booked = books
                 .ok_or_else(none)?
@@ -122,10 +123,10 @@ impl Proof {
                 let what = if proven.booked.is_empty() {
                     "lacks"
                 } else {
-                    "has other postings for"
+                    "has different postings for"
                 };
                 self.faults.push(format!(
-                    "the ledger {what} {}, or has reversed it",
+                    "the ledger {what} {}, or the transaction was reversed",
                     proven.id
                 ));
             }
@@ -168,13 +169,13 @@ impl Proof {
 }
 
 operations! {
-    /// Proves an invoice.
+    /// Returns the audit trail of an invoice.
     Prove: InvoiceRequest => Proof, at "/v1/invoices/{invoice}/proof", by prove,
         Operation::read::<Self>(
             "invoicesProve",
             READS,
-            "List every record of an invoice and what is under way, and compare it with the ledger",
-            "The records.",
+            "Show an invoice's audit trail and pending tasks, and reconcile it with the ledger",
+            "The audit trail.",
         )
         .refusing(OF_READS)
         .verb("prove", &[]),

@@ -50,7 +50,7 @@ pub(super) fn state(it: &Summary) -> String {
     );
     told.extend(
         it.reminded_on
-            .map(|day| ("reminders", format!("{}, the last on {day}", it.reminders))),
+            .map(|day| ("reminders", format!("{}, last on {day}", it.reminders))),
     );
     lines(&told)
 }
@@ -131,13 +131,13 @@ pub(super) fn proof(proof: &Proof) -> String {
         .map(|(title, lines)| format!("\n{title}\n  {}\n", lines.join("\n  ")))
         .collect();
     let verdict = match &proof.unread {
-        _ if proof.books_agree => "The books agree".to_owned(),
-        _ if !proof.faults.is_empty() => "The books do not agree".to_owned(),
-        Some(why) => format!("The books were not compared: {why}"),
-        None => "The books lack entries that are under way".to_owned(),
+        _ if proof.books_agree => "Reconciled with the ledger".to_owned(),
+        _ if !proof.faults.is_empty() => "Does not match the ledger".to_owned(),
+        Some(why) => format!("Not compared with the ledger: {why}"),
+        None => "Some ledger entries are still pending".to_owned(),
     };
     format!(
-        "{}{parts}\n{verdict}. Under way: {}.\n",
+        "{}{parts}\n{verdict}. Pending: {}.\n",
         row(&proof.invoice),
         proof.under_way
     )
@@ -152,7 +152,7 @@ pub(super) fn subscription(it: &Subscription) -> String {
     };
     let (status, interval) = (word(&it.status), word(&terms.interval));
     let head = format!(
-        "{}  {status}  {}  each {interval}  last invoice {last}{next}{}\n",
+        "{}  {status}  {}  every {interval}  last invoice {last}{next}{}\n",
         terms.id,
         terms.customer,
         because(&it.fault)

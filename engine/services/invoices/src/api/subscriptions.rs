@@ -45,36 +45,36 @@ async fn change(
 }
 
 operations! {
-    /// Begins a subscription.
+    /// Creates a subscription.
     Subscribe: SubscribeRequest => Subscription, at "/v1/invoices/subscriptions/{id}", by subscribe,
         changing::<Self>(
             Method::PUT,
             "invoicesSubscribe",
-            "Begin a subscription: an invoice for each period",
+            "Create a subscription that is invoiced every period",
         )
-        .with_body::<Self>("Its terms.")
+        .with_body::<Self>("The subscription terms.")
         .verb("subscribe", &[("lines", "line")]),
         show: show::subscription;
 
-    /// Gives a subscription other lines.
+    /// Replaces the lines of a subscription.
     Change: ChangeRequest => Subscription, at "/v1/invoices/subscriptions/{id}/change", by handle_change,
         changing::<Self>(
             Method::POST,
             "invoicesChange",
-            "Give a subscription other lines, with proration",
+            "Replace the lines of a subscription, with proration",
         )
         .with_body::<Self>("The lines.")
         .verb("change", &[("lines", "line")]),
         show: show::subscription;
 
-    /// Ends a subscription.
+    /// Cancels a subscription.
     Cancel: CancelRequest => Subscription, at "/v1/invoices/subscriptions/{id}/cancel", by cancel,
         changing::<Self>(
             Method::POST,
             "invoicesCancel",
-            "End a subscription with its period, or earlier",
+            "Cancel a subscription at the end of its period, or earlier",
         )
-        .with_body::<Self>("The day.")
+        .with_body::<Self>("The effective date.")
         .verb("cancel", &[]),
         show: show::subscription;
 
@@ -83,7 +83,7 @@ operations! {
         Operation::read::<Self>(
             "invoicesSubscription",
             READS,
-            "Read a subscription",
+            "Show a subscription",
             "The subscription.",
         )
         .refusing(OF_READS)
@@ -95,8 +95,8 @@ operations! {
         Operation::read::<Self>(
             "invoicesSubscriptions",
             READS,
-            "List the subscriptions",
-            "A page, in the order of the ids.",
+            "List subscriptions",
+            "A page of subscriptions, ordered by id.",
         )
         .refusing(OF_READS)
         .verb("subscriptions", &[]),
@@ -123,14 +123,15 @@ async fn handle_change(
     change(&asked, request.id.clone(), Order::Change(request)).await
 }
 
-/// A subscription to end.
+/// A subscription to cancel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SubscriptionCancellation")]
 pub struct CancelRequest {
-    /// Its id.
+    /// The subscription id.
     pub id: String,
-    /// The first day without it, in the current period. A credit note gives the unused days back. Without it, it ends with the period.
+    /// The date on which the cancellation takes effect, within the current period. A credit note is issued for the
+    /// unused days. By default, the subscription runs to the end of the period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Date>,
 }

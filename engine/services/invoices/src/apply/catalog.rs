@@ -56,7 +56,7 @@ impl Desk<'_, '_> {
                     == MAX_WEBHOOKS =>
             {
                 return Err(conflict(format!(
-                    "there may be at most {MAX_WEBHOOKS} webhooks"
+                    "at most {MAX_WEBHOOKS} webhooks are allowed"
                 )));
             }
             _ => whole::<Webhook>(&all).map(|_| None)?,
@@ -80,7 +80,7 @@ impl Desk<'_, '_> {
         self.change.concerns(format!("{kind} {id}"));
         self.check_unused(kind, id)?;
         match self.delete_record(kind, id)? {
-            0 => Err(not_found(format!("there is no {kind} `{id}`"))),
+            0 => Err(not_found(format!("{kind} `{id}` not found"))),
             _ => Ok(()),
         }
     }

@@ -105,7 +105,7 @@ impl Desk<'_, '_> {
         let notes = store::credit_notes(self.tables(), &invoice.summary.id)?;
         if notes.len() >= MAX_CREDIT_NOTES {
             return Err(conflict(format!(
-                "an invoice has at most {MAX_CREDIT_NOTES} credit notes"
+                "an invoice can have at most {MAX_CREDIT_NOTES} credit notes"
             )));
         }
         for note in notes
@@ -146,7 +146,7 @@ impl Desk<'_, '_> {
         );
         if issue_date < issued {
             return Err(invalid(format!(
-                "`issue_date`: {issue_date} is before the invoice's date, {issued}"
+                "`issue_date`: {issue_date} is before the invoice date, {issued}"
             )));
         }
         Ok(Document {
@@ -280,7 +280,7 @@ fn take_the_rest(amounts: &mut Computed, original: &Document, left: &[TaxTotal])
 fn check_within(invoice: &Summary, amounts: &Computed, left: &[TaxTotal]) -> Applied {
     if amounts.totals.total <= 0 {
         return Err(invalid(
-            "the total of a credit note must be above 0: write its amounts as positive ones",
+            "the total of a credit note must be greater than 0: enter its amounts as positive numbers",
         ));
     }
     for rate in &amounts.taxes {

@@ -40,7 +40,7 @@ fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<
     });
     match (found.next(), found.next()) {
         (Some(_), Some(_)) => Err(invalid(format!(
-            "`{path}line` must say which is meant: the invoice has several such lines"
+            "`{path}line` is required: several lines of the invoice match"
         ))),
         (None, _) if asked.product.is_some() => {
             Err(invalid(format!("`{path}product` is not on the invoice")))
@@ -103,7 +103,7 @@ impl Desk<'_, '_> {
         });
         if asked.price.is_none() && quantity.0.abs() > line.quantity.0.abs() {
             return Err(invalid(format!(
-                "`{path}quantity`: the invoice has only {}",
+                "`{path}quantity` exceeds the invoiced quantity of {}",
                 line.quantity
             )));
         }
@@ -115,7 +115,7 @@ impl Desk<'_, '_> {
         Ok(Item {
             reductions: reductions.ok_or_else(|| {
                 invalid(format!(
-                    "`{path}price` is needed, since the line's discounts cannot be split"
+                    "`{path}price` is required because the line's discounts cannot be split"
                 ))
             })?,
             line: Line {
@@ -133,7 +133,7 @@ impl Desk<'_, '_> {
     fn other_item(&self, original: &Document, path: &str, asked: &CreditLine) -> Applied<Item> {
         let (Some(name), Some(price)) = (said(&asked.name), asked.price) else {
             return Err(invalid(format!(
-                "`{path}line` must name a line of the invoice. Anything else needs a `name` and a `price`"
+                "`{path}line` must identify a line of the invoice. Any other item needs a `name` and a `price`"
             )));
         };
         let day = original
@@ -148,7 +148,7 @@ impl Desk<'_, '_> {
             (None, [only]) => only.tax.clone(),
             (None, _) => {
                 return Err(invalid(format!(
-                    "`{path}tax` is needed, since the invoice has several rates"
+                    "`{path}tax` is required because the invoice has several rates"
                 )));
             }
         };

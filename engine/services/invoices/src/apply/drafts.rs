@@ -63,7 +63,7 @@ impl Desk<'_, '_> {
         {
             Some((place, known)) if known == request => Ok(Some(Outcome { place, done: 0 })),
             Some(_) => Err(conflict(format!(
-                "`id`: `{}` was made by another request",
+                "`id`: `{}` was already used by a different request",
                 id.unwrap_or_default()
             ))),
             None => Ok(None),
@@ -138,7 +138,7 @@ impl Desk<'_, '_> {
         match invoice.summary.status {
             Status::Draft => Ok(()),
             _ => Err(conflict(format!(
-                "{} is final and cannot be {verb}. A credit note corrects it, and `void` cancels it",
+                "{} is finalised and cannot be {verb}. Correct it with a credit note, or cancel it with `void`",
                 invoice.summary.name()
             ))),
         }
@@ -230,7 +230,7 @@ impl Desk<'_, '_> {
         let (before, _, behind) = series.form(self.today).expect("the series was checked");
         match self.last_count(&format!("{before}{{}}{behind}"))? {
             last if last >= first.into() => Err(conflict(format!(
-                "`first` must be above {last}: the series has given that number"
+                "`first` must be above {last}: the series has already issued that number"
             ))),
             _ => Ok(self.write_record(FIRST, &series.id, &first)?),
         }

@@ -27,7 +27,7 @@ impl Desk<'_, '_> {
 
     pub(super) fn check_sender(&self) -> Applied {
         let fault =
-            "`seller.email`: mail needs a sender. `engine invoices set-seller --email` sets it";
+            "`seller.email`: a sender address is required. Set it with `engine invoices set-seller --email`";
         self.seller
             .email
             .as_ref()

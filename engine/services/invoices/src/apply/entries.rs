@@ -112,7 +112,7 @@ impl Cause {
         assert_eq!(
             postings.values().sum::<i64>(),
             0,
-            "debits are equal to credits: {postings:?}"
+            "debits equal credits: {postings:?}"
         );
         (!postings.is_empty()).then(|| Entry {
             date: self.date,

@@ -72,7 +72,7 @@ impl Desk<'_, '_> {
             None => assert_eq!(
                 (before.open, before.overpaid),
                 (after.open, after.overpaid),
-                "amounts change with an entry"
+                "amounts change only with a ledger entry"
             ),
         }
         let event = Event {

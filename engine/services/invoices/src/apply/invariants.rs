@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "debits are equal to credits")]
+    #[should_panic(expected = "debits equal credits")]
     fn an_unbalanced_entry_panics() {
         let invoice = invoice();
         let cause = Cause {

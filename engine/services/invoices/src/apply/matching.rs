@@ -259,10 +259,10 @@ impl Desk<'_, '_> {
             store::body,
         )?;
         let mut line: BankLine =
-            line.ok_or_else(|| not_found(format!("there is no bank line `{id}`")))?;
+            line.ok_or_else(|| not_found(format!("bank line `{id}` not found")))?;
         if line.state == LineState::Matched {
             return Err(conflict(format!(
-                "the line has paid {}. A refund takes a payment back",
+                "the line is already matched to {}. Record a refund to reverse the payment",
                 line.invoices.join(", ")
             )));
         }
@@ -276,7 +276,8 @@ impl Desk<'_, '_> {
             let most = currency.major(invoice.summary.paid - invoice.summary.refunded);
             if line.amount < Number::ZERO && (names.len() > 1 || -line.amount > most) {
                 return Err(conflict(format!(
-                    "a refund is for one invoice, and {name} has payments of {most}. Use `refund`, and dismiss the line"
+                    "a refund must apply to a single invoice and not exceed its payments, which are {most} for {name}. \
+                     Use `refund`, and dismiss the line"
                 )));
             }
             if invoice.summary.currency != currency {
@@ -289,7 +290,7 @@ impl Desk<'_, '_> {
                 .is_some_and(|amount| invoice.summary.paid + amount > MAX_AMOUNT)
             {
                 return Err(invalid(format!(
-                    "the payments of {name} would add up to more than 15 digits"
+                    "the sum of the payments for {name} would exceed 15 digits"
                 )));
             }
             if invoices.iter().all(|known| known.place != invoice.place) {
@@ -303,7 +304,7 @@ impl Desk<'_, '_> {
             Some(amount) => self.pay_from(&mut line, amount, invoices)?,
             None => {
                 return Err(invalid(format!(
-                    "{} is no amount in {currency}",
+                    "{} is not a valid amount in {currency}",
                     line.amount
                 )));
             }

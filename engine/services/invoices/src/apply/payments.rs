@@ -23,7 +23,7 @@ pub(super) fn only_standing(it: &Summary) -> Applied {
         ))),
         Status::Void => Err(conflict(format!("{} is void", it.name()))),
         Status::Issued => Err(conflict(format!(
-            "{} is a credit note: name its invoice",
+            "{} is a credit note: specify its invoice instead",
             it.name()
         ))),
         _ => Ok(()),
@@ -44,17 +44,17 @@ impl Desk<'_, '_> {
         only_standing(it)?;
         let (name, owed) = (it.name(), it.currency.show(unsettled(it)));
         if payment.amount == 0 {
-            return Err(conflict(format!("{name} has nothing open")));
+            return Err(conflict(format!("{name} has no outstanding amount")));
         }
         if payment.amount > unsettled(it) && !request.allow_overpayment {
             let paid = it.currency.show(payment.amount);
             return Err(conflict(format!(
-                "{name} has {owed} open, not {paid}. `allow_overpayment` records more"
+                "{name} has {owed} outstanding, less than {paid}. Use `allow_overpayment` to record an overpayment"
             )));
         }
         if it.paid + payment.amount > MAX_AMOUNT {
             return Err(invalid(
-                "`amount`: the payments would add up to more than 15 digits",
+                "`amount`: the sum of the payments would exceed 15 digits",
             ));
         }
         Ok(self.take_payment(invoice, payment)?)
@@ -69,7 +69,7 @@ impl Desk<'_, '_> {
         let (name, most) = (it.name(), it.overpaid.max(it.paid - it.refunded));
         if refund.amount == 0 {
             return Err(conflict(format!(
-                "{name} is not overpaid. With an `amount`, a payment is taken back"
+                "{name} is not overpaid. Specify an `amount` to reverse a payment"
             )));
         }
         if -refund.amount > most {
@@ -94,7 +94,7 @@ impl Desk<'_, '_> {
             .map(|amount| amount.minor(invoice.summary.currency, "amount"));
         let amount = amount.transpose().map_err(invalid)?;
         if amount == Some(0) {
-            return Err(invalid("`amount` must be above 0"));
+            return Err(invalid("`amount` must be greater than 0"));
         }
         let earlier = store::payments(self.tables(), invoice.place)?;
         if let Some(known) = earlier
@@ -106,7 +106,7 @@ impl Desk<'_, '_> {
             }) {
                 true => Ok(None),
                 false => Err(conflict(format!(
-                    "`id`: `{}` is a payment of {}",
+                    "`id`: `{}` is already used by a payment of {}",
                     known.id,
                     invoice.summary.currency.show(known.amount)
                 ))),
@@ -114,7 +114,7 @@ impl Desk<'_, '_> {
         }
         if earlier.len() >= MAX_PAYMENTS {
             return Err(conflict(format!(
-                "an invoice has at most {MAX_PAYMENTS} payments"
+                "an invoice can have at most {MAX_PAYMENTS} payments"
             )));
         }
         Ok(Some(Payment {
@@ -159,12 +159,12 @@ impl Desk<'_, '_> {
             return Ok(());
         }
         if it.status == Status::Draft {
-            return Err(conflict(format!("{} is a draft: delete it", it.name())));
+            return Err(conflict(format!("{} is a draft: delete it instead", it.name())));
         }
         only_standing(it)?;
         if it.paid != it.refunded || it.credited != 0 {
             return Err(conflict(format!(
-                "{} has payments or credit notes: issue a credit note for the rest",
+                "{} has payments or credit notes: issue a credit note for the remainder",
                 it.name()
             )));
         }
@@ -174,7 +174,7 @@ impl Desk<'_, '_> {
             .is_some_and(|charge| charge.intent.is_some())
         {
             return Err(conflict(format!(
-                "{} is being charged, and money may have moved: `prove` tells how that stands",
+                "{} has a charge in progress that may already have succeeded: run `prove` to see its status",
                 it.name()
             )));
         }
@@ -198,7 +198,7 @@ impl Desk<'_, '_> {
         only_standing(it)?;
         match it.status {
             Status::Uncollectible => return Ok(()),
-            _ if it.open == 0 => return Err(conflict(format!("{} has nothing open", it.name()))),
+            _ if it.open == 0 => return Err(conflict(format!("{} has no outstanding amount", it.name()))),
             _ => {}
         }
         let description = format!("Invoice {} is written off", it.name());
@@ -231,7 +231,7 @@ impl Desk<'_, '_> {
         only_standing(it)?;
         if it.open == 0 {
             return Err(conflict(format!(
-                "{} is {}, and has nothing open",
+                "{} is {} and has no outstanding amount",
                 it.name(),
                 word(&it.status)
             )));
@@ -281,7 +281,7 @@ impl Desk<'_, '_> {
             || !(1..=MAX_AMOUNT - it.paid).contains(&amount)
         {
             return Err(conflict(format!(
-                "{} cannot take a payment of {}",
+                "{} cannot accept a payment of {}",
                 it.name(),
                 currency.show(amount)
             )));

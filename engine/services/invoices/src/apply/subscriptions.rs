@@ -87,7 +87,7 @@ impl Desk<'_, '_> {
             Some(known) if known == request => return Ok(()),
             Some(_) => {
                 return Err(conflict(format!(
-                    "there is another subscription `{}`. `change` gives it other lines",
+                    "subscription `{}` already exists with different terms. Use `change` to replace its lines",
                     terms.id
                 )));
             }
@@ -190,7 +190,7 @@ impl Desk<'_, '_> {
         };
         match from {
             Some(from) if from < start || from > end.plus(1) => Err(invalid(format!(
-                "`from` must be from {start} to {}: in the current period, and after its last change",
+                "`from` must be from {start} to {}: within the current period, and not before the last change",
                 end.plus(1)
             ))),
             from => Ok(Some(Period {
@@ -234,7 +234,7 @@ impl Desk<'_, '_> {
         (it.billed, it.current) = (lines, Some(rest));
         match it.pending.len() > MAX_PENDING {
             true => Err(conflict(format!(
-                "changes have left more than {MAX_PENDING} lines for the next invoice"
+                "the changes would add more than {MAX_PENDING} proration lines to the next invoice"
             ))),
             false => Ok(()),
         }
@@ -353,7 +353,7 @@ impl Desk<'_, '_> {
             .first(sql, [kind, id], |row| row.get::<_, String>(0))?
         {
             Some(user) => Err(conflict(format!(
-                "subscription `{user}` needs this {kind} until it has ended"
+                "this {kind} is used by subscription `{user}` and cannot be deleted until it has ended"
             ))),
             None => Ok(()),
         }

@@ -223,7 +223,8 @@ impl Desk<'_, '_> {
         }
         match dropped {
             0 => Err(conflict(
-                "no mail, webhook or charge of it waits or has failed. Entries, and charges that may have moved money, stay",
+                "the invoice has no waiting or failed emails, webhook calls or charges to drop. Ledger entries, and \
+                 charges that may have succeeded, cannot be dropped",
             )),
             _ => Ok(()),
         }

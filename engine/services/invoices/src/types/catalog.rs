@@ -51,7 +51,7 @@ pub struct Seller {
     /// The legal name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The street and the number.
+    /// The street and house number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub street: Option<String>,
     /// The postcode.
@@ -63,61 +63,61 @@ pub struct Seller {
     /// The state or province.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// The country's two letters, such as DE.
+    /// The two-letter country code, such as DE.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub country: Option<String>,
-    /// The VAT id, with its country's letters.
+    /// The VAT id, including the country prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vat_id: Option<String>,
-    /// The number at the tax office.
+    /// The tax registration number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax_number: Option<String>,
-    /// The number in a register of companies.
+    /// The company registration number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registration: Option<String>,
-    /// Further legal facts for the footer, such as directors or capital.
+    /// Additional legal information for the footer, such as directors or share capital.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub legal: Option<String>,
-    /// A person or department to ask.
+    /// The contact person or department.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<String>,
-    /// The address from which mail is sent.
+    /// The sender address for emails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
     /// The telephone number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phone: Option<String>,
-    /// The account into which customers pay.
+    /// The IBAN that customers pay into.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iban: Option<String>,
-    /// Its bank.
+    /// The BIC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bic: Option<String>,
-    /// Its holder, if that is not the seller's name.
+    /// The account holder, if different from the seller's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account_name: Option<String>,
-    /// The default currency; EUR without one.
+    /// The default currency. EUR if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub currency: Option<Currency>,
-    /// The default language; English without one.
+    /// The default language. English if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Language>,
-    /// The default VAT: a percentage, the id of a rate, or a category.
+    /// The default VAT: a percentage, a rate id, or a category.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
-    /// The days until an invoice is due; 30 without it.
+    /// The number of days until an invoice is due. Defaults to 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_days: Option<u32>,
-    /// The terms of payment in words.
+    /// The payment terms as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub terms: Option<String>,
-    /// A text for every invoice.
+    /// A note printed on every invoice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The days after the due date on which reminders are mailed, such as `7,21`. Without it there are none.
+    /// The reminder schedule in days after the due date, such as `7,21`. By default, no reminders are sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminders: Option<String>,
-    /// The time zone in which days begin, such as Europe/Berlin; UTC without one.
+    /// The time zone that determines the current date, such as Europe/Berlin. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
@@ -202,16 +202,16 @@ impl Record for Seller {
                 matches!(bic.len(), 8 | 11) && bic.bytes().all(|byte| byte.is_ascii_alphanumeric());
             is_good
                 .then_some(bic)
-                .ok_or(format!("`{member}` must have 8 or 11 letters and digits"))
+                .ok_or(format!("`{member}` must be 8 or 11 letters and digits"))
         })?;
         tidy("reminders", &mut self.reminders, |member, text| {
             let fault = format!(
-                "`{member}` must be rising numbers of days from 1 to {MAX_DAYS}, such as 7,21"
+                "`{member}` must be ascending numbers of days from 1 to {MAX_DAYS}, such as 7,21"
             );
             rising_days(text).map(|_| text.to_owned()).ok_or(fault)
         })?;
         tidy("time_zone", &mut self.time_zone, |member, zone| {
-            let fault = format!("`{member}`: `{zone}` is no time zone such as Europe/Berlin");
+            let fault = format!("`{member}`: `{zone}` is not a valid time zone such as Europe/Berlin");
             Date::at(0, zone).map(|_| zone.to_owned()).ok_or(fault)
         })?;
         check_days(self.due_days)
@@ -229,17 +229,17 @@ impl Record for Seller {
     }
 }
 
-/// A customer. Invoices that are final keep what it said at their time.
+/// A customer. Later changes do not affect finalised invoices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceCustomer")]
 pub struct Customer {
-    /// Its id, which invoices show as the customer number.
+    /// The customer id, shown on invoices as the customer number.
     pub id: String,
     /// The legal name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The street and the number.
+    /// The street and house number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub street: Option<String>,
     /// The postcode.
@@ -251,43 +251,43 @@ pub struct Customer {
     /// The state or province.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// The country's two letters, such as FR.
+    /// The two-letter country code, such as FR.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub country: Option<String>,
-    /// The VAT id, with its country's letters.
+    /// The VAT id, including the country prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vat_id: Option<String>,
-    /// The number in a register of companies.
+    /// The company registration number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registration: Option<String>,
-    /// A person or department.
+    /// The contact person or department.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<String>,
-    /// The address to which invoices are mailed.
+    /// The email address for invoices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
-    /// The account from which it pays, by which its transfers are recognised.
+    /// The IBAN that the customer pays from, used to match incoming transfers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iban: Option<String>,
-    /// Its own reference for all invoices, such as a Leitweg-ID.
+    /// The buyer reference for all invoices, such as a Leitweg-ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub buyer_reference: Option<String>,
-    /// Its currency, in place of the seller's.
+    /// The currency. Overrides the seller's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub currency: Option<Currency>,
-    /// Its language, in place of the seller's.
+    /// The language. Overrides the seller's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Language>,
-    /// Its VAT in place of the products', such as reverse-charge.
+    /// The VAT, such as reverse-charge. Overrides the VAT of products.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
-    /// The days until its invoices are due, in place of the seller's.
+    /// The number of days until an invoice is due. Overrides the seller's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_days: Option<u32>,
-    /// Its id at Stripe, cus_….
+    /// The Stripe customer id, cus_….
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stripe_customer: Option<String>,
-    /// The payment method to charge there, pm_…; its default one without it.
+    /// The Stripe payment method to charge, pm_…. Defaults to the customer's default payment method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stripe_payment_method: Option<String>,
 }
@@ -347,21 +347,21 @@ impl Record for Customer {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceProduct")]
 pub struct Product {
-    /// Its id.
+    /// The product id.
     pub id: String,
-    /// Its name on invoices.
+    /// The name shown on invoices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// A longer text.
+    /// The description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Its unit, such as hour or kg; pieces without one.
+    /// The unit, such as hour or kg. Defaults to pieces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<String>,
-    /// The price of one unit in each currency, such as EUR=19.90.
+    /// The unit price in each currency, such as EUR=19.90.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prices: Option<BTreeMap<String, Number>>,
-    /// Its VAT: a percentage, the id of a rate, or a category.
+    /// The VAT: a percentage, a rate id, or a category.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
 }
@@ -392,25 +392,25 @@ impl Record for Product {
     }
 }
 
-/// A rate of VAT with a name.
+/// A named VAT rate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TaxRate {
-    /// Its id, such as `reduced`.
+    /// The rate id, such as `reduced`.
     pub id: String,
-    /// Its category; `standard` without one, which reduced rates have, too.
+    /// The VAT category. Defaults to `standard`, which also covers reduced rates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<Category>,
     /// The rate in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub percent: Option<Number>,
-    /// Later rates by their first day, such as 2027-01-01=21. The day of the delivery decides.
+    /// Rate changes by effective date, such as 2027-01-01=21. The delivery date determines which rate applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changes: Option<BTreeMap<String, Number>>,
-    /// The reason why no VAT is charged, as invoices are to say it.
+    /// The VAT exemption reason shown on invoices.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The same as a code, such as VATEX-EU-132.
+    /// The VAT exemption reason code, such as VATEX-EU-132.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason_code: Option<String>,
 }
@@ -454,7 +454,7 @@ impl Record for TaxRate {
         tidy("reason_code", &mut self.reason_code, |member, text| {
             let code = text.to_ascii_uppercase();
             let fault = format!(
-                "`{member}`: BR-CL-22: `{text}` is no code of the list VATEX, such as VATEX-EU-132"
+                "`{member}`: BR-CL-22: `{text}` is not a valid VATEX code such as VATEX-EU-132"
             );
             holdfast_en16931::codes::is_exemption_reason(&code)
                 .then_some(code)
@@ -475,31 +475,32 @@ impl Record for TaxRate {
                 "`percent` must be from 0 to 100"
             }
             Category::Standard if all.contains(&Number::ZERO) => {
-                "`percent`: BR-S-05: a standard rate is above 0. For no VAT, choose another `category`"
+                "`percent`: BR-S-05: a standard rate must be above 0. For no VAT, choose another `category`"
             }
             _ if !category.has_rate() && all.iter().any(|one| *one != Number::ZERO) => {
                 "`percent` must be 0 in this `category`"
             }
             _ if has_reason && (category.has_rate() || category == Category::Zero) => {
-                "`reason`: BR-S-10, BR-Z-10: this `category` has no reason for an exemption"
+                "`reason`: BR-S-10, BR-Z-10: this `category` must not have an exemption reason"
             }
             _ => return None,
         })
     }
 }
 
-/// A series of numbers. `invoice` and `credit-note` are used unless a request names another.
+/// A number series. The series `invoice` and `credit-note` are used unless a request specifies another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceSeries")]
 pub struct Series {
-    /// Its id.
+    /// The series id.
     pub id: String,
-    /// The form of its numbers, such as `RE-{year}-{0000}`: the zeros are the counter and its least width. The counter begins anew when
-    /// `{year}`, `{yy}` or `{month}` changes.
+    /// The number pattern, such as `RE-{year}-{0000}`: the zeros stand for the counter and set its minimum width. The
+    /// counter restarts when `{year}`, `{yy}` or `{month}` changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pattern: Option<String>,
-    /// The number at which the counter goes on, after another system or a restore. It holds for the next invoice, and never lowers a counter.
+    /// The next counter value, for use after a migration from another system or a restore. It applies to the next
+    /// invoice and never lowers a counter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<u32>,
 }
@@ -555,25 +556,27 @@ impl Record for Series {
     }
 
     fn lack(&self) -> Option<&'static str> {
-        let fault = "`pattern` must be like RE-{year}-{0000}: at most 60 letters with one counter of zeros, and {year}, {yy} or {month}";
+        let fault = "`pattern` must look like RE-{year}-{0000}: at most 60 characters, with one counter of zeros and optionally \
+         {year}, {yy} or {month}";
         self.form(Date::new(2000, 1, 1)?).is_none().then_some(fault)
     }
 }
 
-/// An address that is told of events, as Standard Webhooks describes it.
+/// An endpoint that receives events, as specified by Standard Webhooks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceWebhook")]
 pub struct Webhook {
-    /// Its id.
+    /// The webhook id.
     pub id: String,
     /// The URL to which events are posted. Lists show only its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// The events that it is told; all without it.
+    /// The event types to deliver. Defaults to all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<EventKind>>,
-    /// The key of the signatures, whsec_ and Base64. Without it, one is made. Only the reply to a change shows it.
+    /// The signing secret: whsec_ followed by Base64. Generated if omitted. Returned only in the response to a create
+    /// or update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
@@ -601,7 +604,7 @@ impl Record for Webhook {
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
             url.map(String::from)
-                .ok_or(format!("`{member}` must be like https://example.org/hooks"))
+                .ok_or(format!("`{member}` must be a URL such as https://example.org/hooks"))
         })
     }
 
@@ -612,7 +615,7 @@ impl Record for Webhook {
             .as_deref()
             .and_then(webhook::key)
             .is_none()
-            .then_some("`secret` must be whsec_ and at least 24 bytes in Base64"))
+            .then_some("`secret` must be whsec_ followed by at least 24 bytes in Base64"))
     }
 
     fn defaults(&self, random: [u8; 32]) -> Self {

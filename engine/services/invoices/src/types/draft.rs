@@ -14,19 +14,21 @@ pub const MAX_LINES: usize = 10_000;
 /// The most discounts, or charges, of a line or a document.
 const MAX_ADJUSTMENTS: usize = 100;
 
-/// An invoice to make, with prices and amounts as they are to stand on it. Members that are left out come from the customer, and then from the seller.
+/// An invoice to create, with prices and amounts written as they will appear on it. Omitted fields default to the
+/// customer's values, then the seller's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceDraft")]
 pub struct Draft {
-    /// An id of the client's choice, such as that of an order. The same request with the same id makes one invoice, however late.
+    /// A client-chosen id, such as an order id. Repeating the request with the same id, at any later time, creates only
+    /// one invoice.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "text_or_number"
     )]
     pub id: Option<String>,
-    /// The id of the customer.
+    /// The customer id.
     pub customer: String,
     /// The lines.
     #[serde(default)]
@@ -43,101 +45,101 @@ pub struct Draft {
     /// The language.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Language>,
-    /// The VAT of lines that name none: a percentage, the id of a rate, or a category.
+    /// The default VAT for lines: a percentage, a rate id, or a category.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
-    /// Prices, discounts and charges include VAT.
+    /// Whether prices, discounts and charges include VAT.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prices_include_tax: bool,
-    /// The date of the invoice; without it, the day on which it is finalised.
+    /// The invoice date. Defaults to the date of finalisation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issue_date: Option<Date>,
-    /// The day by which it must be paid.
+    /// The due date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_date: Option<Date>,
-    /// The same in days after its date.
+    /// The due date as a number of days after the invoice date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_days: Option<u32>,
-    /// The day of the delivery; its date if it has no period.
+    /// The delivery date. Defaults to the invoice date if no period is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivery_date: Option<Date>,
-    /// The address to which goods went.
+    /// The delivery address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivery_address: Option<Address>,
-    /// The days that it covers.
+    /// The invoicing period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<Period>,
-    /// The buyer's own reference, such as a Leitweg-ID.
+    /// The buyer reference, such as a Leitweg-ID.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "text_or_number"
     )]
     pub buyer_reference: Option<String>,
-    /// The number of the buyer's order.
+    /// The buyer's purchase order number.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "text_or_number"
     )]
     pub order_reference: Option<String>,
-    /// A text for the buyer.
+    /// A note to the buyer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The amount that was paid before, such as 50.00.
+    /// The prepaid amount, such as 50.00.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prepaid: Option<Number>,
-    /// Rounds the amount to pay to a multiple of so many minor units, such as 5.
+    /// Rounds the amount due to a multiple of this many minor units, such as 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round_to: Option<u16>,
-    /// The series of its number.
+    /// The invoice number series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<String>,
-    /// Finalises it at once.
+    /// Finalises the invoice immediately.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub finalize: bool,
-    /// Finalises it and mails it to the customer.
+    /// Finalises the invoice and emails it to the customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub send: bool,
 }
 
-/// A line of a draft. Members that are left out come from its product.
+/// A line of a draft. Omitted fields default to the product's values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceDraftLine")]
 pub struct DraftLine {
-    /// The id of a product. With a name and a price of its own, the line may have any article number here.
+    /// The product id. If the line has its own name and price, this can be any article number.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "text_or_number"
     )]
     pub product: Option<String>,
-    /// The name of the item.
+    /// The item name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// A longer text.
+    /// The description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The quantity; 1 without it.
+    /// The quantity. Defaults to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quantity: Option<Number>,
-    /// The unit, such as hour or kg; pieces without one.
+    /// The unit, such as hour or kg. Defaults to pieces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<String>,
-    /// The price of one unit as it stands on the invoice, such as 19.90. It may have more decimals than the currency.
+    /// The unit price as it appears on the invoice, such as 19.90. It may have more decimals than the currency.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<Number>,
-    /// The VAT: a percentage, the id of a rate, or a category.
+    /// The VAT: a percentage, a rate id, or a category.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
-    /// The days that it covers.
+    /// The invoicing period of the line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<Period>,
-    /// Its discounts.
+    /// Discounts on this line.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discounts: Vec<DraftAdjustment>,
-    /// Its charges.
+    /// Charges on this line.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub charges: Vec<DraftAdjustment>,
 }
@@ -153,67 +155,69 @@ pub struct DraftAdjustment {
     /// The percentage of the line, or of all lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub percent: Option<Number>,
-    /// The amount as it stands on the invoice, such as 4.90.
+    /// The amount as it appears on the invoice, such as 4.90.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Number>,
-    /// The VAT of one on the whole invoice. Without it, it is split between the rates of the lines.
+    /// The VAT of an invoice-level discount or charge. By default, the amount is split across the VAT rates of the
+    /// lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
 }
 
-/// A credit note to issue. Without lines or an amount, it credits all that earlier ones have left.
+/// A credit note to issue. Without lines or an amount, it credits everything that has not been credited yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreditRequest {
-    /// The id or the number of the invoice.
+    /// The invoice id or number.
     pub invoice: String,
-    /// An id of the client's choice. The same request with the same id makes one credit note.
+    /// A client-chosen id. Repeating the request with the same id creates only one credit note.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "text_or_number"
     )]
     pub id: Option<String>,
-    /// The amount with VAT, such as "11.90", which is split between the invoice's rates. A JSON number is minor units.
+    /// The amount including VAT, such as "11.90", split across the invoice's VAT rates. A JSON number is in minor
+    /// units.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Money>,
     /// The lines to credit, such as {"line": 2, "quantity": 1}.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<CreditLine>,
-    /// The reason, which the credit note shows.
+    /// The reason, shown on the credit note.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Its date; today without one.
+    /// The issue date. Defaults to today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issue_date: Option<Date>,
-    /// The series of its number.
+    /// The number series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<String>,
-    /// Mails it to the customer.
+    /// Emails the credit note to the customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub send: bool,
 }
 
-/// A line of a credit note. If it names a line of the invoice, it has that line's price, discounts and VAT.
+/// A line of a credit note. If it refers to an invoice line, it inherits that line's price, discounts and VAT.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreditLine {
-    /// The place of the invoice's line, from 1.
+    /// The position of the invoice line, starting at 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
-    /// Its product, in place of that.
+    /// Selects the invoice line by product instead of by position.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub product: Option<String>,
-    /// Its name, in place of that; or the name of something else.
+    /// Selects the invoice line by name, or names an item that is not on the invoice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The quantity; without it, that of the invoice's line, or 1 if a price is given.
+    /// The quantity. Defaults to the invoiced quantity, or to 1 if a price is given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quantity: Option<Number>,
-    /// Another price, with VAT if the invoice's prices had it. No discounts are taken from it.
+    /// A different price, including VAT if the invoice's prices did. No discounts are applied to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<Number>,
-    /// The VAT of something else, if the invoice has several rates.
+    /// The VAT of an item that is not on the invoice, if the invoice has several rates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
 }
@@ -224,7 +228,7 @@ impl Draft {
         self.id.as_deref().map(check_own_id).transpose()?;
         check_days(self.due_days)?;
         if self.due_date.is_some() && self.due_days.is_some() {
-            return Err("give `due_date` or `due_days`, not both".to_owned());
+            return Err("specify `due_date` or `due_days`, not both".to_owned());
         }
         if let Some(address) = &mut self.delivery_address {
             address.country = check_country("delivery_address.country", &address.country)?;
@@ -269,7 +273,7 @@ impl CreditRequest {
     pub(crate) fn check(&self) -> Result<(), String> {
         self.id.as_deref().map(check_own_id).transpose()?;
         if self.amount.is_some() && !self.lines.is_empty() {
-            return Err("give `amount` or `lines`, not both".to_owned());
+            return Err("specify `amount` or `lines`, not both".to_owned());
         }
         check_count(self.lines.len())
     }
@@ -289,7 +293,7 @@ pub(super) fn tidy_lines(lines: &mut [DraftLine]) -> Result<(), String> {
             .any(|one| one.tax.is_some())
         {
             return Err(format!(
-                "`{path}tax` holds for the line's discounts and charges, too: they have no `tax` of their own"
+                "`{path}tax` also applies to the line's discounts and charges: they must not have their own `tax`"
             ));
         }
     }
@@ -299,7 +303,7 @@ pub(super) fn tidy_lines(lines: &mut [DraftLine]) -> Result<(), String> {
 fn check_count(lines: usize) -> Result<(), String> {
     match lines > MAX_LINES {
         true => Err(format!(
-            "`lines`: there may be at most {MAX_LINES}, not {lines}"
+            "`lines`: at most {MAX_LINES} are allowed, got {lines}"
         )),
         false => Ok(()),
     }
@@ -308,7 +312,7 @@ fn check_count(lines: usize) -> Result<(), String> {
 fn check_period(member: &str, rule: &str, period: Option<Period>) -> Result<(), String> {
     match period.filter(|period| period.end < period.start) {
         Some(Period { start, end }) => Err(format!(
-            "`{member}`: {rule}: it must not end ({end}) before it starts ({start})"
+            "`{member}`: {rule}: the period must not end ({end}) before it starts ({start})"
         )),
         None => Ok(()),
     }
@@ -318,7 +322,7 @@ fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), St
     for (member, all) in ["discounts", "charges"].into_iter().zip(both) {
         if all.len() > MAX_ADJUSTMENTS {
             return Err(format!(
-                "`{path}{member}`: there may be at most {MAX_ADJUSTMENTS}"
+                "`{path}{member}`: at most {MAX_ADJUSTMENTS} are allowed"
             ));
         }
         for (at, one) in all.iter().enumerate() {
@@ -327,7 +331,7 @@ fn check_adjustments(path: &str, both: [&[DraftAdjustment]; 2]) -> Result<(), St
                     "`percent` must be from 0 to 100"
                 }
                 (Some(_), None) | (None, Some(_)) => continue,
-                _ => "it needs either `percent` or `amount`",
+                _ => "specify either `percent` or `amount`",
             };
             return Err(format!("`{path}{member}[{at}]`: {fault}"));
         }

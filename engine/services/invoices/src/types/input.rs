@@ -65,7 +65,7 @@ impl<'de> Deserialize<'de> for Money {
                 number.map_or_else(|| text.parse(), Ok).map(Money::Major).map_err(D::Error::custom)
             }
             other => other.as_i64().map(Money::Minor).ok_or_else(|| {
-                D::Error::custom("an amount is a whole number of minor units, such as 1990, or a text such as \"19.90\"")
+                D::Error::custom("expected an integer amount in minor units, such as 1990, or a string such as \"19.90\"")
             }),
         }
     }
@@ -96,7 +96,7 @@ impl<'de> Deserialize<'de> for RateName {
             Value::String(text) => Ok(RateName(text.trim().to_owned())),
             Value::Number(number) => Ok(RateName(number.to_string())),
             _ => Err(D::Error::custom(
-                "VAT is a percentage such as 19, the id of a rate, or a category such as reverse-charge",
+                "expected VAT as a percentage such as 19, a rate id, or a category such as reverse-charge",
             )),
         }
     }
@@ -132,7 +132,7 @@ pub(crate) fn check_id(id: &str) -> Result<(), String> {
     match is_plain && (1..=MAX_ID).contains(&id.len()) {
         true => Ok(()),
         false => Err(format!(
-            "`id` must be one line of 1 to {MAX_ID} bytes, without spaces at its ends"
+            "`id` must be a single line of 1 to {MAX_ID} bytes, without leading or trailing spaces"
         )),
     }
 }
@@ -142,7 +142,7 @@ pub(crate) fn check_own_id(id: &str) -> Result<(), String> {
     check_id(id)?;
     match id.contains(':') || TAKEN.contains(&id) {
         true => Err(format!(
-            "`id` cannot be `{id}`: it must have no colon, and not be a word of the interface's paths"
+            "`id` cannot be `{id}`: it must not contain a colon or be a reserved API path segment"
         )),
         false => Ok(()),
     }
@@ -161,7 +161,7 @@ pub(crate) fn check_mail(member: &str, address: &str) -> Result<String, String> 
         is_good.then(|| format!("{name}@{domain}"))
     };
     read().ok_or_else(|| {
-        format!("`{member}`: `{address}` is not one mail address such as billing@example.org")
+        format!("`{member}`: `{address}` is not a single valid email address such as billing@example.org")
     })
 }
 
@@ -175,7 +175,7 @@ pub(super) fn check_country(member: &str, country: &str) -> Result<String, Strin
         _ => "DE or FR",
     };
     Err(format!(
-        "`{member}`: BR-CL-14: `{country}` is no country of ISO 3166. Write its two letters, such as {hint}"
+        "`{member}`: BR-CL-14: `{country}` is not a valid ISO 3166 country code. Use two letters, such as {hint}"
     ))
 }
 
@@ -185,7 +185,8 @@ pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, String> {
     match holdfast_en16931::codes::is_unit(code) {
         true => Ok(code.to_owned()),
         false => Err(format!(
-            "`{member}`: BR-CL-23: `{unit}` is no unit. Write a word such as piece, hour, day or kg, or a code of UN/ECE recommendation 20"
+            "`{member}`: BR-CL-23: `{unit}` is not a valid unit. Use a word such as piece, hour, day or kg, or a code \
+             from UN/ECE Recommendation 20"
         )),
     }
 }
@@ -199,7 +200,7 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
     match has_country && compact.len() > 3 {
         true => Ok(compact),
         false => Err(format!(
-            "`{member}`: BR-CO-09: `{id}` must begin with its country's two letters, as DE123456789 does"
+            "`{member}`: BR-CO-09: `{id}` must begin with a two-letter country prefix, as in DE123456789"
         )),
     }
 }

@@ -5,92 +5,92 @@ use holdfast_invoice::{Currency, Date, Document, Kind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The state of an invoice or a credit note.
+/// The status of an invoice or a credit note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "InvoiceStatus")]
 pub enum Status {
-    /// It can be changed or deleted, and has no number.
+    /// A draft, which has no number and can be changed or deleted.
     Draft,
-    /// It is final, and waits for payment.
+    /// Finalised and awaiting payment.
     Open,
-    /// The same, and it has been sent.
+    /// Finalised, sent, and awaiting payment.
     Sent,
-    /// A part of it is paid, and the rest is not due yet.
+    /// Partly paid; the remainder is not due yet.
     PartlyPaid,
-    /// Something is open after its due date.
+    /// An amount is outstanding after the due date.
     Overdue,
-    /// Nothing is open.
+    /// No amount is outstanding.
     Paid,
-    /// Credit notes have taken all of it back.
+    /// Fully credited by credit notes.
     Credited,
-    /// It was cancelled, and keeps its number.
+    /// Voided. The invoice keeps its number.
     Void,
-    /// The open amount was written off.
+    /// The outstanding amount was written off.
     Uncollectible,
-    /// It is a credit note.
+    /// An issued credit note.
     Issued,
 }
 
-/// An invoice or a credit note without its document. Amounts are minor units.
+/// An invoice or a credit note without its document. Amounts are in minor units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceSummary")]
 pub struct Summary {
-    /// Its id.
+    /// The id.
     pub id: String,
-    /// Its number, once it is final.
+    /// The document number, assigned at finalisation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<String>,
-    /// An invoice or a credit note.
+    /// The document type: invoice or credit note.
     pub kind: Kind,
-    /// Its state.
+    /// The status.
     pub status: Status,
-    /// The number of its events so far.
+    /// The version: the number of events so far.
     pub version: u32,
-    /// The id of the customer.
+    /// The customer id.
     pub customer: String,
-    /// The customer's name on it.
+    /// The customer name shown on the document.
     pub customer_name: String,
-    /// Its date.
+    /// The issue date.
     pub issue_date: Date,
-    /// The day by which it must be paid.
+    /// The due date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_date: Option<Date>,
-    /// Its currency.
+    /// The currency.
     pub currency: Currency,
-    /// The number of decimals of that currency.
+    /// The number of decimals of the currency.
     pub decimals: u32,
-    /// Its total with VAT.
+    /// The total including VAT.
     pub total: i64,
-    /// The amount that it asks for. It is 0 for a draft, a void invoice and a credit note.
+    /// The amount billed. It is 0 for a draft, a void invoice and a credit note.
     pub payable: i64,
-    /// The sum of its payments.
+    /// The sum of payments.
     pub paid: i64,
-    /// The sum of its refunds.
+    /// The sum of refunds.
     pub refunded: i64,
-    /// The sum of its credit notes.
+    /// The sum of credit notes.
     pub credited: i64,
-    /// The amount that was given up.
+    /// The amount written off.
     pub written_off: i64,
-    /// The amount that the customer still owes.
+    /// The outstanding amount.
     pub open: i64,
-    /// The amount that the customer is owed.
+    /// The overpaid amount, which is owed to the customer.
     pub overpaid: i64,
-    /// The day on which it was first sent.
+    /// The date on which the document was first sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_on: Option<Date>,
-    /// The addresses to which it was last mailed.
+    /// The addresses to which the document was last emailed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sent_to: Vec<String>,
     /// The number of reminders so far.
     pub reminders: u32,
-    /// The day of the last one.
+    /// The date of the last reminder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminded_on: Option<Date>,
     /// The id of the invoice that a credit note corrects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub corrects: Option<String>,
-    /// The subscription that it bills.
+    /// The subscription that this invoice bills.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription: Option<String>,
 }
@@ -105,17 +105,17 @@ impl Summary {
 /// An invoice or a credit note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Invoice {
-    /// Its state.
+    /// The status and amounts.
     #[serde(flatten)]
     pub summary: Summary,
-    /// Its document. That of a draft is computed again when it is finalised.
+    /// The document. For a draft, it is recomputed at finalisation.
     pub document: Document,
-    /// The request of a draft, which can be changed and put in its place.
+    /// For a draft, the request that created it, which can be edited and submitted as a replacement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<Draft>,
 }
 
-/// The way by which money came or went. Each has an account in the ledger.
+/// The payment method. Each method has its own ledger account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[derive(Default)]
@@ -126,11 +126,11 @@ pub enum Method {
     Bank,
     /// Cash.
     Cash,
-    /// A card, at a terminal or with another provider.
+    /// A card payment, at a terminal or through another provider.
     Card,
     /// Stripe.
     Stripe,
-    /// Anything else.
+    /// Any other method.
     Other,
 }
 
@@ -139,106 +139,107 @@ pub enum Method {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoicePayRequest")]
 pub struct PayRequest {
-    /// The id or the number of the invoice.
+    /// The invoice id or number.
     pub invoice: String,
-    /// An id of the client's choice. A payment with the same id is recorded once.
+    /// A client-chosen id. A payment with the same id is recorded only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// The amount, such as "119.00". A JSON number is minor units. Without it, all that is open, or for a refund all that is overpaid.
+    /// The amount, such as "119.00". A JSON number is in minor units. Defaults to the outstanding amount, or for a
+    /// refund to the overpaid amount.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Money>,
-    /// The day on which the money moved; today without one.
+    /// The payment date. Defaults to today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<Date>,
-    /// The way by which it moved; bank without one.
+    /// The payment method. Defaults to bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub method: Option<Method>,
     /// A note.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// Takes a payment that is more than what is open. The rest is owed to the customer.
+    /// Accepts a payment that exceeds the outstanding amount. The excess is owed to the customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_overpayment: bool,
 }
 
-/// A payment, or with a negative amount a refund.
+/// A payment, or a refund if the amount is negative.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoicePayment")]
 pub struct Payment {
-    /// Its id. It begins with `bank:` if it is from a statement, and with `stripe:` if it is from Stripe.
+    /// The payment id. It starts with `bank:` for a bank statement line and with `stripe:` for a Stripe payment.
     pub id: String,
     /// The amount in minor units.
     pub amount: i64,
-    /// The day on which the money moved.
+    /// The payment date.
     pub date: Date,
-    /// The way by which it moved.
+    /// The payment method.
     pub method: Method,
     /// A note.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// The kind of an event.
+/// The event type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceEventKind")]
 pub enum EventKind {
-    /// A draft was made.
+    /// A draft was created.
     #[serde(rename = "invoice.drafted")]
     Drafted,
-    /// It got its number.
+    /// The invoice was finalised and assigned its number.
     #[serde(rename = "invoice.finalized")]
     Finalized,
-    /// The mail server has taken it, or it was marked as sent.
+    /// The mail server accepted the invoice, or it was marked as sent.
     #[serde(rename = "invoice.sent")]
     Sent,
-    /// It could not be mailed.
+    /// The invoice could not be emailed.
     #[serde(rename = "invoice.send_failed")]
     SendFailed,
-    /// A payment has left something open.
+    /// A partial payment was recorded.
     #[serde(rename = "invoice.partly_paid")]
     PartlyPaid,
-    /// A payment has left nothing open.
+    /// The invoice was paid in full.
     #[serde(rename = "invoice.paid")]
     Paid,
-    /// The provider has declined a charge.
+    /// The payment provider declined a charge.
     #[serde(rename = "invoice.payment_failed")]
     PaymentFailed,
-    /// Money went back.
+    /// A refund was recorded.
     #[serde(rename = "invoice.refunded")]
     Refunded,
-    /// Its due date has passed.
+    /// The due date has passed.
     #[serde(rename = "invoice.overdue")]
     Overdue,
-    /// A reminder is on its way.
+    /// A reminder was queued for sending.
     #[serde(rename = "invoice.reminded")]
     Reminded,
-    /// A credit note was issued for it.
+    /// A credit note was issued for the invoice.
     #[serde(rename = "invoice.credited")]
     Credited,
-    /// It was cancelled.
+    /// The invoice was voided.
     #[serde(rename = "invoice.voided")]
     Voided,
-    /// It was written off.
+    /// The invoice was written off.
     #[serde(rename = "invoice.uncollectible")]
     Uncollectible,
-    /// It is a new credit note.
+    /// This credit note was issued.
     #[serde(rename = "credit_note.issued")]
     Issued,
 }
 
-/// Something that has happened to an invoice.
+/// An event in the history of an invoice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceEvent")]
 pub struct Event {
-    /// Its kind.
+    /// The event type.
     #[serde(rename = "type")]
     pub kind: EventKind,
-    /// Its time.
+    /// The time of the event.
     #[schemars(extend("format" = "date-time"))]
     pub timestamp: String,
-    /// The id of the invoice.
+    /// The invoice id.
     pub invoice: String,
-    /// The version that the invoice got by it.
+    /// The version of the invoice after the event.
     pub version: u32,
     /// An amount, an address or a reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]

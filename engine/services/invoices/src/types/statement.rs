@@ -4,31 +4,31 @@ use holdfast_invoice::{Currency, Date, Number, statement};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The state of a line of a bank statement.
+/// The state of a bank statement line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BankLineState")]
 pub enum LineState {
-    /// It is recorded as a payment.
+    /// Recorded as a payment.
     Matched,
-    /// Somebody has to assign or dismiss it.
+    /// Must be assigned or dismissed manually.
     Unmatched,
-    /// It pays no invoice.
+    /// Dismissed as not an invoice payment.
     Dismissed,
 }
 
-/// A line of a bank statement by which money came in, or went back for an invoice.
+/// A bank statement line for an incoming payment or an invoice refund.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankLine {
-    /// Its id, which is the same whenever the line is imported.
+    /// The line id, which is the same on every import.
     pub id: String,
-    /// Its state.
+    /// The state.
     pub state: LineState,
-    /// The day of the booking.
+    /// The booking date.
     pub date: Date,
-    /// The amount as the bank has written it.
+    /// The amount as stated by the bank.
     pub amount: Number,
-    /// The currency; the seller's if the statement names none.
+    /// The currency. Defaults to the seller's if the statement has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub currency: Option<Currency>,
     /// The name of the payer.
@@ -37,12 +37,12 @@ pub struct BankLine {
     /// The payer's account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iban: Option<String>,
-    /// The text of the transfer.
+    /// The remittance information.
     pub text: String,
-    /// The numbers of the invoices that it has paid, or while it is unmatched of those that it may be for.
+    /// The numbers of the matched invoices, or of the candidate invoices while the line is unmatched.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub invoices: Vec<String>,
-    /// The reason why it is unmatched.
+    /// The reason why the line is unmatched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }

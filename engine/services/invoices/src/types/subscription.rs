@@ -5,52 +5,52 @@ use holdfast_invoice::{Currency, Date, Interval, Line, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A subscription to begin. Each period is billed on its first day.
+/// A subscription to create. Each period is billed on its first day.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubscribeRequest {
-    /// Its id. The same request with the same id begins it once.
+    /// The subscription id. Repeating the request with the same id creates only one subscription.
     pub id: String,
-    /// The id of the customer.
+    /// The customer id.
     pub customer: String,
     /// The lines of each invoice, such as {"product": "seat", "quantity": 3}.
     pub lines: Vec<DraftLine>,
-    /// The length of a period.
+    /// The billing interval.
     #[serde(default)]
     pub interval: Interval,
-    /// The first day; today without one. Up to twelve periods that have begun already are billed at once.
+    /// The start date. Defaults to today. Up to twelve periods that have already begun are billed immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<Date>,
     /// The currency.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub currency: Option<Currency>,
-    /// Prices include VAT.
+    /// Whether prices include VAT.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prices_include_tax: bool,
-    /// The series of its invoices' numbers.
+    /// The invoice number series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series: Option<String>,
-    /// Mails each invoice to the customer.
+    /// Emails each invoice to the customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub send: bool,
-    /// Charges each invoice at the payment provider.
+    /// Charges each invoice through the payment provider.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub collect: bool,
 }
 
-/// Other lines for a subscription. The next invoice settles the difference for the rest of the period, by days.
+/// New lines for a subscription. The difference for the rest of the period is prorated by day on the next invoice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SubscriptionChange")]
 pub struct ChangeRequest {
-    /// The id of the subscription.
+    /// The subscription id.
     pub id: String,
-    /// All its lines from now on.
+    /// The complete new set of lines.
     pub lines: Vec<DraftLine>,
-    /// The first day with these lines, in the current period; today without one.
+    /// The date on which the new lines take effect, within the current period. Defaults to today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Date>,
-    /// Leaves the current period as it was billed.
+    /// Disables proration: the current period stays as billed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_proration: bool,
 }
@@ -68,45 +68,45 @@ impl ChangeRequest {
     }
 }
 
-/// The state of a subscription.
+/// The status of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SubscriptionStatus {
-    /// It is billed.
+    /// Billed every period.
     Active,
-    /// It is cancelled, and ends with the current period.
+    /// Cancelled; ends with the current period.
     Ending,
-    /// It has ended.
+    /// Ended.
     Ended,
 }
 
 /// A subscription.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Subscription {
-    /// Its terms, with the present lines.
+    /// The terms, with the current lines.
     pub terms: SubscribeRequest,
-    /// Its state.
+    /// The status.
     pub status: SubscriptionStatus,
-    /// Its first day.
+    /// The start date.
     pub start: Date,
-    /// The number of periods that were billed.
+    /// The number of periods billed.
     pub periods: u32,
-    /// The days of the last of them that `billed` still covers: since it began, or since the last change.
+    /// The part of the last billed period that `billed` still covers: from its start, or from the last change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current: Option<Period>,
-    /// The number of its last invoice.
+    /// The number of the latest invoice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_invoice: Option<String>,
-    /// The lines at the prices of a whole period, by which unused time is credited.
+    /// The billed lines at full-period prices, used to credit unused time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub billed: Vec<Line>,
-    /// The id of the invoice that has charged them, unless a change has.
+    /// The id of the invoice that charged these lines. Absent if a change charged them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub billed_by: Option<String>,
-    /// The lines that changes have left for the next invoice.
+    /// The proration lines to add to the next invoice.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<Line>,
-    /// The reason why its next invoice cannot be made. It is tried again daily, and after each change of a record.
+    /// The reason why the next invoice cannot be created. Billing is retried daily and after each record update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }

@@ -5,23 +5,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A piece of work for an invoice. Those of one kind and address are done in their order.
+/// A background task for an invoice. Tasks with the same kind and destination run in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceTask")]
 pub struct Task {
-    /// The id that the other side sees in every attempt.
+    /// The id that the receiver sees, which is the same for every attempt.
     pub id: String,
-    /// Its state.
+    /// The state.
     pub state: TaskState,
-    /// The work.
+    /// The action to perform.
     pub work: Work,
-    /// The number of times that it was put off.
+    /// The number of times the task was postponed.
     pub delays: u32,
-    /// The time at which it was last put into the outbox, or made.
+    /// The time at which the task was created or last added to the outbox.
     #[serde(with = "holdfast_api::time::instant")]
     #[schemars(with = "String", extend("format" = "date-time"))]
     pub since: u64,
-    /// The reason why it waits, has failed, or has ended without its effect.
+    /// The reason why the task is waiting, has failed, or ended without effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -31,17 +31,17 @@ pub struct Task {
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "InvoiceTaskState")]
 pub enum TaskState {
-    /// It is behind an earlier one.
+    /// Queued behind an earlier task.
     Queued,
-    /// It is in the outbox.
+    /// In the outbox.
     Running,
-    /// It has not worked, and will be tried again.
+    /// Waiting for a retry after a failed attempt.
     Waiting,
-    /// It is an entry, and waits until the cluster has a ledger.
+    /// A ledger entry that is held until the cluster has a ledger.
     Held,
-    /// It is done. If it has a reason, it was declined or dropped.
+    /// Finished. If it has a reason, it was declined or dropped.
     Done,
-    /// It was given up, and is kept for `retry` or `drop-tasks`.
+    /// No longer retried automatically; kept for `retry` or `drop-tasks`.
     Failed,
 }
 
@@ -52,24 +52,24 @@ impl TaskState {
     }
 }
 
-/// The work of a task.
+/// The action that a task performs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "InvoiceWork")]
 pub enum Work {
     /// Books an entry in the ledger.
     Entry(Entry),
-    /// Mails the invoice or a reminder.
+    /// Emails the invoice or a reminder.
     Mail(Mail),
     /// Posts an event to a webhook.
     Webhook {
-        /// The id of the webhook.
+        /// The webhook id.
         webhook: String,
-        /// The JSON to post. It is dropped once it is delivered.
+        /// The JSON body to post. It is removed after delivery.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         body: String,
     },
-    /// Charges the customer at the payment provider.
+    /// Charges the customer through the payment provider.
     Charge(Charge),
 }
 
@@ -77,10 +77,10 @@ impl Work {
     /// Says in a few words what it is.
     pub fn name(&self) -> String {
         match self {
-            Work::Entry(_) => "entry in the ledger".to_owned(),
+            Work::Entry(_) => "ledger entry".to_owned(),
             Work::Mail(Mail { to, reminder: None }) => format!("mail to {}", to.join(", ")),
             Work::Mail(Mail { to, .. }) => format!("reminder to {}", to.join(", ")),
-            Work::Webhook { webhook, .. } => format!("call of webhook `{webhook}`"),
+            Work::Webhook { webhook, .. } => format!("call to webhook `{webhook}`"),
             Work::Charge(charge) => format!("charge of {}", charge.currency.show(charge.amount)),
         }
     }
@@ -90,30 +90,30 @@ impl Work {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceEntry")]
 pub struct Entry {
-    /// Its day in the books.
+    /// The accounting date.
     pub date: Date,
-    /// A text that says what happened.
+    /// The description.
     pub description: String,
-    /// The id of the customer.
+    /// The customer id.
     pub customer: String,
-    /// The currency. Its number is that of the accounts' ledger.
+    /// The currency. Its numeric code is the ledger number of the accounts.
     pub currency: Currency,
     /// The amounts by account: debits are positive and credits negative.
     pub postings: BTreeMap<String, i64>,
 }
 
-/// A mail to the customer.
+/// An email to the customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceMail")]
 pub struct Mail {
-    /// The addresses.
+    /// The recipient addresses.
     pub to: Vec<String>,
-    /// The number of the reminder, if it is one.
+    /// The reminder number, if the email is a reminder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminder: Option<u32>,
 }
 
-/// A charge at the payment provider.
+/// A charge through the payment provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceCharge")]
 pub struct Charge {
@@ -121,12 +121,12 @@ pub struct Charge {
     pub amount: i64,
     /// The currency.
     pub currency: Currency,
-    /// The provider's id of the customer.
+    /// The provider's customer id.
     pub customer: String,
-    /// The provider's id of the payment method.
+    /// The provider's payment method id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub method: Option<String>,
-    /// The provider's id of the charge. No money moves before it stands here.
+    /// The provider's charge id. The customer is not charged until it is recorded here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub intent: Option<String>,
 }

@@ -250,7 +250,7 @@ impl Hands {
                 task = task.id,
                 work = task.work.name(),
                 why,
-                "a task of an invoice has not worked"
+                "invoice task failed"
             );
         }
         Ok(match (report, task.work) {

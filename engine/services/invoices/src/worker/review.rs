@@ -58,7 +58,7 @@ impl Task for Review {
                 let entries = proposed.outcome.map_err(Refusal::words)?.done;
                 tracing::warn!(
                     entries,
-                    "the ledger lacks entries of invoices, as after a restore: the last ones are booked again"
+                    "the ledger is missing invoice entries, possibly after a restore: rebooking the most recent ones"
                 );
             }
             Ok(Next::OnWakeup)

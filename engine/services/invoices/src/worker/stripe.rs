@@ -279,13 +279,13 @@ pub(crate) fn check_signature(
     let seconds = values("t=")
         .next()
         .and_then(|seconds| seconds.parse::<u64>().ok())
-        .ok_or("it has no Stripe-Signature")?;
+        .ok_or("the Stripe-Signature header is missing or invalid")?;
     let (key, text) = signed(secret, seconds, body);
     let mut tags = values("v1=").filter_map(|tag| HEXLOWER.decode(tag.as_bytes()).ok());
     match tags.any(|tag| hmac::verify(&key, &text, &tag).is_ok()) {
-        false => Err("it is not signed with invoices.stripe_webhook_secret"),
+        false => Err("the signature does not match invoices.stripe_webhook_secret"),
         true if seconds.abs_diff(now) > TOLERANCE => {
-            Err("it was not signed within five minutes of this node's clock")
+            Err("the signature timestamp is not within five minutes of this node's clock")
         }
         true => Ok(()),
     }

@@ -106,7 +106,7 @@ impl Accounts {
     pub(crate) fn assert_balanced(&self) {
         assert!(
             self.is_balanced(),
-            "money appeared or vanished: debits less credits are {} posted and {} pending",
+            "the ledger is out of balance: debits minus credits are {} posted and {} pending",
             self.differences.posted.cast_signed(),
             self.differences.pending.cast_signed()
         );

@@ -82,7 +82,7 @@ impl<H: History> Ledger<H> {
         assert_transfer(&transfer, debit, credit);
         assert!(
             timestamp > self.newest_transfer,
-            "an event is later than every transfer before it: {timestamp} after {}",
+            "an event must be later than every preceding transfer: {timestamp} after {}",
             self.newest_transfer
         );
 

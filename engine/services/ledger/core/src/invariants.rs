@@ -7,7 +7,7 @@ use crate::{Account, Transfer};
 pub(crate) fn assert_transfer(transfer: &Transfer, debit: &Account, credit: &Account) {
     assert!(
         debit.id != credit.id && debit.ledger == credit.ledger,
-        "money moves between two accounts of one ledger: {transfer:?}, {debit:?}, {credit:?}"
+        "a transfer must be between two different accounts of the same ledger: {transfer:?}, {debit:?}, {credit:?}"
     );
     assert!(
         !debit.has(Account::DEBITS_MUST_NOT_EXCEED_CREDITS)
@@ -50,14 +50,14 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "debits less credits are -5 posted and 0 pending")]
+    #[should_panic(expected = "debits minus credits are -5 posted and 0 pending")]
     fn a_credit_without_a_debit_panics() {
         let mut ledger = corrupted(|debit| debit.credits_posted = 5, |_| ());
         ledger.create_transfers(3, &[]);
     }
 
     #[test]
-    #[should_panic(expected = "money moves between two accounts of one ledger")]
+    #[should_panic(expected = "a transfer must be between two different accounts of the same ledger")]
     fn a_transfer_between_ledgers_panics() {
         let mut ledger = corrupted(|_| (), |credit| credit.ledger = 2);
         ledger.record([0, 1], Transfer::default(), 3);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "later than every transfer before it: 3 after 3")]
+    #[should_panic(expected = "later than every preceding transfer: 3 after 3")]
     fn a_repeated_timestamp_panics() {
         let mut ledger = corrupted(|_| (), |_| ());
         ledger.newest_transfer = 3;

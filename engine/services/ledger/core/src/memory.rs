@@ -198,7 +198,7 @@ impl Memory {
 /// The place of a value that is added to a list with `length` others.
 #[inline]
 fn next(length: usize) -> u32 {
-    assert!(length < SECOND as usize, "a place has 31 bits");
+    assert!(length < SECOND as usize, "an index must fit in 31 bits");
     length as u32
 }
 

@@ -82,7 +82,7 @@ macro_rules! record {
         impl $crate::records::Field for $name {
             const SIZE: usize = {
                 let size = 0 $(+ <$type as $crate::records::Field>::SIZE)*;
-                assert!(size == $size, "the fields fill the record");
+                assert!(size == $size, "the field sizes must add up to the record size");
                 size
             };
 

@@ -16,7 +16,7 @@ impl Reservations {
     pub(crate) fn open(&mut self, transfer: Transfer) {
         self.due.extend(due(&transfer));
         let before = self.open.insert(transfer.id, transfer);
-        assert!(before.is_none(), "one id would reserve two amounts");
+        assert!(before.is_none(), "duplicate pending transfer id");
     }
 
     /// Removes a reservation.

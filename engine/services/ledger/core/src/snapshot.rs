@@ -15,16 +15,16 @@ const LIMITED: [u8; 8] = *b"HFLEDGR2";
 /// The first bytes of a history.
 const HISTORY: [u8; 8] = *b"HFLEDGH1";
 
-const OTHER_START: &str = "it does not start as this version writes it";
+const OTHER_START: &str = "unrecognized header for this version";
 
 /// The reason why a state cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The source fails or ends early.
-    #[error("the state of the ledger cannot be read: {0}")]
+    #[error("cannot read the ledger state: {0}")]
     Io(#[from] io::Error),
     /// The bytes are not what a ledger wrote.
-    #[error("the state of the ledger is damaged: {0}")]
+    #[error("the ledger state is corrupt: {0}")]
     Damaged(&'static str),
 }
 
@@ -90,29 +90,29 @@ impl<H: History> Ledger<H> {
         ledger.newest_transfer = take(source)?;
         for_each(source, |account: Account| {
             let is_known = ledger.accounts.get(account.id).is_some();
-            check(!is_known, "two accounts have one id")?;
+            check(!is_known, "duplicate account id")?;
             ledger.accounts.add(account);
             Ok(())
         })?;
         for_each(source, |transfer: Transfer| {
             let is_known = ledger.reservations.get(transfer.id).is_some();
-            check(!is_known, "two reservations have one id")?;
+            check(!is_known, "duplicate pending transfer id")?;
             ledger.reservations.open(transfer);
             Ok(())
         })?;
         if start == LIMITED {
             for_each(source, |limits: BalanceLimits| {
-                check(ledger.limit(limits), "an account with limits is not there")
+                check(ledger.limit(limits), "balance limits refer to an unknown account")
             })?;
         }
         let digest: u64 = take(source)?;
         check(
             digest == ledger.digest(),
-            "its checksum is wrong, or it belongs to another history",
+            "checksum mismatch, or the state belongs to a different history",
         )?;
         check(
             ledger.accounts.is_balanced(),
-            "debits are not equal to credits",
+            "debits do not equal credits",
         )?;
         ledger.accounts.finish();
         Ok(ledger)
@@ -176,7 +176,7 @@ impl Memory {
         let digest: u64 = take(source)?;
         check(
             digest == memory.digest(),
-            "the checksum of its history is wrong",
+            "history checksum mismatch",
         )?;
         Ok(memory)
     }
@@ -186,7 +186,7 @@ impl Memory {
         let accounts = self.accounts.len();
         loop {
             let length = take::<u32>(source)? as usize;
-            check(length <= MAX_CHUNK, "a part of its history is too long")?;
+            check(length <= MAX_CHUNK, "a history chunk is too long")?;
             if length == 0 {
                 return Ok(());
             }
@@ -195,13 +195,13 @@ impl Memory {
             let mut rest = &chunk[..];
             while !rest.is_empty() {
                 let first = Packed::first(rest);
-                let (event, others) = first.ok_or(ReadError::Damaged("an event ends early"))?;
+                let (event, others) = first.ok_or(ReadError::Damaged("an event is truncated"))?;
                 rest = others;
                 let event = event.unpack(|number| self.account(number));
                 let numbers = event.debit_account_number.max(event.credit_account_number);
                 check(
                     (numbers as usize) < accounts,
-                    "an event has an unknown account",
+                    "an event refers to an unknown account",
                 )?;
                 self.append(&event);
             }
@@ -228,7 +228,7 @@ fn for_each<T: Field>(
 ) -> Result<(), ReadError> {
     let count: u64 = take(source)?;
     let length = count.checked_mul(T::SIZE as u64);
-    let length = length.ok_or(ReadError::Damaged("a number of values is too large"))?;
+    let length = length.ok_or(ReadError::Damaged("an element count is too large"))?;
     let mut values = BufReader::new(source.take(length));
     for _ in 0..count {
         add(take(&mut values)?)?;

@@ -25,7 +25,7 @@ impl AccountName {
     pub fn parse(text: &str) -> Result<AccountName, &'static str> {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         if is_number && text.parse::<u128>().is_err() {
-            return Err("an account's number is less than 2^128");
+            return Err("an account number must be less than 2^128");
         }
         let starts_well = text.starts_with(char::is_alphanumeric) && !text.ends_with(' ');
         let is_bad = |letter: char| {
@@ -37,8 +37,8 @@ impl AccountName {
             && !text.contains(is_bad)
             && text.chars().count() <= MAX_LETTERS;
         is_good.then(|| AccountName(text.to_owned())).ok_or(
-            "an account is a number, or a name such as assets:bank. A name begins with a letter or a digit, has at most 200 letters, \
-             none of = ; \", and only single, ordinary spaces",
+            "an account must be a number, or a name such as assets:bank. A name must begin with a letter or a digit, \
+             have at most 200 characters, not contain = ; or \", and use only single, ordinary spaces",
         )
     }
 
@@ -83,7 +83,7 @@ impl<'de> Deserialize<'de> for AccountName {
             type Value = AccountName;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the number or the name of an account")
+                f.write_str("an account number or name")
             }
 
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<AccountName, E> {

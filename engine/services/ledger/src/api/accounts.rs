@@ -29,16 +29,16 @@ use std::fmt;
 /// The most accounts of a page.
 const PAGE: usize = 1_000;
 
-/// A limit on an account's balance, as its type has it.
+/// A constraint on an account's balance. The sign of the balance depends on the account type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum BalanceRule {
-    /// None: it may owe, and may be owed.
+    /// No constraint: the balance may be positive or negative.
     #[default]
     Any,
-    /// Its balance never falls below 0, as a customer's money or a bank account.
+    /// The balance never falls below 0, as for customer funds or a bank account.
     NoOverdraft,
-    /// Its balance never rises above 0.
+    /// The balance never rises above 0.
     NoOverpayment,
 }
 
@@ -66,30 +66,31 @@ impl BalanceRule {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OpenRequest {
-    /// Its id: a number that no other account has, or a name such as `assets:bank`.
+    /// The account id: a unique number, or a name such as `assets:bank`.
     pub id: AccountName,
     /// A name for an account whose id is a number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<AccountName>,
-    /// Its type in reports. Without it, the first part of its name decides, such as `assets` or `expenses`.
+    /// The account type for reports. By default, it is derived from the first segment of the name, such as `assets` or
+    /// `expenses`.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub class: Option<Class>,
-    /// The ledger, such as a currency. Transfers are possible between accounts of the same one.
+    /// The ledger, such as a currency. Transfers are possible only between accounts of the same ledger.
     #[serde(default = "first_ledger")]
     pub ledger: u32,
-    /// The client's number for the kind of account.
+    /// A client-defined code for the kind of account.
     #[serde(default = "first_code")]
     pub code: u16,
-    /// The limit on its balance.
+    /// The balance constraint.
     #[serde(default)]
     pub rule: BalanceRule,
-    /// Any value of the client's.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub user_data_128: Number,
-    /// Any value of the client's.
+    /// Client-defined data.
     #[serde(default)]
     pub user_data_64: u64,
-    /// Any value of the client's.
+    /// Client-defined data.
     #[serde(default)]
     pub user_data_32: u32,
 }
@@ -97,51 +98,51 @@ pub struct OpenRequest {
 /// An account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AccountReply {
-    /// Its id.
+    /// The account id.
     pub id: Number,
-    /// Its name, if it has one.
+    /// The account name, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Its type in reports, if it has one.
+    /// The account type for reports, if any.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub class: Option<Class>,
-    /// Credits less debits, both posted. For an asset or an expense it is the other way round: debits less credits.
+    /// Posted credits minus posted debits; for an asset or expense account, debits minus credits.
     pub balance: String,
-    /// The sum of its debits.
+    /// The sum of posted debits.
     pub debits_posted: Number,
-    /// The sum of its credits.
+    /// The sum of posted credits.
     pub credits_posted: Number,
-    /// Debits that are reserved.
+    /// The sum of pending debits.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub debits_pending: Number,
-    /// Credits that are reserved.
+    /// The sum of pending credits.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub credits_pending: Number,
-    /// Its ledger.
+    /// The ledger.
     pub ledger: u32,
-    /// The client's number for the kind of account.
+    /// The client-defined code for the kind of account.
     pub code: u16,
-    /// The limit on its balance.
+    /// The balance constraint.
     pub rule: BalanceRule,
-    /// The lowest balance that it may have.
+    /// The minimum allowed balance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub floor: Option<Signed>,
-    /// The highest balance that it may have.
+    /// The maximum allowed balance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ceiling: Option<Signed>,
-    /// True if it takes no transfers any more.
+    /// Whether the account is closed to new transfers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_closed: bool,
-    /// The client's value.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub user_data_128: Number,
-    /// The client's value.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "is_none")]
     pub user_data_64: u64,
-    /// The client's value.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "is_none_32")]
     pub user_data_32: u32,
-    /// When it was opened.
+    /// The time at which the account was opened.
     #[schemars(extend("format" = "date-time"))]
     pub opened_at: String,
 }
@@ -198,14 +199,14 @@ impl OpenRequest {
     async fn names(&self, asked: &Asked<'_>) -> Result<(u128, Option<&str>), Problem> {
         let name = match (self.id.number(), &self.name) {
             (None, Some(_)) => {
-                let why = "`name` is for an account whose id is a number";
+                let why = "`name` is allowed only for an account whose id is a number";
                 return Err(Problem::bad_request(why));
             }
             (Some(_), Some(name)) if name.number().is_some() => {
                 return Err(Problem::bad_request("`name` must not be a number"));
             }
             (Some(_), None) if self.class.is_some() => {
-                let why = "an account with a `type` needs a `name`, too";
+                let why = "an account with a `type` also needs a `name`";
                 return Err(Problem::bad_request(why));
             }
             (Some(_), name) => name.as_ref(),
@@ -239,7 +240,7 @@ async fn check_name(
     match limits.await? == BalanceLimits::none(id) {
         true => Ok(()),
         false => {
-            let why = "it has limits from before it had a type: take them off with `limit`, and set them again afterwards";
+            let why = "its balance limits were set before it had a type: remove them with `limit`, and set them again afterwards";
             Err(Problem::new(
                 P::WrongStatus,
                 format!("`{name}` was refused: {why}"),
@@ -256,7 +257,7 @@ operations! {
             "ledgerOpen",
             WRITES,
             "Open an account",
-            Reply::json::<AccountReply>("The account, new or as it was opened before."),
+            Reply::json::<AccountReply>("The new or existing account."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -268,7 +269,7 @@ operations! {
         Operation::read::<Self>(
             "ledgerAccount",
             READS,
-            "Read an account, with its balance now or at any time",
+            "Show an account with its current or historical balance",
             "The account.",
         )
         .refusing(OF_READS)
@@ -279,7 +280,7 @@ operations! {
         Operation::read::<Self>(
             "ledgerAccounts",
             READS,
-            "List the accounts with their balances",
+            "List accounts with their balances",
             "A page of accounts.",
         )
         .refusing(OF_READS)
@@ -326,17 +327,17 @@ async fn open(asked: Asked<'_>, request: OpenRequest) -> HandlerResult<AccountRe
         .map(Answer::from)
 }
 
-/// Names an account.
+/// Identifies an account.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AccountRequest {
-    /// Its number or its name.
+    /// The account number or name.
     pub id: AccountName,
-    /// Tells the posted sums as they were at this time. A date is its beginning in UTC.
+    /// Returns the posted totals as of this time. A date means 00:00 UTC.
     #[schemars(extend("format" = "date-time"))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -414,12 +415,12 @@ async fn get_account(asked: Asked<'_>, request: AccountRequest) -> HandlerResult
 }
 
 list_request! {
-    /// Asks for accounts.
+    /// A request to list accounts.
     pub struct AccountsRequest {
-        /// Only those of this ledger; 0 for all.
+        /// Filters by ledger; 0 for all.
         #[serde(default)]
         pub ledger: u32,
-        /// Only those with this code; 0 for all.
+        /// Filters by code; 0 for all.
         #[serde(default)]
         pub code: u16,
     }
@@ -428,7 +429,7 @@ list_request! {
 /// A page of accounts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AccountsReply {
-    /// The accounts, the first opened first.
+    /// The accounts, oldest first.
     pub accounts: Vec<AccountReply>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

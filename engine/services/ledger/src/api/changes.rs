@@ -19,9 +19,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 list_request! {
-    /// Asks for the transfers of all accounts.
+    /// A request for the change feed: the transfers of all accounts.
     pub struct ChangesRequest {
-        /// Only what happened after this time, to the nanosecond: the `at` of the last change that the client knows.
+        /// Lists only changes after this time, with nanosecond precision. Pass the `at` of the last change received.
         #[schemars(extend("format" = "date-time"))]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub after: Option<String>,
@@ -31,20 +31,20 @@ list_request! {
 /// A page of changes.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChangesReply {
-    /// The changes, the oldest first.
+    /// The changes, oldest first.
     pub changes: Vec<ChangeReply>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// A transfer, or the end of a reservation that ran out.
+/// A transfer, or the expiry of a reservation.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChangeReply {
-    /// Its time. No two changes have the same.
+    /// The time of the change. It is unique.
     #[schemars(extend("format" = "date-time"))]
     pub at: String,
-    /// True if the transfer is a reservation that ran out.
+    /// Whether the change is the expiry of a reservation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ran_out: bool,
     /// The transfer.
@@ -60,12 +60,12 @@ impl Position for ChangePosition {
 }
 
 operations! {
-    /// Lists the transfers of all accounts in their order, so that another system can follow the ledger.
+    /// Lists the transfers of all accounts in order, as a change feed for other systems.
     Changes: ChangesRequest => ChangesReply, at Transfers::PATH, by changes,
         Operation::read::<Self>(
             "ledgerChanges",
             READS,
-            "List the transfers of all accounts in their order, also after a time",
+            "List the transfers of all accounts in order, optionally after a given time",
             "A page of changes.",
         )
         .refusing(OF_READS)
@@ -108,7 +108,7 @@ fn show_changes(reply: &ChangesReply) -> String {
         } = &one.transfer;
         let [debit, credit] = one.transfer.accounts();
         let kind = match (one.ran_out, kind) {
-            (true, _) => "ran out",
+            (true, _) => "expired",
             (false, TransferKind::Final) => "",
             (false, TransferKind::Pending) => "reserved",
             (false, TransferKind::Post) => "posted",

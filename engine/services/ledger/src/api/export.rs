@@ -17,14 +17,14 @@ use std::{
     fmt::Write as _,
 };
 
-/// A program for plain-text accounting.
+/// A plain-text accounting format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ExportFormat {
-    /// hledger, and others that read ledger's format.
+    /// The format of hledger and other ledger-compatible tools.
     #[default]
     Hledger,
-    /// beancount.
+    /// The beancount format.
     Beancount,
 }
 

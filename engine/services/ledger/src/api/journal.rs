@@ -23,13 +23,13 @@ const PAGE: usize = 1_000;
 const READ: usize = 2 * MAX_PARTS;
 
 list_request! {
-    /// Asks for the journal.
+    /// A request to read the journal.
     pub struct JournalRequest {
-        /// Only what was booked from this time on. A date is its beginning in UTC.
+        /// Lists only transactions booked at or after this time. A date means 00:00 UTC.
         #[schemars(extend("format" = "date-time"))]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub from: Option<String>,
-        /// Only what was booked before this time.
+        /// Lists only transactions booked before this time.
         #[schemars(extend("format" = "date-time"))]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub until: Option<String>,
@@ -39,7 +39,7 @@ list_request! {
 /// A page of the journal.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct JournalReply {
-    /// The transactions, in the order in which they were booked.
+    /// The transactions, in booking order.
     pub transactions: Vec<TransactionReply>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -124,20 +124,20 @@ operations! {
         Operation::read::<Self>(
             "ledgerJournal",
             READS,
-            "List everything that was booked, in its order",
+            "List all transactions in booking order",
             "A page of the journal.",
         )
         .refusing(OF_READS)
         .verb("journal", &[]),
         show: show_journal;
 
-    /// Writes the journal as a file for plain-text accounting.
+    /// Exports the journal in a plain-text accounting format.
     ExportJournal: ExportRequest => ExportReply, at "/v1/ledger/export", by export_journal,
         Operation::read::<Self>(
             "ledgerExport",
             READS,
-            "Write the journal as a file for hledger or beancount, with the balances for them to check",
-            "A part of the file.",
+            "Export the journal for hledger or beancount, with balance assertions",
+            "A chunk of the file.",
         )
         .refusing(OF_READS)
         .verb("export", &[]),
@@ -165,21 +165,21 @@ fn show_journal(reply: &JournalReply) -> String {
     texts.collect()
 }
 
-/// Asks for the journal as a file.
+/// A request to export the journal.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExportRequest {
-    /// The program that reads the file.
+    /// The output format.
     pub format: ExportFormat,
-    /// Go on from there: the `next` of the page before.
+    /// The cursor to continue from: the `next` of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }
 
-/// A part of the file.
+/// A chunk of the exported file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ExportReply {
-    /// The text. The whole file is the texts of all pages behind each other.
+    /// The text. Concatenate the texts of all pages to get the whole file.
     pub text: String,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

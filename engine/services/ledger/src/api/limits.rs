@@ -21,16 +21,16 @@ use serde::{Deserialize, Serialize};
 /// The data version that brought limits of single accounts.
 const SINCE: u32 = 4;
 
-/// The limits of an account's balance from now on.
+/// The new balance limits of an account.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LimitRequest {
-    /// The account: its number or its name.
+    /// The account number or name.
     pub id: AccountName,
-    /// The lowest balance that it may have, such as -50000 for a credit line. Reserved amounts count. Without it, there is none.
+    /// The minimum balance, such as -50000 for a credit line. Reserved amounts count toward it. Omit for no minimum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub floor: Option<Signed>,
-    /// The highest balance that it may have. Without it, there is none.
+    /// The maximum balance. Omit for no maximum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ceiling: Option<Signed>,
 }
@@ -55,15 +55,15 @@ pub(super) fn told(
 }
 
 operations! {
-    /// Limits the balance of an account.
+    /// Sets the balance limits of an account.
     Limit: LimitRequest => AccountReply, at "/v1/ledger/accounts/{id}/limits", by limit,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerLimit",
             WRITES,
-            "Set a floor and a ceiling for the balance of an account, in place of those before",
+            "Set the minimum and maximum balance of an account, replacing the previous limits",
             Reply::json::<AccountReply>(
-                "The account. Its balance can be beyond a new limit, and then only comes nearer.",
+                "The account. If its balance is already outside a new limit, it can only move toward that limit.",
             ),
         )
         .taking(&[])

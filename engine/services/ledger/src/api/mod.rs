@@ -60,8 +60,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "ledger",
-    about: "Double-entry bookkeeping: accounts, and transfers between them that are final. Amounts are whole numbers of the smallest \
-            unit, such as cents. Ids are chosen by the client, so that a request which is sent again has no second effect.",
+    about: "Double-entry bookkeeping: accounts, and immutable transfers between them. Amounts are integers in minor units, \
+     such as cents. The client chooses the ids, so requests are idempotent.",
     paths: typed_paths!("ledger":
         Accounts;
         GetAccount, Open;
@@ -113,7 +113,7 @@ fn first_code() -> u16 {
 fn ledger<'a>(asked: &'a Asked<'_>) -> Result<&'a LedgerHandle, Problem> {
     let ledger = asked.parts.get::<LedgerHandle>().ok_or_else(|| {
         let detail =
-            "this node keeps no ledger: its configuration does not say `ledger.enabled = true`";
+            "the ledger is disabled on this node: set `ledger.enabled = true`";
         Problem::new(P::NotFound, detail)
     })?;
     match ledger.fault() {
@@ -176,7 +176,7 @@ fn refused(what: &str, status: &str) -> Problem {
         "debit_account_not_found" => "there is no such debit account",
         "credit_account_not_found" => "there is no such credit account",
         "id_must_not_be_int_max" => "`id` must be less than 2^128 - 1",
-        "timeout_reserved_for_pending_transfer" => "`expires_after` is for the kind `pending`",
+        "timeout_reserved_for_pending_transfer" => "`expires_after` is allowed only for the kind `pending`",
         "exists_with_different_timeout" => "its id has been used with another `expires_after`",
         // The flags hold the kind, and the chain of an order that is made as a whole.
         "exists_with_different_flags" => {

@@ -35,8 +35,8 @@ impl<'de> Deserialize<'de> for Number {
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str(
-                    "a whole number: as text up to 2^128 - 1, or as a JSON number up to 2^64 - 1. An amount is in the smallest \
-                     unit: 11900 for 119.00",
+                    "an integer: a string up to 2^128 - 1, or a JSON number up to 2^64 - 1. Amounts are in minor \
+                     units: 11900 for 119.00",
                 )
             }
 
@@ -77,7 +77,7 @@ impl<'de> Deserialize<'de> for Signed {
             type Value = Signed;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a whole number of up to 38 digits")
+                f.write_str("an integer of up to 38 digits")
             }
 
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<Signed, E> {

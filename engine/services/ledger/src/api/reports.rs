@@ -61,7 +61,7 @@ async fn books(
     let sums = sums(asked, ledger.unwrap_or(0), end).await?;
     let ledgers: BTreeSet<u32> = sums.accounts.iter().map(|one| one.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {
-        let why = format!("`ledger` must say which one: there are {ledgers:?}");
+        let why = format!("`ledger` is required because there are several: {ledgers:?}");
         return Err(Problem::bad_request(why));
     }
     let told = tables(asked, Consistency::Linearizable, move |reader| {
@@ -74,7 +74,7 @@ async fn books(
     });
     let (names, moved, closed_until): (BTreeMap<u128, Named>, Vec<Moved>, _) = told.await?;
     if moved.len() > MAX_MOVED {
-        let why = format!("more than {MAX_MOVED} transactions have dates of their own");
+        let why = format!("more than {MAX_MOVED} transactions have an explicit accounting date");
         return Err(Problem::new(P::TooLarge, why));
     }
     let moves = moves(asked, &sums, until, with_endings, moved).await?;
@@ -142,28 +142,28 @@ async fn moves(
     Ok(moves)
 }
 
-/// Asks for a report at a date.
+/// A request for a report as of a date.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReportRequest {
-    /// The last day that counts, such as 2027-01-31. Without it, everything that is booked counts.
+    /// The last date to include, such as 2027-01-31. By default, all booked transactions are included.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub date: Option<String>,
-    /// The ledger, such as a currency. It can be left out if there is only one.
+    /// The ledger, such as a currency. Optional if there is only one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ledger: Option<u32>,
 }
 
-/// All accounts with their balances. The sums of both sides are equal.
+/// A trial balance: all accounts with their balances. Total debits equal total credits.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TrialBalanceReply {
     /// The accounts.
     pub accounts: Vec<TrialBalanceLine>,
-    /// The sum of all balances on the debit side.
+    /// The total of all debit balances.
     pub debit: Number,
-    /// The sum of all balances on the credit side.
+    /// The total of all credit balances.
     pub credit: Number,
-    /// The last day of the last closed period.
+    /// The last day of the most recently closed period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closed_until: Option<String>,
 }
@@ -171,14 +171,14 @@ pub struct TrialBalanceReply {
 /// An account in a trial balance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TrialBalanceLine {
-    /// Its name, or its number.
+    /// The account name or number.
     pub account: String,
-    /// Its type.
+    /// The account type.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub class: Option<Class>,
-    /// The balance, if debits are larger.
+    /// The debit balance, if debits exceed credits.
     pub debit: Number,
-    /// The balance, if credits are larger.
+    /// The credit balance, if credits exceed debits.
     pub credit: Number,
 }
 
@@ -204,7 +204,7 @@ operations! {
         Operation::read::<Self>(
             "ledgerTrialBalance",
             READS,
-            "List all accounts with their balances, and the sums of both sides",
+            "Show the trial balance",
             "The trial balance.",
         )
         .refusing(OF_READS)
@@ -216,7 +216,7 @@ operations! {
         Operation::read::<Self>(
             "ledgerBalanceSheet",
             READS,
-            "Tell what is owned, what is owed, and the owners' part",
+            "Show the balance sheet",
             "The balance sheet.",
         )
         .refusing(OF_READS)
@@ -228,25 +228,25 @@ operations! {
         Operation::read::<Self>(
             "ledgerIncomeStatement",
             READS,
-            "Tell the income and the expenses of a time",
+            "Show the income statement for a period",
             "The income statement.",
         )
         .refusing(OF_READS)
         .verb("income-statement", &[]),
         show: show_income;
 
-    /// Closes the books up to a day.
+    /// Closes the books through a date.
     Close: CloseRequest => CloseReply, at "/v1/ledger/periods/{date}", by close,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerClose",
             WRITES,
-            "Close the books up to a day for good: no other transaction can have a date until then",
+            "Permanently close the books through a date; new transactions must have a later date",
             Reply::json::<CloseReply>("The books are closed."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
-        .with_body::<Self>("The account that takes the income of the period.")
+        .with_body::<Self>("The equity account that receives the net income of the period.")
         .verb("close", &[]);
 }
 
@@ -300,21 +300,21 @@ fn show_trial_balance(reply: &TrialBalanceReply) -> String {
     table(&rows)
 }
 
-/// Accounts of one type, with their sum.
+/// The accounts of one type and their total.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Section {
     /// The accounts.
     pub accounts: Vec<SectionLine>,
-    /// The sum of their amounts.
+    /// The total of their amounts.
     pub total: String,
 }
 
 /// An account in a section.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SectionLine {
-    /// Its name, or its number.
+    /// The account name or number.
     pub account: String,
-    /// Its amount. It is negative if the balance is on the other side than is usual for its type.
+    /// The amount. Negative if the balance is opposite to the normal balance of the account type.
     pub amount: String,
 }
 
@@ -355,16 +355,16 @@ fn totals<'l>(lines: impl Iterator<Item = &'l Line>) -> (u128, u128) {
     })
 }
 
-/// A balance sheet. Assets are equal to all others together.
+/// A balance sheet. Assets equal the sum of all other sections.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BalanceSheetReply {
-    /// Things that are owned.
+    /// Assets.
     pub assets: Section,
-    /// Debts.
+    /// Liabilities.
     pub liabilities: Section,
-    /// The owners' part.
+    /// Equity.
     pub equity: Section,
-    /// Income less expenses of periods that are not ended.
+    /// The net income of periods that have not been closed to equity.
     pub earnings: String,
     /// Accounts without a type.
     pub others: Section,
@@ -398,31 +398,31 @@ fn show_balance_sheet(reply: &BalanceSheetReply) -> String {
     table(&rows)
 }
 
-/// Asks for the income and the expenses of a time.
+/// A request for the income statement of a period.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct IncomeRequest {
-    /// The first day that counts, such as 2027-01-01.
+    /// The first date to include, such as 2027-01-01.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The last day that counts, such as 2027-01-31.
+    /// The last date to include, such as 2027-01-31.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// The ledger, such as a currency. It can be left out if there is only one.
+    /// The ledger, such as a currency. Optional if there is only one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ledger: Option<u32>,
 }
 
-/// The income and the expenses of a time.
+/// An income statement.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IncomeReply {
     /// The income.
     pub income: Section,
     /// The expenses.
     pub expenses: Section,
-    /// Income less expenses.
+    /// The net income: income minus expenses.
     pub net: String,
-    /// Accounts without a type. They are not in the net income.
+    /// Accounts without a type. They are excluded from the net income.
     pub others: Section,
 }
 
@@ -468,14 +468,14 @@ fn show_income(reply: &IncomeReply) -> String {
     table(&rows)
 }
 
-/// Closes the books.
+/// A request to close the books.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CloseRequest {
     /// The last day of the period, such as 2026-12-31.
     pub date: String,
-    /// The account of equity that takes the income and the expenses of the period, such as `equity:retained earnings`. Without it, no
-    /// transaction is booked.
+    /// The equity account that receives the income and expenses of the period, such as `equity:retained earnings`. If
+    /// omitted, no closing entry is booked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub into: Option<AccountName>,
 }
@@ -486,7 +486,7 @@ pub struct CloseReply {
     /// The last closed day.
     #[schemars(extend("format" = "date"))]
     pub closed_until: String,
-    /// The transaction that has ended it. None if income and expenses had ended before.
+    /// The closing entry. Absent if the income and expense accounts were already closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction: Option<String>,
 }
@@ -506,7 +506,7 @@ async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseRe
             });
             let class = named.await?.remove(&id).and_then(|named| named.class);
             if class != Some(Class::Equity) {
-                let why = format!("`into` must be an account of equity, and `{name}` is none");
+                let why = format!("`into` must be an equity account, and `{name}` is not");
                 return Err(Problem::bad_request(why));
             }
             Some(found)
@@ -578,7 +578,7 @@ async fn end_period(
             Err(cause) => return Err(refused_cause(asked, &name, &cause).await),
         }
     }
-    let why = format!("the end of {} was tried {MAX_ENDINGS} times", date(last));
+    let why = format!("could not book the closing entry for {} after {MAX_ENDINGS} attempts", date(last));
     Err(Problem::new(P::WrongStatus, why))
 }
 

@@ -22,7 +22,7 @@ const PAGE: usize = 1_000;
 /// A page of open reservations.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReservationsReply {
-    /// The transfers that made them, in order of their ids.
+    /// The pending transfers, ordered by id.
     pub reservations: Vec<TransferReply>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,7 +43,7 @@ operations! {
         Operation::read::<Self>(
             "ledgerReservations",
             READS,
-            "List the amounts that are reserved, and neither posted nor voided",
+            "List open reservations: pending transfers that are neither posted nor voided",
             "A page of reservations.",
         )
         .refusing(OF_READS)

@@ -21,15 +21,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 list_request! {
-    /// Asks for an account's statement.
+    /// A request for an account statement.
     pub struct StatementRequest {
-        /// The account: its number or its name.
+        /// The account number or name.
         pub id: AccountName,
-        /// Only transfers from this time on. A date is its beginning in UTC.
+        /// Lists only transfers at or after this time. A date means 00:00 UTC.
         #[schemars(extend("format" = "date-time"))]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub from: Option<String>,
-        /// Only transfers before this time. A date is its beginning in UTC, so that its own transfers are left out.
+        /// Lists only transfers before this time. A date means 00:00 UTC, so transfers on that date are excluded.
         #[schemars(extend("format" = "date-time"))]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub until: Option<String>,
@@ -39,40 +39,40 @@ list_request! {
 /// A page of a statement.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StatementReply {
-    /// The account's transfers, the oldest first.
+    /// The account's transfers, oldest first.
     pub entries: Vec<StatementEntry>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// A transfer as one of its accounts sees it.
+/// A transfer from the perspective of one of its accounts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StatementEntry {
-    /// When it was made.
+    /// The time of the transfer.
     #[schemars(extend("format" = "date-time"))]
     pub created_at: String,
-    /// The transfer's id.
+    /// The transfer id.
     pub id: Number,
-    /// Its kind.
+    /// The transfer kind.
     pub kind: TransferKind,
-    /// The other account.
+    /// The counterpart account.
     pub other_account_id: Number,
-    /// The other account's name, if it has one.
+    /// The name of the counterpart account, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_account: Option<String>,
-    /// The transaction to which it belongs, if it belongs to one.
+    /// The transaction that the transfer belongs to, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction: Option<String>,
     /// The description of that transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The change of the balance, 0 if the amount is only reserved or given up.
+    /// The change in the balance; 0 if the amount was only reserved or voided.
     pub change: String,
-    /// The amount of the transfer, whether it was moved, reserved or given up.
+    /// The transfer amount, whether posted, reserved or voided.
     #[serde(default)]
     pub amount: Number,
-    /// The balance after it.
+    /// The balance after the transfer.
     pub balance: String,
 }
 
@@ -111,12 +111,12 @@ impl Position for EntryPosition {
 }
 
 operations! {
-    /// Lists an account's transfers, each with the balance after it.
+    /// Lists an account's transfers with the running balance.
     Statement: StatementRequest => StatementReply, at "/v1/ledger/accounts/{id}/statement", by statement,
         Operation::read::<Self>(
             "ledgerStatement",
             READS,
-            "List an account's transfers, each with the balance after it",
+            "Show an account statement with the running balance",
             "A page of the statement.",
         )
         .refusing(OF_READS)

@@ -49,7 +49,7 @@ pub(super) async fn sums(asked: &Asked<'_>, ledger: u32, at: Option<u64>) -> Res
     });
     let (mut accounts, newest) = found.await?;
     if accounts.len() > MAX_ACCOUNTS {
-        let why = format!("reports and exports are for books of at most {MAX_ACCOUNTS} accounts");
+        let why = format!("reports and exports support at most {MAX_ACCOUNTS} accounts");
         return Err(Problem::new(P::TooLarge, why));
     }
     let Some(at) = at.filter(|at| *at < newest) else {

@@ -41,23 +41,23 @@ const MAX_REVERSALS: u32 = 100;
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BookRequest {
-    /// Its id: any text that no other transaction has, such as the number of an invoice. A transaction that is sent again with its id
-    /// is booked once.
+    /// The transaction id: any unique string, such as an invoice number. A transaction that is resent with the same id
+    /// is booked only once.
     pub id: String,
-    /// The accounts that are debited, each with its amount.
+    /// The accounts to debit, each with its amount.
     pub debit: BTreeMap<String, Number>,
-    /// The accounts that are credited, each with its amount. The sum is that of the debits.
+    /// The accounts to credit, each with its amount. Total credits must equal total debits.
     pub credit: BTreeMap<String, Number>,
-    /// A text that says what happened.
+    /// The description.
     #[serde(default)]
     pub description: String,
-    /// The date in the books, such as 2027-01-31. Without it, the day on which it is booked.
+    /// The accounting date, such as 2027-01-31. Defaults to the date of booking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<String>,
-    /// Further texts by their names, such as a customer or an order.
+    /// Key-value metadata, such as a customer or an order.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, String>,
-    /// The client's number for the reason.
+    /// A client-defined reason code.
     #[serde(default = "first_code")]
     pub code: u16,
 }
@@ -71,11 +71,11 @@ impl BookRequest {
             .map(|(name, text)| name.len() + text.len());
         let fault = match () {
             () if id.is_empty() || id != self.id || id.len() > MAX_ID => {
-                format!("`id` must have 1 to {MAX_ID} bytes, and no spaces at its ends")
+                format!("`id` must be 1 to {MAX_ID} bytes, without leading or trailing spaces")
             }
             () if id.contains(char::is_control) => "`id` must be one line of text".to_owned(),
             () if is_own(id) => {
-                "ids that end with /reversal or /end, also before a number, are the ledger's own"
+                "ids that end in /reversal or /end, optionally followed by a number, are reserved for the ledger"
                     .to_owned()
             }
             () if self
@@ -83,10 +83,10 @@ impl BookRequest {
                 .keys()
                 .any(|name| name.is_empty() || name.len() > MAX_ID) =>
             {
-                format!("names in `notes` must have 1 to {MAX_ID} bytes")
+                format!("keys in `notes` must be 1 to {MAX_ID} bytes")
             }
             () if self.description.len() + words.sum::<usize>() > MAX_WORDS => {
-                format!("`description` and `notes` must have at most {MAX_WORDS} bytes")
+                format!("`description` and `notes` must total at most {MAX_WORDS} bytes")
             }
             () => {
                 return Ok(Description {
@@ -107,19 +107,19 @@ impl BookRequest {
         let mut names = Vec::new();
         for (side, amounts) in [("debit", &self.debit), ("credit", &self.credit)] {
             if amounts.is_empty() {
-                return Err(Problem::bad_request(format!("`{side}` names no account")));
+                return Err(Problem::bad_request(format!("`{side}` must list at least one account")));
             }
             for (name, amount) in amounts {
                 let wrong = |why: &str| Problem::bad_request(format!("`{side}`, `{name}`: {why}"));
                 if amount.is_zero() {
-                    return Err(wrong("the amount must be above 0"));
+                    return Err(wrong("the amount must be greater than 0"));
                 }
                 names.push((AccountName::parse(name).map_err(wrong)?, amount.0));
             }
         }
         if names.len() > MAX_PARTS {
             let why = format!(
-                "a transaction has at most {MAX_PARTS} postings, not {}",
+                "a transaction can have at most {MAX_PARTS} postings, got {}",
                 names.len()
             );
             return Err(Problem::bad_request(why));
@@ -133,7 +133,7 @@ impl BookRequest {
             // Refused before anything is written, so that the same id can be used once the account is open.
             let ledger = ids.ledger(id).ok_or_else(|| unknown(name))?;
             if !seen.insert(id) {
-                let why = format!("account `{name}` stands there twice");
+                let why = format!("account `{name}` is listed twice");
                 return Err(Problem::bad_request(why));
             }
             sides.push(Side {
@@ -158,29 +158,29 @@ impl BookRequest {
     }
 }
 
-/// A transaction in the books.
+/// A booked transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TransactionReply {
-    /// Its id. For a transfer that belongs to no transaction, the transfer's id.
+    /// The transaction id. For a standalone transfer, the transfer id.
     pub id: String,
-    /// Its date in the books.
+    /// The accounting date.
     #[schemars(extend("format" = "date"))]
     pub date: String,
-    /// A text that says what happened.
+    /// The description.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
-    /// Further texts by their names.
+    /// Key-value metadata.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, String>,
     /// The debits, then the credits.
     pub postings: Vec<PostingReply>,
-    /// When it was booked.
+    /// The time at which the transaction was booked.
     #[schemars(extend("format" = "date-time"))]
     pub booked_at: String,
-    /// True if it ends a period: it empties the accounts of income and expenses.
+    /// Whether this is a closing entry, which zeroes the income and expense accounts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_period: bool,
-    /// The transaction that has reversed it.
+    /// The transaction that reversed this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reversed_by: Option<String>,
 }
@@ -188,17 +188,18 @@ pub struct TransactionReply {
 /// A posting to one account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PostingReply {
-    /// The account's name, or its number.
+    /// The account name or number.
     pub account: String,
     /// The account's ledger.
     pub ledger: u32,
-    /// The amount, if it is debited.
+    /// The amount, for a debit.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub debit: Number,
-    /// The amount, if it is credited.
+    /// The amount, for a credit.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub credit: Number,
-    /// The account's balance right after the transaction: credits less debits, and the other way round for an asset or an expense.
+    /// The account balance immediately after the transaction: credits minus debits, or debits minus credits for an
+    /// asset or expense account.
     pub balance: String,
 }
 
@@ -335,7 +336,7 @@ async fn transaction(
     if events.is_empty() {
         return Err(Problem::new(
             P::NotFound,
-            format!("there is no transaction `{id}`"),
+            format!("transaction `{id}` not found"),
         ));
     }
     let words = Words::of(asked, consistency, &events).await?;
@@ -353,8 +354,8 @@ operations! {
             Method::PUT,
             "ledgerBook",
             WRITES,
-            "Book a transaction with any number of postings, all of them or none",
-            Reply::json::<TransactionReply>("The transaction, new or as it was booked before."),
+            "Atomically book a transaction with any number of postings",
+            Reply::json::<TransactionReply>("The new or existing transaction."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -367,21 +368,21 @@ operations! {
         Operation::read::<Self>(
             "ledgerTransaction",
             READS,
-            "Read a transaction",
+            "Show a transaction",
             "The transaction.",
         )
         .refusing(OF_READS)
         .verb("transaction", &[]),
         show: |reply| reply.text();
 
-    /// Books the opposite of a transaction, once.
+    /// Books the reversal of a transaction. Idempotent.
     Reverse: ReverseRequest => TransactionReply, at "/v1/ledger/transactions/{id}/reversal", by reverse,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerReverse",
             WRITES,
-            "Reverse a transaction: book its opposite, once",
-            Reply::json::<TransactionReply>("The reversal, new or as it was booked before."),
+            "Reverse a transaction; it can be reversed only once",
+            Reply::json::<TransactionReply>("The new or existing reversal."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -397,7 +398,7 @@ async fn book(asked: Asked<'_>, request: BookRequest) -> HandlerResult<Transacti
         let (debit, credit) = (sum(&debits), sum(&credits));
         let why = match debit == credit {
             true => request.across_ledgers(debits.iter().chain(&credits)),
-            false => format!("debits are {debit} and credits {credit}: they must be equal"),
+            false => format!("debits ({debit}) and credits ({credit}) must be equal"),
         };
         Problem::bad_request(why)
     };
@@ -409,13 +410,13 @@ async fn book(asked: Asked<'_>, request: BookRequest) -> HandlerResult<Transacti
     booked.await.map(|(reply, _)| reply.into())
 }
 
-/// Names a transaction.
+/// Identifies a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TransactionRequest {
-    /// Its id.
+    /// The transaction id.
     pub id: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -428,7 +429,7 @@ async fn get_transaction(
     found.await.map(|(reply, _)| reply.into())
 }
 
-/// Asks for the reversal of a transaction.
+/// A request to reverse a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReverseRequest {
@@ -488,7 +489,7 @@ async fn reverse(asked: Asked<'_>, request: ReverseRequest) -> HandlerResult<Tra
         }
     }
     let why = format!(
-        "`{}` cannot be reversed: {MAX_REVERSALS} tries were refused",
+        "`{}` cannot be reversed: {MAX_REVERSALS} attempts were rejected",
         request.id
     );
     Err(Problem::new(P::WrongStatus, why))

@@ -22,52 +22,52 @@ use serde::{Deserialize, Serialize};
 /// The most entries of a page.
 pub(super) const PAGE: usize = 1_000;
 
-/// The kinds of transfers.
+/// The kind of a transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum TransferKind {
-    /// It moves an amount for good.
+    /// Posts an amount immediately.
     #[default]
     Final,
-    /// It reserves an amount, until it is posted, voided, or runs out.
+    /// Reserves an amount until the reservation is posted, is voided, or expires.
     Pending,
-    /// It moves a reserved amount, or a part of it, and ends the reservation.
+    /// Posts all or part of a reserved amount, and releases the rest.
     Post,
-    /// It gives a reservation up.
+    /// Voids a reservation.
     Void,
 }
 
-/// A transfer to make.
+/// A transfer to create.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WriteRequest {
-    /// Its id: a number that no other transfer has. A transfer that is sent again with its id is made once.
+    /// The transfer id: a unique number. A transfer that is resent with the same id is created only once.
     pub id: Number,
-    /// Its kind.
+    /// The transfer kind.
     #[serde(default)]
     pub kind: TransferKind,
-    /// The account that is debited: its number or its name. To post or void, it can be left out.
+    /// The number or name of the account to debit. Optional when posting or voiding.
     #[serde(default, skip_serializing_if = "AccountName::is_none")]
     pub debit_account_id: AccountName,
-    /// The account that is credited: its number or its name. To post or void, it can be left out.
+    /// The number or name of the account to credit. Optional when posting or voiding.
     #[serde(default, skip_serializing_if = "AccountName::is_none")]
     pub credit_account_id: AccountName,
-    /// The amount in the smallest unit, such as cents. To post or void, all that is reserved unless said otherwise.
+    /// The amount in minor units, such as cents. When posting or voiding, it defaults to the full reserved amount.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Number>,
     /// The pending transfer to post or void.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub pending_id: Number,
-    /// Seconds after which a reservation runs out; 0 for never.
+    /// The number of seconds until a reservation expires; 0 for never.
     #[serde(default)]
     pub expires_after: u32,
-    /// The ledger of both accounts. It can be left out.
+    /// The ledger of both accounts. Optional.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<u32>,
-    /// The client's number for the reason. To post or void, it can be left out.
+    /// A client-defined reason code. Optional when posting or voiding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<u16>,
-    /// Any value of the client's.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub user_data_128: Number,
 }
@@ -93,7 +93,7 @@ impl WriteRequest {
         };
         let amount = self.amount.map(|amount| amount.0).or(all);
         let missing =
-            |name: &str| Problem::bad_request(format!("transfer {} has no `{name}`", self.id));
+            |name: &str| Problem::bad_request(format!("transfer {} is missing `{name}`", self.id));
         // What ends a reservation takes the rest from it.
         let ends = matches!(self.kind, TransferKind::Post | TransferKind::Void);
         let needed = match ends {
@@ -134,46 +134,46 @@ impl WriteRequest {
 /// A transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TransferReply {
-    /// Its id.
+    /// The transfer id.
     pub id: Number,
-    /// Its kind.
+    /// The transfer kind.
     pub kind: TransferKind,
-    /// The account that was debited.
+    /// The debited account.
     pub debit_account_id: Number,
-    /// The account that was credited.
+    /// The credited account.
     pub credit_account_id: Number,
-    /// The name of the account that was debited, if it has one.
+    /// The name of the debited account, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub debit_account: Option<String>,
-    /// The name of the account that was credited, if it has one.
+    /// The name of the credited account, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credit_account: Option<String>,
     /// The amount.
     pub amount: Number,
-    /// The balance of the debit account right after it.
+    /// The balance of the debited account immediately after the transfer.
     #[serde(default)]
     pub debit_balance: String,
-    /// The balance of the credit account right after it.
+    /// The balance of the credited account immediately after the transfer.
     #[serde(default)]
     pub credit_balance: String,
-    /// The time at which the reservation runs out, if it does.
+    /// The time at which the reservation expires, if any.
     #[schemars(extend("format" = "date-time"))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<String>,
-    /// The state of the reservation. It is told when this one transfer is asked for.
+    /// The state of the reservation. Returned only when a single transfer is requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<ReservationState>,
-    /// The pending transfer that it ended.
+    /// The pending transfer that this one posted or voided.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub pending_id: Number,
-    /// Its ledger.
+    /// The ledger.
     pub ledger: u32,
-    /// The client's number for the reason.
+    /// The client-defined reason code.
     pub code: u16,
-    /// The client's value.
+    /// Client-defined data.
     #[serde(default, skip_serializing_if = "Number::is_zero")]
     pub user_data_128: Number,
-    /// When it was made.
+    /// The time at which the transfer was created.
     #[schemars(extend("format" = "date-time"))]
     pub created_at: String,
 }
@@ -182,13 +182,13 @@ pub struct TransferReply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ReservationState {
-    /// It can be posted and voided.
+    /// Pending; can be posted or voided.
     Open,
-    /// All or a part of it was moved.
+    /// Posted in full or in part.
     Posted,
-    /// It was given up.
+    /// Voided.
     Voided,
-    /// It ran out.
+    /// Expired.
     RanOut,
 }
 
@@ -268,7 +268,7 @@ async fn transfer_of(
         let state = is_pending.then(|| ledger.history().outcome(id.0).into());
         Some((event, state))
     });
-    let none = || Problem::new(P::NotFound, format!("there is no transfer {id}"));
+    let none = || Problem::new(P::NotFound, format!("transfer {id} not found"));
     let (found, state) = found.await?.ok_or_else(none)?;
     let words = Words::of(asked, consistency, &[found]).await?;
     Ok(TransferReply {
@@ -278,14 +278,14 @@ async fn transfer_of(
 }
 
 operations! {
-    /// Makes a transfer.
+    /// Creates a transfer.
     Write: WriteRequest => TransferReply, at "/v1/ledger/transfers/{id}", by write,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerTransfer",
             WRITES,
-            "Move an amount from one account to another, or reserve it",
-            Reply::json::<TransferReply>("The transfer, new or as it was made before."),
+            "Transfer or reserve an amount between two accounts",
+            Reply::json::<TransferReply>("The new or existing transfer."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -301,18 +301,18 @@ operations! {
 
     /// Reads a transfer.
     GetTransfer: GetTransferRequest => TransferReply, at Write::PATH, by get_transfer,
-        Operation::read::<Self>("ledgerGetTransfer", READS, "Read a transfer", "The transfer.")
+        Operation::read::<Self>("ledgerGetTransfer", READS, "Show a transfer", "The transfer.")
             .refusing(OF_READS)
             .verb("get", &[]);
 
-    /// Makes several transfers.
+    /// Creates a batch of transfers.
     Transfers: TransfersRequest => TransfersReply, at "/v1/ledger/transfers", by transfers,
         Operation::change::<Self>(
             Method::POST,
             "ledgerTransfers",
             WRITES,
-            "Make several transfers, each alone or all of them or none",
-            Reply::json::<TransfersReply>("A result for each."),
+            "Create a batch of transfers, independently or atomically",
+            Reply::json::<TransfersReply>("One result per transfer."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -336,13 +336,13 @@ async fn write(asked: Asked<'_>, request: WriteRequest) -> HandlerResult<Transfe
         .map(Answer::from)
 }
 
-/// Names a transfer.
+/// Identifies a transfer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetTransferRequest {
-    /// Its id.
+    /// The transfer id.
     pub id: Number,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -355,32 +355,33 @@ async fn get_transfer(
     transfer.await.map(Answer::from)
 }
 
-/// Transfers to make at once.
+/// A batch of transfers to create.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TransfersRequest {
-    /// The transfers, in the order in which they are made.
+    /// The transfers, in execution order.
     pub transfers: Vec<WriteRequest>,
-    /// Makes all of them or none, such as a sale with its tax and fees. If one is refused, the request is refused for its reason.
+    /// Makes the batch atomic, as for a sale with its tax and fees. If one transfer is rejected, the whole request
+    /// fails with its error.
     #[serde(default)]
     pub all_or_none: bool,
 }
 
-/// The results of several transfers.
+/// The results of a batch of transfers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TransfersReply {
-    /// A result for each transfer, in their order.
+    /// One result per transfer, in request order.
     pub results: Vec<Transferred>,
 }
 
 /// The result of a transfer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Transferred {
-    /// The transfer's id.
+    /// The transfer id.
     pub id: Number,
-    /// `created`, `exists`, or the reason why there is no such transfer.
+    /// `created`, `exists`, or the reason why the transfer was rejected.
     pub status: String,
-    /// The time of the transfer, or of its refusal.
+    /// The time at which the transfer was created or rejected.
     #[schemars(extend("format" = "date-time"))]
     pub at: String,
 }
@@ -388,7 +389,7 @@ pub struct Transferred {
 async fn transfers(asked: Asked<'_>, request: TransfersRequest) -> HandlerResult<TransfersReply> {
     let count = request.transfers.len();
     if count == 0 || count > MAX_RESULTS {
-        let detail = format!("`transfers` must have 1 to {MAX_RESULTS} of them, not {count}");
+        let detail = format!("`transfers` must have 1 to {MAX_RESULTS} items, got {count}");
         return Err(Problem::bad_request(detail));
     }
     let ids = WriteRequest::ids(&asked, &request.transfers).await?;
@@ -409,7 +410,7 @@ async fn transfers(asked: Asked<'_>, request: TransfersRequest) -> HandlerResult
             Ok(results) => results,
             Err(cause) => {
                 let id = cause.transfer.id;
-                let what = format!("none of {count} transfers was made: {id}");
+                let what = format!("none of the {count} transfers was created: {id}");
                 return Err(refused_cause(&asked, &what, &cause).await);
             }
         },
@@ -432,7 +433,7 @@ fn transfers_failure(reply: &TransfersReply) -> Option<String> {
     let refused = reply.results.len() - made;
     (refused > 0).then(|| {
         format!(
-            "{refused} of {} transfers were refused",
+            "{refused} of {} transfers were rejected",
             reply.results.len()
         )
     })

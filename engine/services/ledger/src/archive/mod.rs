@@ -86,9 +86,9 @@ impl Archive {
         };
         let damaged = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
         let note: Note = postcard::from_bytes(&version.note)
-            .map_err(|error| damaged(format!("the list of its files: {error}")))?;
+            .map_err(|error| damaged(format!("invalid file manifest: {error}")))?;
         if note.parts.len() + note.runs.len() != others.len() {
-            return Err(damaged("the list of its files does not fit them".into()).into());
+            return Err(damaged("the file manifest does not match the files".into()).into());
         }
         let (parts, runs) = others.split_at(note.parts.len());
         for (segment, info) in parts.iter().zip(note.parts) {
@@ -296,7 +296,7 @@ impl Read for Source<'_> {
         let piece = self.reader.read(self.disk, self.at, READ_BYTES);
         let piece = piece.map_err(|error| {
             self.failed = Some(error);
-            io::Error::other("the segment cannot be read")
+            io::Error::other("cannot read the segment")
         })?;
         self.at += piece.len() as u64;
         self.piece = io::Cursor::new(piece);

@@ -239,7 +239,7 @@ impl Part {
     fn cut_short(&self) -> SegmentsError {
         SegmentsError::Damaged {
             file: self.segment.file_name(),
-            why: "a record ends early",
+            why: "a record is truncated",
         }
     }
 }

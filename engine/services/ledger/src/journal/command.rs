@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum Class {
-    /// Something that is owned, such as money in a bank. Debits raise it.
+    /// An asset, such as money in a bank. Debits increase it.
     Asset,
-    /// Something that is owed. Credits raise it.
+    /// A liability. Credits increase it.
     Liability,
-    /// The owners' part. Credits raise it.
+    /// Owners' equity. Credits increase it.
     Equity,
-    /// Sales and other income. Credits raise it.
+    /// Revenue and other income. Credits increase it.
     Income,
-    /// Costs. Debits raise it.
+    /// An expense. Debits increase it.
     Expense,
 }
 
@@ -91,13 +91,13 @@ pub struct Description {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// Another account has the name.
-    #[error("account {0} has this name")]
+    #[error("the name is already used by account {0}")]
     NameTaken(u128),
     /// The account has another name.
-    #[error("the account has the name `{0}`")]
+    #[error("the account is already named `{0}`")]
     OtherName(String),
     /// The account has another type.
-    #[error("the account has the type `{}`", format!("{:?}", .0).to_lowercase())]
+    #[error("the account already has the type `{}`", format!("{:?}", .0).to_lowercase())]
     OtherType(Class),
     /// There is a transaction with this id, and it is another one.
     #[error("its id has been used with another `{0}`")]
@@ -106,6 +106,6 @@ pub enum Refusal {
     #[error("the books are closed")]
     Closed(u32),
     /// A period can be closed when its last day is over.
-    #[error("the day is not over")]
+    #[error("the day has not ended yet")]
     NotOver,
 }

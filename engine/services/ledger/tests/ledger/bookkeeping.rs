@@ -118,7 +118,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=1",
     ];
-    shop.refuses(&unequal, "debits are 2 and credits 1");
+    shop.refuses(&unequal, "debits (2) and credits (1)");
     let twice = [
         "book",
         "x",
@@ -169,7 +169,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
 
     shop.refuses(
         &["close", "2026-01-31", "--into", "assets:bank"],
-        "account of equity",
+        "an equity account",
     );
     let closing = ["close", "2026-01-31", "--into", "equity:kept"];
     let ended = shop.tells(&closing);
@@ -244,7 +244,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "--credit",
         "income:sales=1",
     ];
-    shop.refuses(&taken, "the ledger's own");
+    shop.refuses(&taken, "reserved for the ledger");
     let reversed = shop.says(&["reverse", "invoice 17"]);
     assert_eq!(
         shop.says(&["reverse", "invoice 17"]),
@@ -275,7 +275,7 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
     assert_eq!(shop.tells(&["income-statement"])["income"]["total"], "9");
     assert!(shop.says(&["reverse", "5"]).contains("Reversal of 5"));
     shop.says(&["open", "7"]);
-    shop.refuses(&["trial-balance"], "`--ledger` must say which one");
+    shop.refuses(&["trial-balance"], "`--ledger` is required because there are several");
 }
 
 #[test]

@@ -188,7 +188,7 @@ fn a_shop_keeps_books_from_the_command_line() {
     assert_eq!(code, Some(1), "{words}");
     assert!(
         words.contains(
-            "none of 2 transfers was made: 21 was refused: the balance of `2` would be beyond its limit"
+            "none of the 2 transfers was created: 21 was refused: the balance of `2` would be beyond its limit"
         ),
         "{words}"
     );
@@ -327,16 +327,16 @@ fn a_node_alone_goes_on_without_a_ledger_that_nobody_can_mend() {
         assert!(refused.is_some(), "start {start}: the damage is read");
     }
     let (_, told) = node.refused(&["ledger", "get", "1"]);
-    assert!(told.contains("damaged"), "{told}");
+    assert!(told.contains("corrupt"), "{told}");
     assert_eq!(node.out(&["kv", "get", "a"]), "1");
     assert!(
         node.out(&["status"])
-            .contains("Put a good copy of this file")
+            .contains("Replace this file with an intact copy")
     );
     std::fs::write(&cluster.file, &cluster.whole).expect("written");
     node.restart();
     node.out(&["ledger", "get", "1", "--timeout", "60s"]);
-    assert!(!node.out(&["status"]).contains("good copy"), "it is mended");
+    assert!(!node.out(&["status"]).contains("intact copy"), "it is mended");
 }
 
 /// The largest segment in a folder, as soon as there is one with a part of the history.

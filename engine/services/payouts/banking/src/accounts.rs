@@ -29,7 +29,7 @@ const PATTERNS: [(&str, &str); 12] = [
 pub fn iban(text: &str) -> Result<String, String> {
     let iban = holdfast_money::iban(text)?;
     let (country, account) = (&iban[..2], &iban.as_bytes()[4..]);
-    let wrong = |cause: String| Err(format!("`{text}` is no IBAN: {cause}"));
+    let wrong = |cause: String| Err(format!("`{text}` is not a valid IBAN: {cause}"));
     let pattern = PATTERNS.iter().find(|(_, all)| all.contains(country));
     let pattern = pattern.map_or("c", |(pattern, _)| pattern).as_bytes();
     for (at, c) in account.iter().enumerate() {
@@ -39,13 +39,13 @@ pub fn iban(text: &str) -> Result<String, String> {
             _ => continue,
         };
         return wrong(format!(
-            "character {} of one from {country} must be {needed}",
+            "character {} of an IBAN from {country} must be {needed}",
             at + 5
         ));
     }
     if !fits_national_check(country, account) {
         return wrong(format!(
-            "the check digits that {country} puts in the account number do not fit"
+            "the national check digits for {country} do not match the account number"
         ));
     }
     Ok(iban)
@@ -114,18 +114,18 @@ fn weighted(digits: &[u8], weights: &[u32]) -> u32 {
 pub fn bic(text: &str) -> Result<String, String> {
     let bic = compact(text);
     let cause = if !bic.bytes().all(|c| c.is_ascii_alphanumeric()) {
-        "it may have only letters and digits".to_owned()
+        "it may contain only letters and digits".to_owned()
     } else if !matches!(bic.len(), 8 | 11) {
         format!("it must have 8 or 11 characters, not {}", bic.len())
     } else if !is_country(&bic[4..6]) {
         format!(
-            "its characters 5 and 6 must be a country, and {} is none",
+            "characters 5 and 6 must be a country code, not {}",
             &bic[4..6]
         )
     } else {
         return Ok(bic);
     };
-    Err(format!("`{text}` is no BIC: {cause}"))
+    Err(format!("`{text}` is not a valid BIC: {cause}"))
 }
 
 /// Checks the routing number of a US bank, and returns its nine digits.
@@ -136,19 +136,19 @@ pub fn routing(text: &str) -> Result<String, String> {
     let number = compact(text);
     let digits = number.as_bytes();
     let cause = if !digits.iter().all(u8::is_ascii_digit) {
-        "it may have only digits".to_owned()
+        "it may contain only digits".to_owned()
     } else if digits.len() != 9 {
         format!("it must have 9 digits, not {}", digits.len())
     } else if number == "000000000" {
-        "it has only zeros".to_owned()
+        "it is all zeros".to_owned()
     } else if !matches!(weighted(&digits[..2], &[10, 1]), 0..=12 | 21..=32 | 61..=72 | 80) {
-        format!("none begins with {}", &number[..2])
+        format!("no routing number begins with {}", &number[..2])
     } else if !weighted(digits, &[3, 7, 1]).is_multiple_of(10) {
-        "its check digit does not fit, so a digit is mistyped".to_owned()
+        "the check digit does not match, so a digit is mistyped".to_owned()
     } else {
         return Ok(number);
     };
-    Err(format!("`{text}` is no routing number: {cause}"))
+    Err(format!("`{text}` is not a valid routing number: {cause}"))
 }
 
 /// Checks the number of a US account, and returns it in capitals without spaces and hyphens.
@@ -166,7 +166,7 @@ pub fn account_number(text: &str) -> Result<String, String> {
     {
         "it is masked, and a payment needs all its digits"
     } else if !number.bytes().all(|c| c.is_ascii_alphanumeric()) {
-        "it may have only letters, digits, spaces and hyphens"
+        "it may contain only letters, digits, spaces and hyphens"
     } else if number.len() > 17 {
         "it may have at most 17 characters"
     } else if !number.contains(|c| matches!(c, '1'..='9')) {
@@ -174,11 +174,11 @@ pub fn account_number(text: &str) -> Result<String, String> {
     } else {
         return Ok(number);
     };
-    Err(format!("`{text}` is no account number: {cause}"))
+    Err(format!("`{text}` is not a valid account number: {cause}"))
 }
 
 /// The cause for a number such as `1.23457E+11`.
-pub(crate) const LOST_DIGITS: &str = "a spreadsheet has put it in scientific notation, which loses digits: format the column as text, and enter it again";
+pub(crate) const LOST_DIGITS: &str = "a spreadsheet converted it to scientific notation, which loses digits: format the column as text, and enter it again";
 
 /// Returns true for a number such as `1.23457E+11`. `12E45` may be a real number of an account or an invoice.
 pub(crate) fn is_scientific(text: &str) -> bool {

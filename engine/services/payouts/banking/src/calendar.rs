@@ -9,19 +9,19 @@ const TUESDAY: i64 = 1;
 const THURSDAY: i64 = 3;
 const SATURDAY: i64 = 5;
 
-/// The banking days of a payment system, by today's rules.
+/// The business day calendar of a payment system, under current rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Calendar {
-    /// The days of TARGET, on which SEPA transfers settle.
+    /// TARGET business days, on which SEPA transfers settle.
     Target,
-    /// The days of the Federal Reserve, on which ACH and Fedwire settle.
+    /// Federal Reserve business days, on which ACH and Fedwire settle.
     FederalReserve,
-    /// Weekdays without the bank holidays of England and Wales.
+    /// Weekdays except the bank holidays of England and Wales.
     England,
     /// Monday to Friday.
     Weekdays,
-    /// All days, as for instant payments.
+    /// Every day, as for instant payments.
     EveryDay,
 }
 

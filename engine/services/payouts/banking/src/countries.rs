@@ -89,7 +89,7 @@ pub fn country(text: &str) -> Result<String, String> {
         .then_some(code.as_str())
         .or_else(|| NAMES.get(&key(text)));
     found.map(str::to_owned).ok_or_else(|| {
-        format!("`{text}` is no known country: write its two letters, such as DE or US")
+        format!("`{text}` is not a known country: use a two-letter code such as DE or US")
     })
 }
 

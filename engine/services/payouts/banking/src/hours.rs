@@ -51,7 +51,7 @@ impl FromStr for TimeOfDay {
             let minute = minute.parse().ok()?;
             Some(TimeOfDay { hour, minute }).filter(TimeOfDay::exists)
         };
-        read().ok_or_else(|| format!("`{text}` is no time of day such as 16:45"))
+        read().ok_or_else(|| format!("`{text}` is not a valid time of day such as 16:45"))
     }
 }
 
@@ -89,13 +89,14 @@ impl JsonSchema for TimeOfDay {
     }
 }
 
-/// The rhythm in which files leave for the bank.
+/// The schedule on which files are sent to the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Flow {
-    /// A file leaves shortly before each cut-off.
+    /// A file is sent shortly before each cut-off.
     Batches,
-    /// A file leaves at once on a banking day, until shortly before the last cut-off. Later ones wait for the next banking day.
+    /// On a banking day, files are sent immediately until shortly before the last cut-off. Later files wait for the
+    /// next banking day.
     Continuous,
 }
 
@@ -145,15 +146,15 @@ impl Hours {
                 .ok()
                 .is_none_or(|zone| zone.is_unknown())
             {
-                format!("`{zone}` is no time zone such as Europe/Berlin or America/New_York")
+                format!("`{zone}` is not a valid time zone such as Europe/Berlin or America/New_York")
             } else if let Some(time) = self.cut_offs.iter().find(|time| !time.exists()) {
-                format!("`{time}` is no time of day such as 16:45")
+                format!("`{time}` is not a valid time of day such as 16:45")
             } else if *lead > MAX_LEAD {
-                format!("the lead may be at most {MAX_LEAD} minutes, not {lead}")
+                format!("the lead time must be at most {MAX_LEAD} minutes, not {lead}")
             } else if *days > MAX_DAYS {
-                format!("a payment may take at most {MAX_DAYS} banking days, not {days}")
+                format!("the settlement time must be at most {MAX_DAYS} banking days, not {days}")
             } else if self.holidays.len() > MAX_HOLIDAYS {
-                format!("there may be at most {MAX_HOLIDAYS} holidays")
+                format!("at most {MAX_HOLIDAYS} holidays are allowed")
             } else {
                 return Ok(());
             },

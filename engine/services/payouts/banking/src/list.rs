@@ -266,7 +266,7 @@ fn repeated_ids(rows: &[Row]) -> Vec<SheetError> {
     let twins = ids.windows(2).filter(|pair| pair[0].0 == pair[1].0);
     let error = |pair: &[(&str, usize)]| {
         let cause = format!(
-            "row {} has the same id: each payment needs its own",
+            "row {} has the same id: each payment needs a unique id",
             pair[0].1
         );
         SheetError::of_row(pair[1].1, cause)
@@ -287,7 +287,7 @@ fn unclear_currencies<'a>(
         let other = above.filter(|above| *above != row.currency)?;
         Some(SheetError::of_row(
             row.number,
-            format!("it names no currency, and a row above is in {other}: enter its currency"),
+            format!("no currency is given, and an earlier row is in {other}: enter the currency"),
         ))
     };
     rows.iter().zip(is_named).filter_map(check).take(MAX_ERRORS)

@@ -26,58 +26,58 @@ use std::{
 #[derive(Debug, Subcommand)]
 pub enum Payouts {
     Import(Import),
-    /// Read answers of a bank; reading one again changes nothing
-    #[command(after_help = "Exit codes: 0 all were read, 1 a file or a record of one was not used")]
+    /// Import bank response files; importing a file again has no effect
+    #[command(after_help = "Exit codes: 0 all files were imported, 1 a file or one of its records was skipped")]
     Read {
         /// ACH files, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054; `-` reads standard input
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Save a file to bring it to the bank yourself. It then counts as sent, and cannot be taken again
+    /// Download a payment file to upload to the bank manually. It then counts as sent and cannot be taken again
     Take {
-        /// Its id
+        /// The file id
         file: String,
-        /// The file to write [default: its own name]
+        /// The output file [default: the payment file's name]
         #[arg(long, short, value_name = "FILE", alias = "output")]
         out: Option<PathBuf>,
     },
-    /// Print a copy of a file for a bank. To send one yourself, `take` it instead
+    /// Print a copy of a payment file. To upload one manually, use `take` instead
     Export {
-        /// Its id
+        /// The file id
         file: String,
-        /// The file to write [default: standard output]
+        /// The output file [default: standard output]
         #[arg(long, short, value_name = "FILE", alias = "output")]
         out: Option<PathBuf>,
     },
 }
 
-/// Order a list of payouts from CSV or xlsx. All rows are checked first, and a row that comes again counts once
+/// Import a list of payouts from CSV or xlsx. All rows are validated first, and rows already imported are skipped
 #[derive(Debug, Args)]
 pub struct Import {
-    /// A table with an amount, and a name and bank details or a recipient; `-` reads standard input
+    /// A table with an amount, and either a name and bank details or a recipient; `-` reads standard input
     file: PathBuf,
-    /// Only check the list, and show its sums
+    /// Only validate the list and show its totals
     #[arg(long)]
     dry_run: bool,
-    /// A name for this run, such as 2027-01. Rows that another run had are paid again
+    /// A name for this payment run, such as 2027-01. Rows from a different run are paid again
     #[arg(long)]
     name: Option<String>,
-    /// Import the other rows if some were in an earlier list
+    /// Import only the new rows if some were in an earlier list
     #[arg(long)]
     only_new: bool,
-    /// The currency of rows that name none
+    /// The default currency for rows
     #[arg(long)]
     currency: Option<String>,
-    /// The rail of rows that name none
+    /// The default rail for rows
     #[arg(long)]
     rail: Option<String>,
-    /// The first day on which the bank may pay rows that name none
+    /// The default earliest execution date for rows
     #[arg(long, value_name = "DATE")]
     on: Option<String>,
-    /// The ledger's account that pays
+    /// The ledger account to pay from
     #[arg(long, value_name = "ACCOUNT")]
     source: Option<String>,
-    /// The aim by which rails are chosen
+    /// The criterion for choosing a rail
     #[arg(long, value_parser = ["cheapest", "fastest"])]
     speed: Option<String>,
     #[command(flatten)]
@@ -114,7 +114,7 @@ impl Import {
         let reply = upload(host, connection, &self.file, IMPORT_PATH, &parameters).await;
         if let Err(Failure::Client(ClientError::Unknown(_))) = reply {
             eprintln!(
-                "a part of the list may be ordered: the same command finishes it, and pays nobody twice"
+                "the list may be partly imported: run the same command again to finish it; no payout is duplicated"
             );
         }
         let reply: ImportReply = reply?;
@@ -161,7 +161,7 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
     match unused {
         0 => Ok(()),
         _ => Err(Failure::Incomplete(format!(
-            "{unused} of {} files were not used whole",
+            "{unused} of {} files were not fully imported",
             files.len()
         ))),
     }
@@ -186,7 +186,7 @@ async fn take(
     let mut saved = None;
     if file.state == FileState::Written {
         if target.is_some_and(exists) {
-            return Err(about(&out, "it is there already"));
+            return Err(about(&out, "file already exists"));
         }
         saved = Some(Output::open(target)?);
     }

@@ -28,47 +28,47 @@ use std::collections::BTreeSet;
 /// The most lines of a page, since each is compared with the open payouts.
 const LINES: usize = 50;
 
-/// Names a file.
+/// Identifies a payment file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutFileName")]
 pub struct FileName {
-    /// Its id.
+    /// The file id.
     pub file: String,
 }
 
-/// Tells what the bank has said of a file.
+/// A request to record a file's outcome, as reported by the bank.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutResolveFileRequest")]
 pub struct ResolveFileRequest {
-    /// The file's id.
+    /// The file id.
     pub file: String,
-    /// Its fate.
+    /// The outcome.
     pub verdict: FileVerdict,
 }
 
-/// Says what a line of a statement is for.
+/// A request to assign a bank statement line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutAssignRequest")]
 pub struct AssignRequest {
-    /// The line's id.
+    /// The line id.
     pub line: String,
-    /// The payouts, or one file. Their amounts must come to that of the line.
+    /// The payouts, or one file. Their amounts must add up to the line's amount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
-    /// The account of the ledger to which a line that is no payout is booked, such as income:interest. It is opened if need be.
+    /// The ledger account for a line that is not a payout, such as income:interest. It is opened if necessary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_account: Option<String>,
 }
 
-/// Names a finding.
+/// Identifies a finding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutDismissRequest")]
 pub struct DismissRequest {
-    /// Its number, or `all`.
+    /// The finding number, or `all`.
     pub finding: String,
 }
 
@@ -178,7 +178,7 @@ async fn take(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<Fi
         }
         Err(conflict(match store::held_in_file(tables, done.place)? {
             Some(attempt) => health::describe_hold(tables, &attempt)?,
-            None => "the file was held at the time of this request: send a new one".to_owned(),
+            None => "the file was on hold at the time of this request: send a new request".to_owned(),
         }))
     })
     .await?;
@@ -251,7 +251,7 @@ async fn dismiss(
     let finding = number.map_err(|_| {
         Problem::new(
             ProblemKind::NotFound,
-            format!("there is no finding `{finding}`: give its number, or `all`"),
+            format!("finding `{finding}` not found: specify its number, or `all`"),
         )
     })?;
     let done = proposer(&asked).propose(Order::Dismiss { finding }).await?;
@@ -315,47 +315,47 @@ const FILE: Reply = Reply::json::<File>("The file.");
 
 operations! {
     Files: ListRequest => Page<File>, at "/v1/payouts/files", by files,
-        reading::<Self>("payoutsFiles", "List the files for banks", "A page, the newest first.").verb("files", &[]),
+        reading::<Self>("payoutsFiles", "List payment files", "A page of files, newest first.").verb("files", &[]),
         show: |page| page.items.iter().map(show::file).collect();
 
     GetFile: FileName => File, at "/v1/payouts/files/{file}", by file,
-        reading::<Self>("payoutsFile", "Read the state of a file for a bank", "The file.").verb("file", &[]), show: show::file;
+        reading::<Self>("payoutsFile", "Show the state of a payment file", "The file.").verb("file", &[]), show: show::file;
 
     ResolveFile: ResolveFileRequest => File, at "/v1/payouts/files/{file}/resolve",
         by |asked, ResolveFileRequest { file, verdict }| change_file(asked, Order::ResolveFile { file, verdict }),
-        posting::<Self>("payoutsResolveFile", TREASURY, "Say what has become of a file, after you have asked the bank", FILE)
-            .with_body::<Self>("Its fate.").verb("resolve-file", &[("verdict", "")]), show: show::file;
+        posting::<Self>("payoutsResolveFile", TREASURY, "Record the outcome of a payment file after confirming it with the bank", FILE)
+            .with_body::<Self>("The outcome.").verb("resolve-file", &[("verdict", "")]), show: show::file;
 
     Take: FileName => File, at "/v1/payouts/files/{file}/take", by take,
-        posting::<Self>("payoutsTake", TREASURY, "Take a file to bring it to the bank yourself; only the first request succeeds", FILE);
+        posting::<Self>("payoutsTake", TREASURY, "Claim a payment file to upload to the bank manually; only the first request succeeds", FILE);
 
     Answers: ListRequest => Page<types::Answer>, at "/v1/payouts/answers", by answers,
-        reading::<Self>("payoutsAnswers", "List the files from banks that were read", "A page, the newest first.").verb("answers", &[]),
+        reading::<Self>("payoutsAnswers", "List imported bank response files", "A page of files, newest first.").verb("answers", &[]),
         show: |page| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect();
 
     Unmatched: ListRequest => Page<BankLine>, at "/v1/payouts/lines", by unmatched,
-        reading::<Self>("payoutsUnmatched", "List the lines of statements that match nothing, with the payouts that they may be for",
-            "A page, the oldest first.")
+        reading::<Self>("payoutsUnmatched", "List unmatched bank statement lines with their candidate payouts",
+            "A page of lines, oldest first.")
             .verb("unmatched", &[]), show: |page| page.items.iter().map(show::line).collect();
 
     Assign: AssignRequest => (), at "/v1/payouts/lines/{line}/assign", by assign,
-        posting::<Self>("payoutsAssign", TREASURY, "Say which payouts, file or account of the ledger a line is for",
-            Reply::nothing("It is matched."))
+        posting::<Self>("payoutsAssign", TREASURY, "Assign a bank statement line to payouts, a file or a ledger account",
+            Reply::nothing("The line was matched."))
             .with_body::<Self>("The payouts, the file or the account.").verb("assign", &[]);
 
     Findings: ListRequest => Page<Finding>, at "/v1/payouts/findings", by findings,
-        reading::<Self>("payoutsFindings", "List what banks and the ledger have said that a person must look at",
-            "A page, the oldest first.")
+        reading::<Self>("payoutsFindings", "List findings from banks and the ledger that need manual review",
+            "A page of findings, oldest first.")
             .verb("findings", &[]), show: |page| columns(&page.items, &["id", "time", "text"]);
 
     Dismiss: DismissRequest => CountReply, at "/v1/payouts/findings/{finding}/dismiss", by dismiss,
-        posting::<Self>("payoutsDismiss", TREASURY, "Close a finding that has been dealt with",
-            Reply::json::<CountReply>("The number of findings."))
+        posting::<Self>("payoutsDismiss", TREASURY, "Dismiss a resolved finding",
+            Reply::json::<CountReply>("The number of dismissed findings."))
             .verb("dismiss", &[]), show: |reply| show::count(reply, "dismissed"), fault: show::count_failure;
 
     Reconcile: super::NoMembers => Page<Reconciliation>, at "/v1/payouts/reconciliation", by reconcile,
         reading::<Self>("payoutsReconcile",
-            "Compare the ledger with the latest statement of each account; the command fails if they differ", "All accounts.")
+            "Reconcile the ledger with each account's latest bank statement; the command fails if they differ", "All accounts.")
             .verb("reconcile", &[]), show: |page| page.items.iter().map(show::reconciliation).collect(),
         fault: show::reconciliation_failure;
 }

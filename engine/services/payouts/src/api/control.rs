@@ -22,49 +22,49 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// The most files in a reply.
 const MAX_FILES: i64 = 1_000;
 
-/// A request without members.
+/// An empty request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutNoMembers")]
 pub struct NoMembers {}
 
-/// The result of an operation on many things.
+/// The result of a bulk operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutCount")]
 pub struct CountReply {
-    /// The number of those that it has changed.
+    /// The number of items changed.
     pub done: u32,
-    /// The number of those for which it was too late or not allowed.
+    /// The number of items rejected because it was too late or not allowed.
     pub refused: u32,
 }
 
-/// Asks for files before their time.
+/// A request to create payment files ahead of schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutSendRequest")]
 pub struct SendRequest {
-    /// Only those of this rail.
+    /// Restricts the request to this rail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rail: Option<String>,
 }
 
-/// The files that were cut.
+/// The payment files that were created.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutSendReply")]
 pub struct SendReply {
-    /// The number of payouts that have left.
+    /// The number of payouts sent.
     pub sent: u32,
-    /// The number of those that a daily limit has put off.
+    /// The number of payouts deferred by a daily limit.
     pub put_off: u32,
     /// The files, up to 1,000.
     pub files: Vec<File>,
 }
 
-/// The things that need a person.
+/// The problems that need operator attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutCheck")]
 pub struct CheckReply {
-    /// The oldest case of each kind, with its remedy.
+    /// The oldest problem of each kind, with its remedy.
     pub troubles: Vec<String>,
 }
 
@@ -107,7 +107,7 @@ async fn send(
         let mut rails = rails::read(tables)?;
         rails.retain(|id, terms| rail.as_ref().map_or(terms.is_enabled(), |rail| rail == id));
         match rail {
-            Some(rail) if rails.is_empty() => Err(not_found(format!("there is no rail `{rail}`"))),
+            Some(rail) if rails.is_empty() => Err(not_found(format!("rail `{rail}` not found"))),
             _ => Ok((
                 rails,
                 tables.one(
@@ -183,21 +183,21 @@ async fn order(asked: Asked<'_>, order: Order) -> Result<Answer<()>, Problem> {
 
 operations! {
     SendNow: SendRequest => SendReply, at "/v1/payouts/send", by send,
-        posting::<Self>("payoutsSend", WRITES, "Put the approved payouts into files now, before their cut-off; those for a later day stay",
+        posting::<Self>("payoutsSend", WRITES, "Batch approved payouts into files now, before their cut-off; future-dated payouts are not included",
             Reply::json::<SendReply>("The files."))
             .verb("send", &[]), show: show::sent;
 
     Check: NoMembers => CheckReply, at "/v1/payouts/troubles", by check,
-        reading::<Self>("payoutsCheck", "Tell what is stuck or needs a person; the command fails if anything does", "The troubles.")
+        reading::<Self>("payoutsCheck", "List problems that need operator attention; the command fails if there are any", "The problems.")
             .verb("check", &[]), show: show::troubles, fault: show::check_failure;
 
     Pause: NoMembers => (), at "/v1/payouts/pause", by |asked, _| order(asked, Order::Pause),
-        posting::<Self>("payoutsPause", TREASURY, "Let no file leave; payouts are still taken, and answers read",
-            Reply::nothing("It is done."))
+        posting::<Self>("payoutsPause", TREASURY, "Pause sending files; payouts are still accepted and bank responses still imported",
+            Reply::nothing("Payouts are paused."))
             .verb("pause", &[]);
 
     Resume: NoMembers => (), at "/v1/payouts/resume", by |asked, _| order(asked, Order::Resume),
-        posting::<Self>("payoutsResume", TREASURY, "Let files leave again after a pause, a restore, or a jump of the clock",
-            Reply::nothing("It is done."))
+        posting::<Self>("payoutsResume", TREASURY, "Resume sending files after a pause, a restore, or a clock jump",
+            Reply::nothing("Payouts are resumed."))
             .verb("resume", &[]);
 }

@@ -43,39 +43,39 @@ pub(super) struct Options {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutImport")]
 pub struct ImportReply {
-    /// The list's id, by which it is approved, cancelled and listed.
+    /// The list id, used to approve, cancel and list its payouts.
     pub list: String,
-    /// Nothing was ordered, since the request was a dry run.
+    /// Whether the request was a dry run, which creates no payouts.
     pub is_dry_run: bool,
     /// The number of new payouts.
     pub new: u32,
-    /// The number of those among them that need an approval.
+    /// The number of new payouts that need approval.
     pub awaiting_approval: u32,
-    /// The number of rows that were imported before. They are not paid again.
+    /// The number of rows that were already imported. They are not paid again.
     pub known: u32,
-    /// The number of those among them that have an id of their own, so that no name pays them again.
+    /// The number of already imported rows that have an explicit id, so that a new run name does not pay them again.
     pub known_by_id: u32,
-    /// The number of those among them that were cancelled, have failed or have come back.
+    /// The number of already imported rows whose payouts were cancelled, failed or were returned.
     pub known_unpaid: u32,
-    /// The new payouts, by their rails and departures.
+    /// The new payouts, grouped by rail and send time.
     pub departures: Vec<Departing>,
-    /// The headers of the columns that were not read.
+    /// The headers of the ignored columns.
     pub ignored: Vec<String>,
 }
 
-/// The payouts of a list that leave together.
+/// The payouts of a list that are sent together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutDeparture")]
 pub struct Departing {
     /// The rail.
     pub rail: String,
-    /// The time at which their file is to be written.
+    /// The time at which their file is scheduled to be written.
     pub departs: String,
-    /// The day on which the money is expected at the recipients' banks.
+    /// The expected date of arrival at the recipients' banks.
     pub arrives: Date,
-    /// Their number.
+    /// The number of payouts.
     pub payouts: u32,
-    /// Their sum.
+    /// The total amount.
     pub total: Amount,
     /// The currency.
     pub currency: Currency,
@@ -179,7 +179,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
             "ids that differ in more than letter case"
         };
         return Err(format!(
-            "it is the same as row {twin}. If both are to be paid, give them {remedy}"
+            "duplicate of row {twin}. If both are to be paid, give them {remedy}"
         ));
     }
     let wish = Wish {
@@ -393,8 +393,9 @@ pub(super) async fn import(
         return Err(Problem::new(
             P::WrongStatus,
             format!(
-                "nothing was imported: {count} rows, such as row {row}, were imported before with the list {other}. If this is that list with \
-             changes, cancel the payouts that were wrong and say --only-new. If all rows are to be paid again, give this run a --name"
+                "nothing was imported: {count} rows, such as row {row}, were already imported with list {other}. If \
+                 this is a corrected version of that list, cancel the incorrect payouts and pass --only-new. To pay \
+                 all rows again, give this run a --name"
             ),
         ));
     }
@@ -432,7 +433,7 @@ fn cut_short(problem: Problem, ordered: u32) -> Problem {
         _ => Problem::new(
             P::OutcomeUnknown,
             format!(
-                "{ordered} payouts or more are ordered, and then: {}. Import the same list again for the rest",
+                "the import failed after creating at least {ordered} payouts: {}. Import the same list again to create the rest",
                 problem.detail
             ),
         ),

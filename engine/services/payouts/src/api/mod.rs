@@ -49,8 +49,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "payouts",
-    about: "Payouts over ACH, SEPA and wire, with their reservations in the ledger and their reconciliation. Amounts are texts in the \
-            currency's main unit, such as \"12.50\".",
+    about: "Payouts over ACH, SEPA and wire, with ledger reservations and bank reconciliation. Amounts are strings in major \
+     currency units, such as \"12.50\".",
     paths: &joined::<{ TYPED.len() + transfer::PATHS.len() }>(transfer::PATHS, TYPED),
     tables: Some(|services, planted| {
         let payouts = Payouts {
@@ -155,7 +155,7 @@ fn outside(parts: &Parts) -> &Outside {
 
 fn books(parts: &Parts) -> Result<&Arc<dyn Books>, Problem> {
     let books = outside(parts).books.as_ref();
-    books.ok_or_else(|| Problem::new(P::WrongStatus, "payouts are reserved in the ledger, and this node keeps none: start it with --set ledger.enabled=true"))
+    books.ok_or_else(|| Problem::new(P::WrongStatus, "payouts need the ledger for reservations, but it is disabled on this node: start the node with --set ledger.enabled=true"))
 }
 
 fn proposer<'a>(asked: &Asked<'a>) -> Proposer<'a> {

@@ -38,34 +38,34 @@ const LOOKED_AT: i64 = 20_000;
 /// The time for which the reply to a payout from a named source waits for the ledger, which may refuse it.
 const RESERVING: Duration = Duration::from_secs(2);
 
-/// Names a payout.
+/// Identifies a payout.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PayoutName {
-    /// Its id, or an end-to-end id.
+    /// The payout id or an end-to-end id.
     pub payout: String,
 }
 
-/// Asks for a payout.
+/// A request to read a payout.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutReadRequest")]
 pub struct PayoutRequest {
-    /// Its id, or an end-to-end id.
+    /// The payout id or an end-to-end id.
     pub payout: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
 
-/// Asks for another attempt.
+/// A request to retry a payout.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRetryRequest")]
 pub struct RetryRequest {
-    /// The payout's id.
+    /// The payout id.
     pub payout: String,
-    /// The rail. Without it, one is chosen as for the first attempt.
+    /// The rail. By default, it is chosen as for the first attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rail: Option<String>,
 }
@@ -75,76 +75,76 @@ pub struct RetryRequest {
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutRecallReason")]
 pub enum RecallReason {
-    /// It was paid twice: DUPL.
+    /// Duplicate payment: DUPL.
     Duplicate,
-    /// A technical fault: TECH.
+    /// Technical problem: TECH.
     Technical,
     /// Fraud: FRAD.
     Fraud,
-    /// AM09.
+    /// Wrong amount: AM09.
     WrongAmount,
-    /// AC03.
+    /// Wrong account: AC03.
     WrongAccount,
-    /// Any other: CUST.
+    /// Any other reason: CUST.
     Other,
 }
 
-/// Asks for the money of a payout back.
+/// A request to recall a payout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRecallRequest")]
 pub struct RecallRequest {
-    /// The payout's id.
+    /// The payout id.
     pub payout: String,
     /// The reason.
     pub reason: RecallReason,
 }
 
-/// Tells what the bank has said outside its files.
+/// A request to record an outcome that the bank reported out of band.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutResolveRequest")]
 pub struct ResolveRequest {
-    /// The payout's id.
+    /// The payout id.
     pub payout: String,
-    /// Its end.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The source of that knowledge.
+    /// A note on the source of the information.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// Names a list that was imported.
+/// Identifies an imported list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutListName")]
 pub struct ListName {
-    /// Its id, which is a hash of its rows.
+    /// The list id, which is a hash of its rows.
     pub list: String,
 }
 
 list_request! {
-    /// Asks for payouts.
+    /// A request to list payouts.
     pub struct ListPayouts {
-        /// Only those with this status.
+        /// Filters by status.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub status: Option<Status>,
-        /// Only those of the list with this id.
+        /// Filters by list id.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub list: Option<String>,
-        /// Only those with an attempt in the file with this id.
+        /// Lists only payouts with an attempt in the file with this id.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub file: Option<String>,
-        /// Only those with this text in their id, name, account or reference.
+        /// Text to search for in the id, name, account and reference.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub search: Option<String>,
     }
 }
 
 list_request! {
-    /// Asks for events.
+    /// A request to list events.
     pub struct EventsRequest {
-        /// Only those behind the one with this `sequence`.
+        /// Lists only events after this `sequence`.
         #[serde(default)]
         pub after: u32,
     }
@@ -160,7 +160,7 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
     all.dedup();
     match all.is_empty() {
         true => Err(invalid(
-            "there is no account to pay from yet: see `engine payouts set-account` and `set-rail`",
+            "no bank account is configured: see `engine payouts set-account` and `set-rail`",
         )),
         false => Ok(all),
     }
@@ -180,20 +180,20 @@ pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wis
             .is_some_and(|text| latin(text).len() > MAX_REFERENCE) =>
         {
             format!(
-                "`reference` has more than the {MAX_REFERENCE} characters that banks take, once letters such as ü are written as ue"
+                "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
             )
         }
         () if wish.id.as_deref().is_some_and(is_reserved) => {
-            "`id` is a word of the paths: choose another".to_owned()
+            "`id` is a reserved API path segment: choose another".to_owned()
         }
         () if wish
             .on
             .is_some_and(|on| on.number() > now / DAY + DAYS_AHEAD) =>
         {
-            format!("`on` is more than {DAYS_AHEAD} days ahead")
+            format!("`on` is more than {DAYS_AHEAD} days in the future")
         }
         () if source.is_some_and(Book::is_of_a_bank) => {
-            "`source` is the account that owes the money, not the bank's: `rail` chooses that"
+            "`source` must be the ledger account that owes the money, not the bank account, which `rail` selects"
                 .to_owned()
         }
         () => match source.and_then(|source| books.fault_of(source)) {
@@ -215,7 +215,7 @@ fn wish(request: CreateRequest, currency: Currency) -> Result<Wish, String> {
     match (&request.recipient, payee == Payee::default()) {
         (Some(_), true) => {}
         (Some(_), false) => {
-            return Err("a payout has a `recipient` or bank details, not both".to_owned());
+            return Err("specify a `recipient` or bank details, not both".to_owned());
         }
         (None, true) => {
             return Err("a payout needs a `recipient`, or a `name` and bank details".to_owned());
@@ -261,7 +261,7 @@ async fn create(asked: Asked<'_>, request: CreateRequest) -> Result<Answer<Payou
             [only] => only,
             _ => {
                 return Err(Problem::bad_request(
-                    "there are accounts in several currencies, so a payout needs a `currency`",
+                    "`currency` is required because there are accounts in several currencies",
                 ));
             }
         },
@@ -476,43 +476,43 @@ async fn resolve(
 }
 
 const PAYOUT: Reply = Reply::json::<Payout>("The payout.");
-const COUNT: Reply = Reply::json::<CountReply>("The numbers of payouts.");
+const COUNT: Reply = Reply::json::<CountReply>("The payout counts.");
 
 operations! {
     List: ListPayouts => Page<Payout>, at "/v1/payouts", by list,
-        reading::<Self>("payoutsList", "List and search payouts", "A page, the newest first.").verb("list", &[]),
+        reading::<Self>("payoutsList", "List and search payouts", "A page of payouts, newest first.").verb("list", &[]),
         show: |page| page.items.iter().map(show::row).collect();
 
     Create: CreateRequest => Payout, at "/v1/payouts", by create,
-        posting::<Self>("payoutsCreate", WRITES, "Order a payout, and reserve its amount in the ledger", PAYOUT)
+        posting::<Self>("payoutsCreate", WRITES, "Create a payout and reserve its amount in the ledger", PAYOUT)
             .with_body::<Self>("The payout.").verb("create", &[]), show: show::payout;
 
     GetPayout: PayoutRequest => Payout, at "/v1/payouts/{payout}", by get,
-        reading::<Self>("payoutsGet", "Read a payout with its attempts and their history", "The payout.").verb("get", &[]),
+        reading::<Self>("payoutsGet", "Show a payout with its attempts and their history", "The payout.").verb("get", &[]),
         show: show::payout;
 
     Approve: PayoutName => Payout, at "/v1/payouts/{payout}/approve",
         by |asked, PayoutName { payout }| change(asked, Order::Approve(Targets::Payout(payout))),
-        posting::<Self>("payoutsApprove", APPROVES, "Approve a payout that somebody else has made", PAYOUT).verb("approve", &[]),
+        posting::<Self>("payoutsApprove", APPROVES, "Approve a payout created by another API key", PAYOUT).verb("approve", &[]),
         show: show::payout;
 
     Cancel: PayoutName => Payout, at "/v1/payouts/{payout}/cancel",
         by |asked, PayoutName { payout }| change(asked, Order::Cancel(Targets::Payout(payout))),
-        posting::<Self>("payoutsCancel", WRITES, "Cancel a payout that is in no file yet", PAYOUT).verb("cancel", &[]), show: show::payout;
+        posting::<Self>("payoutsCancel", WRITES, "Cancel a payout that is not in a payment file yet", PAYOUT).verb("cancel", &[]), show: show::payout;
 
     Retry: RetryRequest => Payout, at "/v1/payouts/{payout}/retry",
         by |asked, RetryRequest { payout, rail }| change(asked, Order::Retry { payout, rail }),
         posting::<Self>("payoutsRetry", WRITES,
-            "Try a payout again that has failed, come back or been cancelled, with its recipient's present details", PAYOUT)
+            "Retry a failed, returned or cancelled payout with the recipient's current details", PAYOUT)
             .verb("retry", &[]), show: show::payout;
 
     Recall: RecallRequest => Payout, at "/v1/payouts/{payout}/recall", by recall,
-        posting::<Self>("payoutsRecall", WRITES, "Ask the recipient's bank for the money back, with a camt.056", PAYOUT)
+        posting::<Self>("payoutsRecall", WRITES, "Recall a payout from the recipient's bank with a camt.056", PAYOUT)
             .with_body::<Self>("The reason.").verb("recall", &[]), show: show::payout;
 
     Resolve: ResolveRequest => Payout, at "/v1/payouts/{payout}/resolve", by resolve,
-        posting::<Self>("payoutsResolve", TREASURY, "Say how a payout has ended, after you have asked the bank", PAYOUT)
-            .with_body::<Self>("Its end.").verb("resolve", &[("outcome", "")]), show: show::payout;
+        posting::<Self>("payoutsResolve", TREASURY, "Record the outcome of a payout after confirming it with the bank", PAYOUT)
+            .with_body::<Self>("The outcome.").verb("resolve", &[("outcome", "")]), show: show::payout;
 
     ApproveList: ListName => CountReply, at "/v1/payouts/lists/{list}/approve",
         by |asked, ListName { list }| change_list(asked, list, Order::Approve),
@@ -521,10 +521,10 @@ operations! {
 
     CancelList: ListName => CountReply, at "/v1/payouts/lists/{list}/cancel",
         by |asked, ListName { list }| change_list(asked, list, Order::Cancel),
-        posting::<Self>("payoutsCancelList", WRITES, "Cancel the payouts of an imported list that are in no file yet", COUNT)
+        posting::<Self>("payoutsCancelList", WRITES, "Cancel the payouts of an imported list that are not in a payment file yet", COUNT)
             .verb("cancel-list", &[]), show: |reply| show::count(reply, "cancelled"), fault: show::count_failure;
 
     Events: EventsRequest => Page<Event>, at "/v1/payouts/events", by events,
-        reading::<Self>("payoutsEvents", "List the changes of status", "A page, the oldest first.").verb("events", &[]),
+        reading::<Self>("payoutsEvents", "List status changes", "A page of events, oldest first.").verb("events", &[]),
         show: |page| holdfast_api::show::columns(&page.items, &["sequence", "time", "end_to_end", "status", "amount", "currency"]);
 }

@@ -26,12 +26,12 @@ use serde::{Deserialize, Serialize};
 const EURO_AREA: &str =
     "AD AT BE BG CY DE EE ES FI FR GR HR IE IT LT LU LV MC MT NL PT SI SK SM VA";
 
-/// Names a record.
+/// Identifies a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRecordName")]
 pub struct Named {
-    /// Its id.
+    /// The record id.
     pub id: String,
 }
 
@@ -44,7 +44,7 @@ impl Position for AtId {
 }
 
 fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
-    store::record(tables, id)?.ok_or_else(|| not_found(format!("there is no {} `{id}`", R::KIND)))
+    store::record(tables, id)?.ok_or_else(|| not_found(format!("{} `{id}` not found", R::KIND)))
 }
 
 async fn put<R: Record>(
@@ -130,7 +130,7 @@ fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
         {
             true => Ok(known),
             false => Err(invalid(
-                "a rail keeps its `scheme`: add another, or delete this one first",
+                "the `scheme` of a rail cannot be changed: add another rail, or delete this one first",
             )),
         };
     }
@@ -221,10 +221,10 @@ const fn setting<T: Typed>(
     verb: &'static str,
     summary: &'static str,
 ) -> Operation {
-    let reply = Reply::json::<T::Reply>("The whole record.");
+    let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, scope, summary, reply)
         .refusing(OF_CHANGES)
-        .with_body::<T>("The members to set. The others stay, and an empty text removes one.")
+        .with_body::<T>("The fields to set. Omitted fields are unchanged, and an empty string clears a field.")
         .verb(
             verb,
             &[
@@ -241,11 +241,11 @@ const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation
 }
 
 const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "A page, in the order of the ids.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "A page of records, ordered by id.").refusing(OF_READS)
 }
 
 const fn deleting<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
-    let reply = Reply::nothing("It is deleted.");
+    let reply = Reply::nothing("The record was deleted.");
     Operation::change::<T>(Method::DELETE, id, scope, summary, reply).refusing(OF_CHANGES)
 }
 
@@ -255,7 +255,7 @@ fn deleted((): &()) -> String {
 
 operations! {
     SetAccount: Account => Account, at "/v1/payouts/accounts/{id}", by set_account,
-        setting::<Self>("payoutsSetAccount", TREASURY, "set-account", "Add or change a bank account of yours");
+        setting::<Self>("payoutsSetAccount", TREASURY, "set-account", "Create or update one of your bank accounts");
 
     DeleteAccount: Named => (), at "/v1/payouts/accounts/{id}", by delete::<Account>,
         deleting::<Self>("payoutsDeleteAccount", TREASURY, "Delete an account that was never used").verb("delete-account", &[]),
@@ -266,58 +266,58 @@ operations! {
         show: |page| columns(&page.items, &["id", "currency", "name", "iban", "routing", "account_number"]);
 
     SetRail: Rail => Rail, at "/v1/payouts/rails/{id}", by set_rail,
-        setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Add or change a rail: a scheme at an account, with the bank's terms");
+        setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Create or update a rail: a payment scheme on a bank account, with the bank's terms");
 
     GetRail: Named => Rail, at "/v1/payouts/rails/{id}", by get,
-        getting::<Self>("payoutsRail", "Read a rail").verb("rail", &[]);
+        getting::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
 
     DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
         deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
 
     Rails: ListRequest => Page<Rail>, at "/v1/payouts/rails", by list,
-        listing::<Self>("payoutsRails", "List the rails").verb("rails", &[]),
+        listing::<Self>("payoutsRails", "List rails").verb("rails", &[]),
         show: |page| columns(&page.items, &["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
 
     SetRecipient: Recipient => Recipient, at "/v1/payouts/recipients/{id}", by set,
-        setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Add or change a recipient");
+        setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Create or update a recipient");
 
     GetRecipient: Named => Recipient, at "/v1/payouts/recipients/{id}", by get,
-        getting::<Self>("payoutsRecipient", "Read a recipient").verb("recipient", &[]);
+        getting::<Self>("payoutsRecipient", "Show a recipient").verb("recipient", &[]);
 
     DeleteRecipient: Named => (), at "/v1/payouts/recipients/{id}", by delete::<Recipient>,
-        deleting::<Self>("payoutsDeleteRecipient", WRITES, "Delete a recipient; its payouts stay").verb("delete-recipient", &[]),
+        deleting::<Self>("payoutsDeleteRecipient", WRITES, "Delete a recipient; its payouts are kept").verb("delete-recipient", &[]),
         show: deleted;
 
     Recipients: ListRequest => Page<Recipient>, at "/v1/payouts/recipients", by list,
-        listing::<Self>("payoutsRecipients", "List the recipients").verb("recipients", &[]),
+        listing::<Self>("payoutsRecipients", "List recipients").verb("recipients", &[]),
         show: |page| columns(&page.items, &["id", "name", "iban", "routing", "account_number"]);
 
     SetRule: Rule => Rule, at "/v1/payouts/rules/{id}", by set,
-        setting::<Self>("payoutsSetRule", TREASURY, "set-rule", "Add or change a rule that has new payouts approved or refused");
+        setting::<Self>("payoutsSetRule", TREASURY, "set-rule", "Create or update a rule that requires approval for new payouts or rejects them");
 
     DeleteRule: Named => (), at "/v1/payouts/rules/{id}", by delete::<Rule>,
-        deleting::<Self>("payoutsDeleteRule", TREASURY, "Delete a rule; payouts that await an approval still need it")
+        deleting::<Self>("payoutsDeleteRule", TREASURY, "Delete a rule; payouts that are awaiting approval still need approval")
             .verb("delete-rule", &[]), show: deleted;
 
     Rules: ListRequest => Page<Rule>, at "/v1/payouts/rules", by list,
-        listing::<Self>("payoutsRules", "List the rules").verb("rules", &[]),
+        listing::<Self>("payoutsRules", "List rules").verb("rules", &[]),
         show: |page| columns(&page.items, &["id", "above", "currency", "approvals", "approvers", "refuse"]);
 
     SetWebhook: Webhook => Webhook, at "/v1/payouts/webhooks/{id}", by set_webhook,
-        setting::<Self>("payoutsSetWebhook", TREASURY, "set-webhook", "Add or change a webhook");
+        setting::<Self>("payoutsSetWebhook", TREASURY, "set-webhook", "Create or update a webhook");
 
     DeleteWebhook: Named => (), at "/v1/payouts/webhooks/{id}", by delete::<Webhook>,
         deleting::<Self>("payoutsDeleteWebhook", TREASURY, "Delete a webhook").verb("delete-webhook", &[]), show: deleted;
 
     Webhooks: ListRequest => Page<Webhook>, at "/v1/payouts/webhooks", by list,
-        listing::<Self>("payoutsWebhooks", "List the webhooks").verb("webhooks", &[]),
+        listing::<Self>("payoutsWebhooks", "List webhooks").verb("webhooks", &[]),
         show: |page| columns(&page.items, &["id", "url", "events"]);
 
     Notices: ListRequest => Page<Notice>, at "/v1/payouts/notices", by list,
-        listing::<Self>("payoutsNotices", "List the accounts that banks have blocked or corrected").verb("notices", &[]),
+        listing::<Self>("payoutsNotices", "List recipient accounts that banks have blocked or corrected").verb("notices", &[]),
         show: |page| columns(&page.items, &["id", "blocked", "corrected"]);
 
     ForgetNotice: Named => (), at "/v1/payouts/notices/{id}", by delete::<Notice>,
-        deleting::<Self>("payoutsForgetNotice", TREASURY, "Forget that an account is blocked or corrected").verb("forget-notice", &[]),
+        deleting::<Self>("payoutsForgetNotice", TREASURY, "Delete the notice that an account is blocked or corrected").verb("forget-notice", &[]),
         show: deleted;
 }

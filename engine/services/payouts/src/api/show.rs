@@ -7,14 +7,14 @@ use std::fmt::Write;
 
 /// Says why `check` fails although it has a reply.
 pub(super) fn check_failure(reply: &CheckReply) -> Option<String> {
-    (!reply.troubles.is_empty()).then(|| "payouts need a person".to_owned())
+    (!reply.troubles.is_empty()).then(|| "payouts need operator attention".to_owned())
 }
 
 /// Says why a command for many payouts fails although it has a reply.
 pub(super) fn count_failure(CountReply { refused, .. }: &CountReply) -> Option<String> {
     (*refused > 0).then(|| {
         format!(
-            "for {refused} it is too late or not allowed: `engine payouts list --list` shows them"
+            "{refused} rejected as too late or not allowed: `engine payouts list --list` shows them"
         )
     })
 }
@@ -26,7 +26,7 @@ pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<Stri
         .iter()
         .find(|it| it.bank.is_some() && !it.agrees)?;
     Some(format!(
-        "the books of `{}` differ from the bank's: `engine payouts check` may say why",
+        "the ledger balance of `{}` differs from the bank statement: run `engine payouts check` for possible causes",
         differing.account
     ))
 }
@@ -106,12 +106,12 @@ pub(super) fn file(it: &File) -> String {
 pub(super) fn sent(reply: &SendReply) -> String {
     let mut text: String = reply.files.iter().map(file).collect();
     text += &match reply.sent {
-        0 => "no approved payout was waiting for today\n".to_owned(),
-        sent => format!("{sent} payouts are on their way\n"),
+        0 => "no approved payouts are due today\n".to_owned(),
+        sent => format!("{sent} payouts were batched for sending\n"),
     };
     if reply.put_off > 0 {
         text += &format!(
-            "{} wait for the next banking day, because of a daily limit\n",
+            "{} deferred to the next banking day by a daily limit\n",
             reply.put_off
         );
     }
@@ -121,7 +121,7 @@ pub(super) fn sent(reply: &SendReply) -> String {
         .any(|file| file.state == FileState::Written)
     {
         text +=
-            "if no member has an outbox, `engine payouts take ID` gives you a file for the bank\n";
+            "if no member has an outbox, run `engine payouts take ID` to download a file for the bank\n";
     }
     text
 }
@@ -156,7 +156,7 @@ pub(super) fn line(it: &BankLine) -> String {
     for one in &it.candidates {
         writeln!(
             text,
-            "    may be {}, {}: {}",
+            "    candidate {}, {}: {}",
             one.id,
             one.amount,
             one.agrees.join(", ")
@@ -188,7 +188,7 @@ impl Answer {
     /// Writes it for people.
     pub fn text(&self) -> String {
         let head = format!(
-            "{}: {}, {} facts, {} new, {} unmatched\n",
+            "{}: {}, {} records, {} new, {} unmatched\n",
             plain(&self.name),
             self.format,
             self.facts,
@@ -196,12 +196,12 @@ impl Answer {
             self.unmatched
         );
         let head = if self.unmatched > 0 {
-            head + "    `engine payouts unmatched` and `findings` list those\n"
+            head + "    `engine payouts unmatched` and `findings` list the unmatched records\n"
         } else {
             head
         };
         self.faults.iter().fold(head, |text, fault| {
-            text + &format!("    not used: {}\n", plain(fault))
+            text + &format!("    skipped: {}\n", plain(fault))
         })
     }
 }
@@ -214,25 +214,25 @@ impl ImportReply {
             self.list,
             self.new,
             if self.is_dry_run {
-                "would be ordered"
+                "would be created"
             } else {
-                "are ordered"
+                "created"
             }
         )];
         for it in &self.departures {
             all.push(format!(
-                "  {} on {}, {} {}: leave {}, arrive {}",
+                "  {} on {}, {} {}: sent {}, arriving {}",
                 it.payouts, it.rail, it.total, it.currency, it.departs, it.arrives
             ));
         }
         let notes = [
-            (self.awaiting_approval > 0).then(|| format!("{} need an approval: `engine payouts approve-list {}`, or `approve` for duplicates, which `check` names", self.awaiting_approval, self.list)),
+            (self.awaiting_approval > 0).then(|| format!("{} need approval: run `engine payouts approve-list {}`, or `approve` for the suspected duplicates that `check` lists", self.awaiting_approval, self.list)),
             (self.known > 0).then(|| {
-                let remedy = if self.known_by_id > 0 { "the rows need other ids" } else { "give the run a --name that is new" };
-                format!("{} rows were imported before, and are NOT paid again. For that, {remedy}", self.known)
+                let remedy = if self.known_by_id > 0 { "give the rows new ids" } else { "give the run a new --name" };
+                format!("{} rows were already imported and are NOT paid again. To pay them again, {remedy}", self.known)
             }),
-            (self.known_unpaid > 0).then(|| format!("{} of those are cancelled, failed or returned, so NOBODY HAS BEEN PAID for them: `retry` them", self.known_unpaid)),
-            (!self.ignored.is_empty()).then(|| format!("columns that were not read: {}", plain(&self.ignored.join(", ")))),
+            (self.known_unpaid > 0).then(|| format!("{} of those were cancelled, failed or were returned, so they have NOT BEEN PAID: `retry` them", self.known_unpaid)),
+            (!self.ignored.is_empty()).then(|| format!("ignored columns: {}", plain(&self.ignored.join(", ")))),
         ];
         all.into_iter()
             .chain(notes.into_iter().flatten())

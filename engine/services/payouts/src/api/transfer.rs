@@ -63,35 +63,35 @@ const fn upload(
 const IMPORT: Operation = upload(
     [
         "payoutsImport",
-        "Order a list of payouts; a row that comes again counts once",
-        "CSV or xlsx; CSV also in gzip or zip.",
+        "Import a list of payouts; rows already imported are skipped",
+        "CSV or xlsx. CSV may be compressed with gzip or zip.",
     ],
     WRITES,
     &[
         Parameter::query(
             "name",
             Kind::Text,
-            "A name for this run, such as 2027-01. Rows that another run had are paid again.",
+            "A name for this payment run, such as 2027-01. Rows from a different run are paid again.",
         ),
         Parameter::query(
             "currency",
             Kind::Text,
-            "The currency of rows that name none.",
+            "The default currency for rows.",
         ),
-        Parameter::query("rail", Kind::Text, "The rail of rows that name none."),
-        Parameter::query("on", Kind::Text, "The day of rows that name none."),
-        Parameter::query("source", Kind::Text, "The ledger's account that pays."),
+        Parameter::query("rail", Kind::Text, "The default rail for rows."),
+        Parameter::query("on", Kind::Text, "The default execution date for rows."),
+        Parameter::query("source", Kind::Text, "The ledger account to pay from."),
         Parameter::query(
             "speed",
             Kind::Choice(&["cheapest", "fastest"]),
-            "The aim by which rails are chosen.",
+            "The criterion for choosing a rail.",
         ),
         Parameter::query(
             "only_new",
             Kind::Switch,
-            "Import the other rows if some were in an earlier list.",
+            "Import only the new rows if some were in an earlier list.",
         ),
-        Parameter::query("dry_run", Kind::Switch, "Only check the list."),
+        Parameter::query("dry_run", Kind::Switch, "Only validate the list."),
         Parameter::query("encoding", Kind::Text, help::ENCODING),
         Parameter::query("delimiter", Kind::Text, help::DELIMITER),
         Parameter::query("decimal", Kind::Choice(help::MARKS), help::DECIMAL),
@@ -99,23 +99,23 @@ const IMPORT: Operation = upload(
         Parameter::query("columns", Kind::Text, help::COLUMNS),
         Parameter::query("sheet", Kind::Text, help::SHEET),
     ],
-    Reply::json::<ImportReply>("The numbers and sums of the payouts."),
+    Reply::json::<ImportReply>("The counts and totals of the payouts."),
     |call| Box::pin(import_list(call)),
 );
 
 const READ_ANSWER: Operation = upload(
     [
         "payoutsRead",
-        "Read a bank's answer; reading it again changes nothing",
+        "Import a bank response file; importing it again has no effect",
         "ACH, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054.",
     ],
     TREASURY,
     &[Parameter::query(
         "name",
         Kind::Text,
-        "The file's name, for messages.",
+        "The file name, used in messages.",
     )],
-    Reply::json::<Answer>("Its effect."),
+    Reply::json::<Answer>("The result of the import."),
     |call| Box::pin(read_answer(call)),
 );
 
@@ -123,7 +123,7 @@ const CONTENT: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "payoutsContent",
-    summary: "Read the bytes of a file for a bank",
+    summary: "Download the content of a payment file",
     access: Access::Scope(READS),
     effect: Effect::Read,
     parameters: &[],
@@ -157,7 +157,7 @@ pub(super) const PATHS: &[Path] = &[
             name: "file",
             place: Place::Path,
             kind: Kind::Text,
-            about: "Its id.",
+            about: "The file id.",
         }],
         operations: &[CONTENT],
     },
@@ -218,7 +218,7 @@ async fn read_answer(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem>
         .blocking(move |_| (formats::hash(&bytes), formats::read(&bytes)))
         .await;
     let heard =
-        heard.map_err(|why| Problem::bad_request(format!("nothing of it was used: {why}")))?;
+        heard.map_err(|why| Problem::bad_request(format!("nothing was imported: {why}")))?;
     let name = name.unwrap_or_else(|| format!("the answer {hash}"));
     Ok(json_reply(
         &Proposer::new(call.backend, Some(call.caller(&[])?))
@@ -234,7 +234,7 @@ async fn content(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let file = store::find_file(tables, &id)?;
         file.name
             .zip(store::content(tables, file.place)?)
-            .ok_or_else(|| conflict("the file is not written yet"))
+            .ok_or_else(|| conflict("the file has not been written yet"))
     })
     .await?;
     let bytes = call

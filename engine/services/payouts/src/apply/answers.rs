@@ -78,7 +78,7 @@ impl Desk<'_, '_> {
                 corrected, other, ..
             } => self.correct(attempt, corrected, other)?.into(),
             Fact::Recall { state, reason, .. } => self.note_recall(attempt, state, &reason)?.into(),
-            _ => unreachable!("the others name no attempt"),
+            _ => unreachable!("the other variants do not refer to an attempt"),
         })
     }
 

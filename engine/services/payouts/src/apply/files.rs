@@ -101,9 +101,9 @@ impl Desk<'_, '_> {
 
     fn enabled_terms(&self, rail: &str) -> Applied<Terms> {
         match self.planner.rails.get(rail) {
-            None => Err(not_found(format!("there is no rail `{rail}`"))),
+            None => Err(not_found(format!("rail `{rail}` not found"))),
             Some(terms) if terms.is_enabled() => Ok(terms.clone()),
-            Some(_) => Err(conflict(format!("the rail `{rail}` is disabled"))),
+            Some(_) => Err(conflict(format!("rail `{rail}` is disabled"))),
         }
     }
 
@@ -293,10 +293,10 @@ impl Desk<'_, '_> {
                 ..Done::default()
             }),
             FileState::Written => Ok(self.hand_over(&mut file)?),
-            FileState::Cut => Err(conflict("the file is not written yet: ask again")),
-            FileState::Withdrawn => Err(conflict("the file is withdrawn")),
+            FileState::Cut => Err(conflict("the file has not been written yet: try again")),
+            FileState::Withdrawn => Err(conflict("the file was withdrawn")),
             _ => Err(conflict(format!(
-                "the file has left at {}, and must not reach the bank twice. `engine payouts export` writes a copy",
+                "the file was already sent at {} and must not reach the bank twice. Use `engine payouts export` to get a copy",
                 time(file.since)
             ))),
         }
@@ -329,7 +329,7 @@ impl Desk<'_, '_> {
             .find(|it| it.status > Status::Sent && !is_assumed(it)));
         let refusal = |it: &Attempt| {
             Err(conflict(format!(
-                "the bank has the file: {} is {}",
+                "the bank has received the file: {} is {}",
                 it.end_to_end(),
                 it.status
             )))
@@ -344,7 +344,7 @@ impl Desk<'_, '_> {
                 place: file.place,
                 ..Done::default()
             }),
-            (_, FileState::Withdrawn) => Err(conflict("the file is withdrawn")),
+            (_, FileState::Withdrawn) => Err(conflict("the file was withdrawn")),
             (FileVerdict::Arrived, _) => Ok(self.hand_over(&mut file)?),
             (FileVerdict::Settled, _) => {
                 self.hear_of_file(&file, &News::Settled)?;
@@ -439,16 +439,16 @@ impl Desk<'_, '_> {
                 return Ok(false);
             }
             _ if attempt.status < Status::Batched => {
-                return Err(conflict(format!("{name} has not left: cancel it")));
+                return Err(conflict(format!("{name} has not been sent: cancel it instead")));
             }
             _ if terms.scheme.is_ach() => {
                 return Err(conflict(
-                    "ACH has no recall: ask the bank for a reversal, and `resolve` the payout as returned",
+                    "ACH does not support recalls: ask the bank for a reversal, and `resolve` the payout as returned",
                 ));
             }
             None => {
                 return Err(conflict(format!(
-                    "{name} is {}, and in no file that a bank has",
+                    "{name} is {} and is not in a file that was sent to a bank",
                     attempt.status
                 )));
             }

@@ -266,10 +266,10 @@ impl Desk<'_, '_> {
         self.change.concerns(id);
         let found = self
             .line(&id.to_ascii_uppercase())?
-            .ok_or_else(|| not_found(format!("there is no line `{id}`")))?;
+            .ok_or_else(|| not_found(format!("line `{id}` not found")))?;
         let OpenLine { account, line, .. } = found
             .1
-            .ok_or_else(|| conflict("the line is matched already"))?;
+            .ok_or_else(|| conflict("the line is already matched"))?;
         match (to, ledger_account) {
             ([], Some(target)) => self.book_line(
                 &line,
@@ -279,7 +279,7 @@ impl Desk<'_, '_> {
             ([_, ..], None) => match self.named(&account, &line, to)? {
                 Match::Suspect(why) => {
                     return Err(conflict(format!(
-                        "the line of {} does not fit: {why}",
+                        "the line for {} does not match: {why}",
                         line.currency.show(line.amount)
                     )));
                 }
@@ -292,7 +292,7 @@ impl Desk<'_, '_> {
             },
             _ => {
                 return Err(invalid(
-                    "a line goes either `to` payouts or a file, or to a `ledger_account`",
+                    "assign a line either `to` payouts or a file, or to a `ledger_account`",
                 ));
             }
         }
@@ -301,7 +301,7 @@ impl Desk<'_, '_> {
 
     /// Matches a line to the file or the payouts that an operator names.
     fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
-        let elsewhere = |name: &str| conflict(format!("{name} is not of the account `{account}`"));
+        let elsewhere = |name: &str| conflict(format!("{name} does not belong to account `{account}`"));
         if let [name] = names
             && let Some(file) = store::file_by_id(self.tables(), name)?
         {

@@ -152,7 +152,7 @@ impl<'a, 'b> Desk<'a, 'b> {
         if self.clock > logged + MAX_LEAD {
             let (own, leaders) = (time(self.clock), time(logged));
             return Err(conflict(format!(
-                "this node's clock says {own}, and the leader's {leaders}: mend the one that is wrong"
+                "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
             )));
         }
         if self.course.doubts(self.clock) {
@@ -271,7 +271,7 @@ impl<'a, 'b> Desk<'a, 'b> {
             }
         };
         match (finding, closed) {
-            (Some(place), 0) => Err(not_found(format!("there is no finding {place}"))),
+            (Some(place), 0) => Err(not_found(format!("finding {place} not found"))),
             _ => Ok(Done::counted(closed)),
         }
     }

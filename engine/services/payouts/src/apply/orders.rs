@@ -153,7 +153,7 @@ impl Desk<'_, '_> {
             self.tables()
                 .all(sql, params![list, after, AT_ONCE as i64], |row| row.get(0))?;
         if places.is_empty() && after == 0 {
-            return Err(not_found(format!("there is no list `{list}`")));
+            return Err(not_found(format!("list `{list}` not found")));
         }
         self.change.concerns(list);
         let (mut done, mut refusal) = (Done::default(), None);
@@ -209,13 +209,13 @@ impl Desk<'_, '_> {
         });
         if let Some(rule) = closed {
             return Err(conflict(format!(
-                "the key {actor} is not among the approvers of the rule `{}`",
+                "API key {actor} is not an approver for rule `{}`",
                 rule.id
             )));
         }
         if attempt.more.approvals.contains(actor) {
             return Err(conflict(format!(
-                "{name} needs the approval of somebody else, and only API keys tell people apart"
+                "{name} needs a different approver, and approvers can be distinguished only by API key"
             )));
         }
         if attempt.more.maker.as_ref() == Some(actor)
@@ -223,7 +223,7 @@ impl Desk<'_, '_> {
             && !planted!(self.mutant, MakerApproves)
         {
             return Err(conflict(format!(
-                "the key {actor} has made {name}, so another must approve it"
+                "API key {actor} created {name}, so a different key must approve it"
             )));
         }
         attempt.more.approvals.push(actor.clone());
@@ -251,11 +251,11 @@ impl Desk<'_, '_> {
             Status::Batched | Status::Sent if planted!(self.mutant, CancelledInFile) => {}
             Status::Batched => {
                 return Err(conflict(format!(
-                    "{name} is in a file already. `engine payouts resolve-file` can withdraw the whole file"
+                    "{name} is already in a payment file. Use `engine payouts resolve-file` to withdraw the whole file"
                 )));
             }
             status if status.is_unpaid() => {
-                return Err(conflict(format!("{name} is {status} already")));
+                return Err(conflict(format!("{name} is already {status}")));
             }
             status if status > Status::Batched => {
                 return Err(conflict(format!(
@@ -289,7 +289,7 @@ impl Desk<'_, '_> {
         let number = attempts.len() as i64 + 1;
         if number == SPAN {
             return Err(conflict(format!(
-                "{name} has had {} attempts: order a new payout",
+                "{name} has reached the limit of {} attempts: create a new payout",
                 attempts.len()
             )));
         }
@@ -348,10 +348,10 @@ impl Desk<'_, '_> {
                 .end_here(&mut attempt, Status::Failed, Some(reason))
                 .map(|()| true)?),
             (Outcome::Failed, Status::Settled) => Err(conflict(format!(
-                "{name} is settled: if the money has come back, it is `returned`"
+                "{name} is settled: if the funds came back, resolve it as `returned`"
             ))),
             _ => Err(conflict(format!(
-                "{name} is {status}, and does not wait for the bank"
+                "{name} is {status} and is not awaiting a bank response"
             ))),
         }
     }
@@ -362,7 +362,7 @@ impl Desk<'_, '_> {
         match outcome {
             Outcome::Settled if attempt.is(Mark::Posted) => {
                 return Err(conflict(format!(
-                    "{} has come back once: leave the payout as it is, and `assign` the line to its source",
+                    "{} was already returned once: leave the payout unchanged, and `assign` the line to its source account",
                     attempt.end_to_end()
                 )));
             }

@@ -47,7 +47,7 @@ impl Desk<'_, '_> {
                 >= MAX_RECORDS
         {
             return Err(conflict(format!(
-                "there may be at most {MAX_RECORDS} {kind}s"
+                "at most {MAX_RECORDS} {kind}s are allowed"
             )));
         }
         let mut all = known.clone().unwrap_or(defaults);
@@ -60,7 +60,7 @@ impl Desk<'_, '_> {
             && self.is_used(kind, id)?
         {
             return Err(conflict(format!(
-                "the {kind} `{id}` has been used, so its `{member}` cannot change: add another {kind}"
+                "{kind} `{id}` has been used, so its `{member}` cannot be changed: add another {kind}"
             )));
         }
         match kind {
@@ -106,7 +106,7 @@ impl Desk<'_, '_> {
             .find(is_twin)
         {
             return Err(conflict(format!(
-                "the account `{}` has these details already",
+                "account `{}` already has these bank details",
                 twin.id
             )));
         }
@@ -117,7 +117,7 @@ impl Desk<'_, '_> {
             .filter(|terms| terms.account.id == account.id)
         {
             Terms::of(terms.rail.clone(), account.clone())
-                .map_err(|why| conflict(format!("the rail `{}` uses it: {why}", terms.rail.id)))?;
+                .map_err(|why| conflict(format!("it is used by rail `{}`: {why}", terms.rail.id)))?;
         }
         Ok(())
     }
@@ -130,7 +130,7 @@ impl Desk<'_, '_> {
             .clone()
             .ok_or_else(|| invalid("a rail needs an `account`"))?;
         let account = store::record(self.tables(), &name)?
-            .ok_or_else(|| not_found(format!("there is no account `{name}`")))?;
+            .ok_or_else(|| not_found(format!("account `{name}` not found")))?;
         let terms = Terms::of(rail, account).map_err(invalid)?;
         if let Some(slot) = self.planner.timetable.slot(&terms.rail.id, 0) {
             let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE status IN (0, 1, 2) AND rail = ?1 AND due > ?4 AND earliest <= ?4 / 86400";
@@ -146,12 +146,12 @@ impl Desk<'_, '_> {
         self.change.concerns(format!("{kind} {id}"));
         if self.is_used(kind, id)? {
             let remedy = if kind == Rail::KIND {
-                ": disable it"
+                ": disable it instead"
             } else {
                 ""
             };
             return Err(conflict(format!(
-                "the {kind} `{id}` has been used, so it cannot be deleted{remedy}"
+                "{kind} `{id}` has been used, so it cannot be deleted{remedy}"
             )));
         }
         if let Some(terms) = self
@@ -160,14 +160,14 @@ impl Desk<'_, '_> {
             .values()
             .find(|terms| kind == Account::KIND && terms.account.id == id)
         {
-            return Err(conflict(format!("the rail `{}` uses it", terms.rail.id)));
+            return Err(conflict(format!("the account is used by rail `{}`", terms.rail.id)));
         }
         if kind == Webhook::KIND {
             store::delete_note(self.change, kind::DELIVERED, id)?;
         }
         match store::delete_note(self.change, kind, id)? {
             true => Ok(()),
-            false => Err(not_found(format!("there is no {kind} `{id}`"))),
+            false => Err(not_found(format!("{kind} `{id}` not found"))),
         }
     }
 
@@ -202,7 +202,7 @@ fn check_rule(rule: &Rule) -> Applied {
         rule.approvers.as_ref().map_or(0, Vec::len),
     );
     lacking(
-        (approvals == 0).then_some("`approvals` is at least 1: delete a rule that is not to count"),
+        (approvals == 0).then_some("`approvals` must be at least 1: to disable a rule, delete it"),
     )?;
     lacking(
         (1..approvals)

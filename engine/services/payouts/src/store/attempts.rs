@@ -352,5 +352,5 @@ pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Attempt> {
         .into_iter()
         .flatten()
         .find(|attempt| attempt.is(Mark::Counts));
-    found.ok_or_else(|| not_found(format!("there is no payout `{name}`")))
+    found.ok_or_else(|| not_found(format!("payout `{name}` not found")))
 }

@@ -114,7 +114,7 @@ pub(crate) fn file_by_id(tables: Reader<'_>, id: &str) -> Result<Option<FileRow>
 pub(crate) fn find_file(tables: Reader<'_>, id: &str) -> Applied<FileRow> {
     file_by_id(tables, id)?.ok_or_else(|| {
         not_found(format!(
-            "there is no file with the id `{id}`: `engine payouts files` lists them"
+            "file `{id}` not found: `engine payouts files` lists the files"
         ))
     })
 }

@@ -48,7 +48,7 @@ impl<'de> Deserialize<'de> for Amount {
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str(
-                    "an amount as text, in the main unit and not in cents, such as \"12.50\"",
+                    "an amount as a string in major units, not cents, such as \"12.50\"",
                 )
             }
 

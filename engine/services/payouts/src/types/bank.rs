@@ -5,149 +5,149 @@ use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The state of a file for a bank. The tables have its number.
+/// The state of a payment file. It is stored as its number.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutFileState")]
 pub enum FileState {
-    /// Its payouts are fixed.
+    /// The set of payouts is fixed.
     Cut = 0,
-    /// Its bytes are fixed, and have not left.
+    /// The content is written, but has not been sent.
     Written = 1,
-    /// It is being handed over, and may have arrived.
+    /// Delivery is in progress; the bank may have received the file.
     Staged = 2,
-    /// It was put into the outbox, or somebody has taken it.
+    /// Placed in the outbox, or taken for manual upload.
     HandedOver = 3,
-    /// An operator has said that the bank will never pay it.
+    /// An operator has confirmed that the bank will never execute the file.
     Withdrawn = 4,
 }
 
-/// The fate of a file, as an operator has learned it from the bank.
+/// The outcome of a payment file, as confirmed by an operator with the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutFileVerdict")]
 pub enum FileVerdict {
-    /// The bank has it.
+    /// The bank received the file.
     Arrived,
-    /// The bank has paid all of it that has not failed.
+    /// The bank paid all payouts in the file that have not failed.
     Settled,
-    /// The bank never got it. The same bytes are handed over again.
+    /// The bank never received the file. The same content is delivered again.
     Lost,
-    /// The bank will never pay it. Its payouts fail.
+    /// The bank will never execute the file. Its payouts fail.
     Withdrawn,
 }
 
-/// A file for a bank.
+/// A payment file for a bank.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutFile")]
 pub struct File {
-    /// Its id, which is the message's id in ISO 20022.
+    /// The file id, which is the message id in ISO 20022.
     pub id: String,
-    /// Its state.
+    /// The state.
     pub state: FileState,
-    /// Its name, which holds the beginning of its SHA-256, once it is written.
+    /// The file name, which contains a prefix of its SHA-256. Set once the file is written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Its rail.
+    /// The rail.
     pub rail: String,
-    /// Its format.
+    /// The format.
     pub format: Format,
-    /// The number of its payouts.
+    /// The number of payouts.
     pub payouts: u32,
-    /// Their sum.
+    /// The total amount.
     pub total: Amount,
     /// The currency.
     pub currency: Currency,
-    /// The day that it asks the bank to pay on.
+    /// The requested execution date.
     pub date: Date,
-    /// The time at which it was cut.
+    /// The time at which the file was created.
     pub created: String,
 }
 
-/// A file from a bank, and its effect.
+/// A bank response file and the result of importing it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutAnswer")]
 pub struct Answer {
-    /// A hash of its bytes.
+    /// A hash of the content.
     pub id: String,
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Its format, such as camt.053.
+    /// The format, such as camt.053.
     pub format: String,
-    /// The time at which it was read.
+    /// The time at which the file was imported.
     pub read: String,
-    /// The number of statuses, returns, corrections, lines and balances in it.
+    /// The number of records in the file: statuses, returns, corrections, lines and balances.
     pub facts: u32,
-    /// The number of those that have changed something.
+    /// The number of records that caused a change.
     pub new: u32,
-    /// The number of those that need a person: `unmatched` lists the lines, and `findings` the others.
+    /// The number of records that need manual review: `unmatched` lists the lines, and `findings` the others.
     pub unmatched: u32,
-    /// The records that were not used, each with its field and the rule that it breaks.
+    /// The skipped records, each with the field and the rule that it violates.
     pub faults: Vec<String>,
 }
 
-/// A line of a statement that matches no payout.
+/// A bank statement line that matches no payout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutBankLine")]
 pub struct BankLine {
-    /// Its id.
+    /// The line id.
     pub id: String,
-    /// Our account.
+    /// The id of your bank account.
     pub account: String,
-    /// The day of the booking.
+    /// The booking date.
     pub date: Date,
-    /// The amount, negative if money went out.
+    /// The amount, negative for a debit.
     pub amount: Amount,
     /// The currency.
     pub currency: Currency,
-    /// The other party.
+    /// The counterparty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Its references and texts.
+    /// The references and remittance information.
     pub text: String,
-    /// It is from a notification. Only lines of statements are booked.
+    /// Whether the line is from a notification rather than a statement. Only statement lines are booked.
     pub is_notification: bool,
-    /// The reason why it does not match.
+    /// The reason why the line is unmatched.
     pub why: String,
-    /// The payouts and files that it may be for, the most likely first.
+    /// The candidate payouts and files, most likely first.
     pub candidates: Vec<Candidate>,
 }
 
-/// A payout or a file that a line may be for.
+/// A payout or a file that may match a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutCandidate")]
 pub struct Candidate {
-    /// The attempt's end-to-end id, or the file's id.
+    /// The attempt's end-to-end id, or the file id.
     pub id: String,
-    /// Its amount.
+    /// The amount.
     pub amount: Amount,
-    /// The things that agree.
+    /// The attributes that match.
     pub agrees: Vec<String>,
 }
 
-/// Something that a person must look at.
+/// A problem that needs manual review.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutFinding")]
 pub struct Finding {
-    /// Its number.
+    /// The finding number.
     pub id: i64,
-    /// The time at which it was found.
+    /// The time at which the problem was detected.
     pub time: String,
-    /// The matter, and the remedy.
+    /// The problem and its remedy.
     pub text: String,
 }
 
-/// The books of an account beside its statements.
+/// The reconciliation of an account's ledger balance with its bank statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutReconciliation")]
 pub struct Reconciliation {
-    /// Our account.
+    /// The id of your bank account.
     pub account: String,
-    /// Its currency.
+    /// The currency.
     pub currency: Currency,
-    /// The day of the latest statement.
+    /// The date of the latest statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<Date>,
     /// The closing balance of that statement.
@@ -155,10 +155,10 @@ pub struct Reconciliation {
     pub bank: Option<Amount>,
     /// The account's balance in the ledger.
     pub books: Amount,
-    /// The two are equal.
+    /// Whether the two balances are equal.
     pub agrees: bool,
-    /// Returns less payouts that banks have reported, and that no statement shows yet.
+    /// Returns minus payouts that the bank has reported but that no statement shows yet.
     pub in_transit: Amount,
-    /// Money that went out less money that came in, in lines that match nothing.
+    /// The suspense balance: outgoing minus incoming amounts of unmatched lines.
     pub suspense: Amount,
 }

@@ -82,7 +82,7 @@ impl Payee {
         tidy("country", &mut self.country, |text| {
             match text.len() == 2 && text.bytes().all(|b| b.is_ascii_alphabetic()) {
                 true => Ok(text.to_ascii_uppercase()),
-                false => Err(format!("`{text}` is no country's code such as DE")),
+                false => Err(format!("`{text}` is not a valid country code such as DE")),
             }
         })?;
         self.tidied_texts()
@@ -101,7 +101,7 @@ impl Payee {
         match is_lost
             || !name.is_empty() && !readable.contains(|letter: char| letter.is_ascii_alphanumeric())
         {
-            true => Err("`name`: banks take only Latin letters, so write it in those".to_owned()),
+            true => Err("`name` must be written in Latin letters, because banks accept no others".to_owned()),
             false => Ok(self),
         }
     }
@@ -155,7 +155,7 @@ impl Payee {
         Some(match (&self.iban, &self.account_number) {
             _ if self.name.is_none() => "the account holder's `name` is missing",
             (Some(_), None) if self.routing.is_none() => return None,
-            (Some(_), _) => "an `iban` does not go with a `routing` or an `account_number`",
+            (Some(_), _) => "an `iban` cannot be combined with a `routing` or an `account_number`",
             (None, Some(_)) if has_bank => return None,
             (None, _) => {
                 "an account needs an `iban`, or an `account_number` with a `routing` or a `bic`"
@@ -207,7 +207,7 @@ pub(crate) fn tidy_text(text: &str) -> Result<String, String> {
     match line.chars().count() {
         ..=MAX_TEXT => Ok(line),
         length => Err(format!(
-            "it has {length} characters, and banks take {MAX_TEXT}"
+            "it has {length} characters, but banks accept at most {MAX_TEXT}"
         )),
     }
 }
@@ -219,7 +219,8 @@ pub(crate) fn check_id(id: &str) -> Result<(), String> {
     match has_ends && id.len() <= MAX_ID && id.chars().all(is_good) && !id.contains("  ") {
         true => Ok(()),
         false => Err(format!(
-            "`{id}` is no id: it begins with a letter or a digit, and has at most {MAX_ID} of these and - _ . : / @ # +"
+            "`{id}` is not a valid id: it must begin with a letter or a digit, and have at most {MAX_ID} characters \
+             from letters, digits and - _ . : / @ # +"
         )),
     }
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The status of an attempt, and so of its payout. The tables have its number.
+/// The status of an attempt, and therefore of its payout. It is stored as its number.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -15,25 +15,25 @@ use std::fmt;
 pub enum Status {
     /// The ledger has not confirmed the reservation yet.
     Created = 0,
-    /// It is reserved, and lacks an approval.
+    /// Reserved and awaiting approval.
     AwaitingApproval = 1,
-    /// It waits for its rail's next file.
+    /// Waiting for the rail's next payment file.
     Approved = 2,
-    /// It is in a file that the bank does not have yet.
+    /// In a payment file that has not been sent to the bank yet.
     Batched = 3,
-    /// The file was handed over.
+    /// The payment file was delivered.
     Sent = 4,
-    /// The bank has accepted it.
+    /// Accepted by the bank.
     Accepted = 5,
-    /// The money has left. It can still be returned.
+    /// Paid by the bank. The payout can still be returned.
     Settled = 6,
-    /// The money has left and come back.
+    /// Paid and then returned.
     Returned = 7,
-    /// The ledger or the bank has refused it.
+    /// Rejected by the ledger or the bank.
     Failed = 8,
-    /// It was cancelled before it was sent.
+    /// Cancelled before it was sent.
     Cancelled = 9,
-    /// The attempt has failed for a reason of its rail, and another has begun. A payout never has this status.
+    /// The attempt failed for a rail-specific reason, and another attempt has started. A payout never has this status.
     Rerouted = 10,
 }
 
@@ -65,7 +65,7 @@ impl fmt::Display for Status {
     }
 }
 
-/// The aim by which a rail is chosen.
+/// The criterion for choosing a rail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutSpeed")]
@@ -78,51 +78,52 @@ pub enum Speed {
 }
 
 with_payee! {
-    /// Orders a payout, to a stored `recipient` or to the bank details given here.
+    /// A payout to create, either to a stored `recipient` or to the given bank details.
     #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
     #[schemars(rename = "PayoutRequest")]
     pub struct CreateRequest {
-        /// An id of your own. A request that comes again with it has no second effect, however late. Two ids must differ in more than letter case.
+        /// A client-chosen id. Repeating the request with the same id, at any later time, has no further effect. Ids
+        /// must differ in more than letter case.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub id: Option<String>,
-        /// The amount in the main unit, such as 1250.00.
+        /// The amount in major units, such as 1250.00.
         pub amount: Amount,
-        /// The currency. It may be left out if all accounts have the same.
+        /// The currency. Optional if all accounts have the same currency.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub currency: Option<Currency>,
         /// The id of a stored recipient.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub recipient: Option<String>,
-        /// The text that the recipient sees.
+        /// The remittance information shown to the recipient.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub reference: Option<String>,
-        /// The ledger's account that pays; liabilities:payouts:<currency> without it.
+        /// The ledger account to pay from. Defaults to liabilities:payouts:<currency>.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub source: Option<String>,
-        /// The only rail that may be used.
+        /// Restricts the payout to this rail.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub rail: Option<String>,
-        /// The aim by which a rail is chosen; cheapest without it.
+        /// The criterion for choosing a rail. Defaults to cheapest.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub speed: Option<Speed>,
-        /// The first day on which the bank may pay it.
+        /// The earliest execution date.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub on: Option<Date>,
-        /// Only a rail is chosen that arrives by this day.
+        /// The latest arrival date. Only rails that meet it are considered.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub arrive_by: Option<Date>,
     }
 }
 
-/// The reason why an attempt has failed or come back.
+/// The reason why an attempt failed or was returned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutReason")]
 pub struct Reason {
-    /// The bank's code, such as AC04 or R03.
+    /// The bank's reason code, such as AC04 or R03.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// Its meaning, and the bank's own words.
+    /// The meaning of the code, and any text from the bank.
     pub text: String,
 }
 
@@ -150,120 +151,120 @@ impl fmt::Display for Reason {
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutRecallState")]
 pub enum RecallState {
-    /// The bank is asked.
+    /// The recall was requested.
     Requested,
-    /// The other bank agrees. The payout counts as returned once the money is back.
+    /// The recipient's bank accepted the recall. The payout counts as returned once the funds arrive.
     Accepted,
-    /// The other bank refuses.
+    /// The recipient's bank rejected the recall.
     Refused,
 }
 
-/// The end of an attempt, as an operator has learned it from the bank.
+/// The outcome of an attempt, as confirmed by an operator with the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "PayoutOutcome")]
 pub enum Outcome {
-    /// The money has left.
+    /// The bank paid the payout.
     Settled,
-    /// The bank has not paid it, and never will.
+    /// The bank has not paid the payout and never will.
     Failed,
-    /// The money has come back.
+    /// The funds were returned.
     Returned,
 }
 
-/// A payout, with the state of the attempt that counts.
+/// A payout, with the state of its current attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Payout {
-    /// Its id.
+    /// The payout id.
     pub id: String,
-    /// Its status.
+    /// The status.
     pub status: Status,
-    /// The amount that the recipient gets.
+    /// The amount that the recipient receives.
     pub amount: Amount,
     /// The currency.
     pub currency: Currency,
-    /// The holder and the bank details.
+    /// The account holder and bank details.
     pub payee: Payee,
     /// The stored recipient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<String>,
-    /// The text that the recipient sees.
+    /// The remittance information shown to the recipient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reference: Option<String>,
-    /// The ledger's account that pays.
+    /// The ledger account that funds the payout.
     pub source: String,
-    /// The list that it was imported with.
+    /// The list with which the payout was imported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub list: Option<String>,
-    /// The API key that has made it.
+    /// The API key that created the payout.
     pub maker: String,
-    /// The attempts, the first one first. A list of payouts has only the one that counts.
+    /// The attempts, oldest first. Listings include only the current attempt.
     pub attempts: Vec<AttemptView>,
 }
 
-/// One try to pay a payout.
+/// One attempt to execute a payout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutAttempt")]
 pub struct AttemptView {
-    /// The id by which banks know it.
+    /// The end-to-end id, which identifies the attempt to banks.
     pub end_to_end: String,
-    /// Its status.
+    /// The status.
     pub status: Status,
-    /// Its rail.
+    /// The rail.
     pub rail: String,
-    /// The fee that the source pays on top.
+    /// The fee charged to the source account in addition to the amount.
     pub fee: Amount,
-    /// The number of approvals that it lacks.
+    /// The number of approvals still required.
     pub approvals_missing: u32,
-    /// The API keys that have approved it.
+    /// The API keys that approved the attempt.
     pub approved_by: Vec<String>,
-    /// The time at which its file is to be written, until it is.
+    /// The time at which its file is scheduled to be written. Absent afterwards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub departs: Option<String>,
-    /// The day on which the money is expected at the recipient's bank.
+    /// The expected date of arrival at the recipient's bank.
     pub arrives: Date,
-    /// The id of its file.
+    /// The id of the payment file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
-    /// The last seven digits of its ACH trace number.
+    /// The last seven digits of the ACH trace number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace: Option<String>,
-    /// The reason why it has failed or come back.
+    /// The reason why the attempt failed or was returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
-    /// The state of its recall.
+    /// The state of the recall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recall: Option<RecallState>,
-    /// A statement shows that the money has left.
+    /// Whether a bank statement shows the debit.
     pub is_debited: bool,
-    /// A statement shows that the money has come back.
+    /// Whether a bank statement shows that the funds were credited back.
     pub is_credited: bool,
-    /// The id of its reservation in the ledger.
+    /// The id of the reservation in the ledger.
     pub reservation: String,
-    /// Its changes of status. A list of payouts leaves them out.
+    /// The status history. Omitted in listings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<Step>,
 }
 
-/// A change of status.
+/// A status change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutStep")]
 pub struct Step {
-    /// Its time.
+    /// The time of the change.
     pub time: String,
     /// The new status.
     pub status: Status,
 }
 
-/// A change of a payout's status, as lists and webhooks tell it.
+/// A change of a payout's status, as listed and as sent to webhooks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutEvent")]
 pub struct Event {
-    /// Its number, which rises with each event.
+    /// The sequence number, which increases with each event.
     pub sequence: i64,
-    /// Its time.
+    /// The time of the change.
     pub time: String,
-    /// The payout's id.
+    /// The payout id.
     pub payout: String,
     /// The attempt's end-to-end id.
     pub end_to_end: String,
@@ -275,7 +276,7 @@ pub struct Event {
     pub currency: Currency,
     /// The attempt's rail.
     pub rail: String,
-    /// The reason why it has failed or come back.
+    /// The reason why the attempt failed or was returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
 }

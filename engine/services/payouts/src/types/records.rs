@@ -30,23 +30,24 @@ pub trait Record:
 }
 
 with_payee! {
-    /// A bank account of ours, from which payouts are made.
+    /// One of your bank accounts, from which payouts are made.
     #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
     #[schemars(rename = "PayoutAccount")]
     pub struct Account {
-        /// Its id.
+        /// The account id.
         pub id: String,
-        /// Its currency. An account with a routing number has USD without it, and one in the euro area EUR.
+        /// The currency. Defaults to USD for an account with a routing number, and to EUR for an account in the euro
+        /// area.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub currency: Option<Currency>,
-        /// The ten characters that the bank has given us for ACH.
+        /// The ten-character ACH company id assigned by the bank.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub company_id: Option<String>,
         /// The bank's name, for the header of ACH files.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub bank_name: Option<String>,
-        /// The immediate origin in the header of ACH files, if the bank wants another than the `company_id`.
+        /// The immediate origin in the header of ACH files, if the bank requires a value other than the `company_id`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub origin: Option<String>,
     }
@@ -80,7 +81,7 @@ impl Record for Account {
     }
 }
 
-/// A way in which banks move money. The usually cheaper ones come first.
+/// A payment scheme. The typically cheaper schemes come first.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -99,21 +100,22 @@ pub enum Scheme {
     Instant,
     /// A wire transfer.
     Wire,
-    /// No bank. A payout settles at once, unless its reference has `test-fail`, `test-return` or `test-silent`.
+    /// A test scheme without a bank. A payout settles immediately, unless its reference contains `test-fail`,
+    /// `test-return` or `test-silent`.
     Test,
 }
 
-/// The format of a file for a bank.
+/// The format of a payment file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutFormat")]
 pub enum Format {
     /// An ACH file.
     #[serde(rename = "nacha")]
     Nacha,
-    /// A customer's order.
+    /// A customer credit transfer initiation.
     #[serde(rename = "pain.001")]
     Pain001,
-    /// A transfer between banks.
+    /// An interbank credit transfer.
     #[serde(rename = "pacs.008")]
     Pacs008,
     /// A recall.
@@ -121,62 +123,63 @@ pub enum Format {
     Camt056,
 }
 
-/// A scheme at one of our accounts, with the bank's terms. A new rail gets the scheme's usual terms for those that it does not name.
+/// A payment scheme on one of your bank accounts, with the bank's terms. Omitted terms of a new rail default to the
+/// scheme's usual values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRail")]
 pub struct Rail {
-    /// Its id.
+    /// The rail id.
     pub id: String,
-    /// The account that pays; the only one without it.
+    /// The bank account to pay from. Optional if there is only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
-    /// The scheme; the one that the id names without it.
+    /// The scheme. Defaults to the scheme with the same name as the id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheme: Option<Scheme>,
-    /// While it is false, the rail takes no payouts and sends none.
+    /// Whether the rail accepts and sends payouts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// The bank's price for a payout, by which the cheapest rail is chosen.
+    /// The bank's charge per payout, used to choose the cheapest rail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cost: Option<Amount>,
-    /// Our price for a payout, which its source pays on top.
+    /// Your fee per payout, charged to the source account in addition to the amount.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fee: Option<Amount>,
-    /// The largest payout.
+    /// The maximum amount per payout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_amount: Option<Amount>,
-    /// The largest sum of a banking day. Payouts beyond it wait for the next.
+    /// The maximum total per banking day. Payouts above it are deferred to the next banking day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub daily_limit: Option<Amount>,
     /// The bank's cut-off times, such as 15:00.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut_offs: Option<Vec<TimeOfDay>>,
-    /// The minutes by which a file leaves before its cut-off.
+    /// The lead time: the number of minutes before the cut-off at which a file is sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lead_minutes: Option<u16>,
     /// The time zone of the cut-offs, such as Europe/Berlin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// The banking days.
+    /// The banking day calendar.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calendar: Option<Calendar>,
-    /// Further days on which the bank is closed.
+    /// Additional bank holidays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holidays: Option<Vec<Date>>,
-    /// The banking days that money takes to arrive.
+    /// The number of banking days until funds arrive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub days: Option<u8>,
-    /// The most payouts in a file, up to 10,000.
+    /// The maximum number of payouts per file, up to 10,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_size: Option<u16>,
-    /// The format of its files. Schemes other than ACH take pain.001 or pacs.008.
+    /// The file format. Schemes other than ACH use pain.001 or pacs.008.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<Format>,
-    /// Asks the bank for one line in the statement for a whole pain.001.
+    /// Requests batch booking: one statement line for a whole pain.001.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch_booking: Option<bool>,
-    /// The ten characters that recipients of ACH see, such as PAYROLL.
+    /// The ACH company entry description shown to recipients, up to ten characters, such as PAYROLL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
 }
@@ -196,7 +199,7 @@ impl Record for Rail {
             {
                 true => Ok(text.to_ascii_uppercase()),
                 false => Err(
-                    "ACH takes ten characters of ASCII, with a letter or a digit among them"
+                    "ACH allows at most ten ASCII characters, including at least one letter or digit"
                         .to_owned(),
                 ),
             }
@@ -205,12 +208,12 @@ impl Record for Rail {
 }
 
 with_payee! {
-    /// Somebody who is paid more than once. A payout keeps the details that it was made with.
+    /// A stored recipient for repeated payouts. A payout keeps the details that it was created with.
     #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
     #[schemars(rename = "PayoutRecipient")]
     pub struct Recipient {
-        /// Its id.
+        /// The recipient id.
         pub id: String,
     }
 }
@@ -227,26 +230,26 @@ impl Record for Recipient {
     }
 }
 
-/// A rule for new payouts. One that no rule concerns needs no approval.
+/// An approval rule for new payouts. A payout that matches no rule needs no approval.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRule")]
 pub struct Rule {
-    /// Its id.
+    /// The rule id.
     pub id: String,
-    /// It concerns only payouts in this currency.
+    /// Restricts the rule to payouts in this currency.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub currency: Option<Currency>,
-    /// It concerns only payouts of more than this. That needs a `currency`.
+    /// Restricts the rule to payouts above this amount. Requires a `currency`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub above: Option<Amount>,
-    /// The number of API keys that must approve, other than the maker's; 1 without it.
+    /// The number of API keys, other than the creator's, that must approve. Defaults to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<u8>,
-    /// The ids of the keys that may approve; all with `approvals:write` without it.
+    /// The ids of the API keys that may approve. Defaults to all keys with `approvals:write`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvers: Option<Vec<String>>,
-    /// Such payouts are refused.
+    /// Whether matching payouts are rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refuse: Option<bool>,
 }
@@ -281,20 +284,21 @@ impl Rule {
     }
 }
 
-/// A server that is told of each change of status.
+/// An endpoint that is notified of status changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutWebhook")]
 pub struct Webhook {
-    /// Its id.
+    /// The webhook id.
     pub id: String,
     /// The URL to which events are posted. Lists show only its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// The statuses that it is told of; all without it.
+    /// The statuses to deliver. Defaults to all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<Status>>,
-    /// The key of the signatures, whsec_ and Base64. Without it, one is made. Only the reply to a change shows it.
+    /// The signing secret: whsec_ followed by Base64. Generated if omitted. Returned only in the response to a create
+    /// or update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
@@ -312,12 +316,12 @@ impl Record for Webhook {
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
             url.map(String::from)
-                .ok_or("it must be like https://example.org/hooks".to_owned())
+                .ok_or("it must be a URL such as https://example.org/hooks".to_owned())
         })?;
         tidy("secret", &mut self.secret, |text| {
             webhook::key(text)
                 .map(|_| text.to_owned())
-                .ok_or("it must be whsec_ and at least 24 bytes in Base64".to_owned())
+                .ok_or("it must be whsec_ followed by at least 24 bytes in Base64".to_owned())
         })
     }
 
@@ -328,16 +332,16 @@ impl Record for Webhook {
     }
 }
 
-/// Something that a bank has told of a recipient's account.
+/// A bank's notice about a recipient's account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutNotice")]
 pub struct Notice {
-    /// The account: its IBAN, or its bank and its number.
+    /// The account: its IBAN, or its bank and account number.
     pub id: String,
-    /// The reason why payouts to it are refused.
+    /// The reason why payouts to the account are rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked: Option<String>,
-    /// The details that ACH files get in place of the given ones.
+    /// The corrected details that ACH files use instead of the given ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub corrected: Option<Payee>,
 }

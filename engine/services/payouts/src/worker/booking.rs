@@ -107,7 +107,7 @@ impl Booking<'_> {
         {
             tracing::warn!(
                 last.sequence,
-                "the ledger lacks entries of payouts, so all are booked again"
+                "the ledger is missing payout entries: rebooking all of them"
             );
             self.opened.clear();
             self.hands.proposer().propose(Order::BookAgain).await?;

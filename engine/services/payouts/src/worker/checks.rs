@@ -17,7 +17,7 @@ use std::{collections::BTreeSet, time::Duration};
 const SINCE: u32 = 17;
 /// The time between two attempts to enable them.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-const NOT_UPGRADED: &str = "payouts leave without the final check until every member has been seen with this version: start or upgrade all";
+const NOT_UPGRADED: &str = "payouts are sent without the final check until every member has been seen running this version: start or upgrade all members";
 
 /// Enables the checks once every member can apply them. Returns true if they are enabled.
 pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {

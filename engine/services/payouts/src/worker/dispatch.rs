@@ -70,7 +70,7 @@ pub(crate) async fn cut(
         && !planted!(mutant, SentUnreserved)
     {
         let detail = format!(
-            "the ledger lacks the reservation of {}. Lost entries are booked again when a node becomes leader",
+            "the reservation for {} is missing from the ledger. Missing entries are rebooked when a node becomes leader",
             first.end_to_end()
         );
         return Err(Problem::new(ProblemKind::Unavailable, detail));
@@ -160,7 +160,7 @@ async fn write_files(hands: &Hands) -> Result<bool, String> {
             }
             Err(why) => {
                 fault = Some(format!(
-                    "{id}: {why}. `engine payouts resolve-file {id} withdrawn` gives it up"
+                    "{id}: {why}. Run `engine payouts resolve-file {id} withdrawn` to withdraw it"
                 ))
             }
         }

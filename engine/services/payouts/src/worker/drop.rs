@@ -125,7 +125,7 @@ impl Place {
                 let is_kept = self.get(path).await? == Some(bytes);
                 is_kept
                     .then_some(())
-                    .ok_or_else(|| format!("the server has not kept /{path} as it was sent"))
+                    .ok_or_else(|| format!("the server did not store /{path} as uploaded"))
             }
         }
     }
@@ -241,7 +241,7 @@ impl Dav {
         match answer.head.status {
             status if status.as_u16() == harmless => Ok(None),
             status if status.is_success() => Ok(Some(answer)),
-            status => Err(failed(&format_args!("the server answers {status}"))),
+            status => Err(failed(&format_args!("the server returned {status}"))),
         }
     }
 
@@ -263,7 +263,7 @@ impl Dav {
         let text = holdfast_xml::decode_lenient(&answer);
         let listing = Parser::new(&text, Options::STRICT)
             .and_then(Parser::finish)
-            .map_err(|error| format!("its listing is not WebDAV's: {error}"))?;
+            .map_err(|error| format!("invalid WebDAV directory listing: {error}"))?;
         let file = |response: Element<'_>| {
             let part = |name: &str| response.descendants().find(|node| node.name() == name);
             let name = part("href")

@@ -185,7 +185,7 @@ impl Handover<'_> {
             .blocking(|_| formats::inflate(&deflated.unwrap_or_default()))
             .await;
         let bytes = Bytes::from(
-            bytes.map_err(|error| format!("the file {} is damaged: {error}", file.id))?,
+            bytes.map_err(|error| format!("file {} is corrupt: {error}", file.id))?,
         );
         let token = format!("{}.{:016x}", file.id, self.random.next_u64());
         let (copy, marker) = paths(&token);
@@ -264,7 +264,7 @@ impl Handover<'_> {
             })
             .await
             .map_err(words)?;
-        tracing::info!(file = id, name, payouts, "a file of payouts is handed over");
+        tracing::info!(file = id, name, payouts, "delivered a payment file");
         for name in left.iter().filter(|name| name.starts_with(&id)) {
             self.outbox.remove(&format!("{STAGING}/{name}")).await?;
         }

@@ -169,7 +169,7 @@ async fn post_all(
         );
         let sent = match webhook::request(client, url, secret, &id, &body) {
             Some(request) => webhook::send(client, &request).await,
-            None => Err("it has no usable URL or secret".to_owned()),
+            None => Err("the URL or secret is missing or invalid".to_owned()),
         };
         match sent {
             Ok(()) => posted.push(event.sequence),

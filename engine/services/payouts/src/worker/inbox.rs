@@ -170,7 +170,7 @@ impl Inbox<'_> {
             answer.new,
             answer.unmatched,
             faults = answer.faults.len(),
-            "a bank's answer is read"
+            "imported a bank response file"
         );
         self.inbox.rename(&path, &target).await.map(drop)
     }

@@ -315,7 +315,7 @@ impl Hands {
         loop {
             match self.backend.host.timeout(HANGING, &mut look).await {
                 Ok(outcome) => return outcome,
-                Err(_) => self.troubles.note(subject, Err("it has been busy for a minute or more. Does its disk or server hang, or has it a pipe among its files?".to_owned())),
+                Err(_) => self.troubles.note(subject, Err("it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files".to_owned())),
             }
         }
     }

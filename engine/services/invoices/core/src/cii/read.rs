@@ -71,7 +71,7 @@ fn date(parent: Element) -> Result<Date, ReadError> {
         Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
     };
     let date = read().filter(|_| text.len() == "20270131".len());
-    date.ok_or_else(|| element.error(format!("`{text}` is no date such as 20270131")))
+    date.ok_or_else(|| element.error(format!("`{text}` is not a valid date such as 20270131")))
 }
 
 fn preceding(reference: Element) -> Result<Preceding, ReadError> {

@@ -313,7 +313,7 @@ impl Columns {
             .all()
             .try_for_each(|column| table.refuse_twin(column.index))?;
         if let (Some(base), None, None) = (&columns.price_base, &columns.price, &columns.total) {
-            let cause = "is the number of units that a price is for: add a column `Price`";
+            let cause = "is the price base quantity, not a price: add a column `Price`";
             return Err(table.error(&table.header, base.index, cause));
         }
         Ok(columns)

@@ -91,10 +91,10 @@ impl<'a> Layout<'a> {
                     PAID
                 }
                 Some(Change::Discount) if is_in_totals || is_positive => {
-                    "is a discount: write it as a line with a negative price above the totals, and correct them"
+                    "is a discount: enter it as a line with a negative price above the totals, and correct the totals"
                 }
                 _ if is_in_totals => {
-                    "stands among the totals: move it above them if it is an item, or else remove the row"
+                    "is among the totals: move it above them if it is an item, otherwise remove the row"
                 }
                 _ => {
                     items.push(record);
@@ -111,7 +111,7 @@ impl<'a> Layout<'a> {
     }
 }
 
-const PAID: &str = "may be an amount that was paid before: remove this row and the amount due, and record the payment on the invoice";
+const PAID: &str = "may be a prepaid amount: remove this row and the amount due, and record the payment on the invoice";
 
 fn name<'a>(record: &'a Record, columns: &Columns) -> Option<&'a str> {
     let names = [&columns.name, &columns.description, &columns.product];

@@ -49,7 +49,7 @@ impl Reader<'_> {
                 if record.get(other.index).is_some()
                     && self.quantity_in(record, other).is_ok_and(differs)
                 {
-                    let cause = "is a second quantity: keep one column of quantities, or add a column `Total`";
+                    let cause = "is a second quantity: keep only one quantity column, or add a column `Total`";
                     return Err(self.table.error(record, other.index, cause));
                 }
             }
@@ -77,7 +77,7 @@ impl Reader<'_> {
             Some(_) => Err(self.table.error(
                 record,
                 column.index,
-                "is no quantity such as 2, 1.5 or 3 hours",
+                "is not a valid quantity such as 2, 1.5 or 3 hours",
             )),
         }
     }
@@ -99,7 +99,7 @@ impl Reader<'_> {
                     .iter()
                     .find(|line| line.get(index).is_some_and(is_quantity))
             {
-                let cause = "may be a quantity: name the column `Quantity`, or else add such a column or remove this one";
+                let cause = "may be a quantity: name the column `Quantity`, add a separate quantity column, or remove this one";
                 return Err(self.table.error(record, index, cause));
             }
         }
@@ -144,7 +144,7 @@ impl Reader<'_> {
             let one = price.share(1, count, MAX_PRICE_DECIMALS)?;
             (one.0.checked_mul(count.into())? == price.0).then(|| one.trimmed())
         });
-        let cause = "gives no exact price for one unit of the line: write that in a column `Unit price`, and remove this one";
+        let cause = "does not give an exact unit price: enter the price in a column `Unit price`, and remove this column";
         row.price = Some(exact.ok_or_else(|| self.table.error(record, index, cause))?);
         Ok(())
     }

@@ -45,7 +45,7 @@ impl Reader<'_> {
             _ if tax == Number::ZERO => Some("0".to_owned()),
             [rate] => Some(rate.to_string()),
             _ => {
-                let cause = "does not tell the rate of VAT: add a column `VAT %`";
+                let cause = "does not determine the VAT rate: add a column `VAT %`";
                 return Err(self.table.error(record, column.index, cause));
             }
         };

@@ -200,16 +200,16 @@ impl Reader<'_> {
             let lines = rounded(all.amount, decimals);
             let cause = match (all.lines_without_rate, one.sum) {
                 (0, Sum::Tax) => {
-                    "is not the VAT of the lines: correct it, or their rates".to_owned()
+                    "does not match the VAT of the lines: correct it or their rates".to_owned()
                 }
                 (_, Sum::Tax) => {
                     "is VAT at a rate that the lines do not state: add a column `VAT %`".to_owned()
                 }
                 (0, _) => format!(
-                    "does not follow from the lines, which add up to {lines}: correct them, or remove this row"
+                    "does not match the lines, which add up to {lines}: correct them, or remove this row"
                 ),
                 _ => format!(
-                    "does not follow from the lines, which add up to {lines}: correct them, add a column `VAT %`, or remove this row"
+                    "does not match the lines, which add up to {lines}: correct them, add a column `VAT %`, or remove this row"
                 ),
             };
             return Err(self.table.error(one.record, column, cause));
@@ -235,7 +235,7 @@ fn carry_rate(stated: &[Stated], rows: &mut [Row]) -> Result<(), SheetError> {
         return Ok(());
     }
     if rows.iter().any(|row| row.tax.is_some()) || rates.iter().any(|(_, rate)| *rate != first) {
-        let cause = "the totals do not tell which lines have this rate: give each line its rate in a column `VAT %`";
+        let cause = "the totals do not show which lines have this rate: give each line its rate in a column `VAT %`";
         return Err(SheetError::of_row(row, cause));
     }
     for row in rows {

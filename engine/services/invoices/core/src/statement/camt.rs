@@ -35,7 +35,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, ReadError> {
             .collect();
         if statements.is_empty() {
             return Err(
-                root.error("this XML is no bank statement: expected camt.053 or camt.054".into())
+                root.error("this XML is not a bank statement: expected camt.053 or camt.054".into())
             );
         }
         let mut bookings = Vec::new();

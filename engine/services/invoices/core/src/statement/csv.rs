@@ -401,7 +401,8 @@ impl<'a> Reader<'a> {
                 doubt = doubt.or(Some((first, index)));
             }
         }
-        let cause = "may mean that money went out, and the amount has no minus: write such amounts with one, or add a column `Debit/Credit`";
+        let cause = "may indicate an outgoing payment, but the amount is not negative: add a minus sign to such amounts, or add a \
+         column `Debit/Credit`";
         doubt.map_or(Ok(None), |(row, index)| {
             Err(self.table.error(row, index, cause))
         })
@@ -482,9 +483,10 @@ impl<'a> Reader<'a> {
     fn date(&self, row: &Record) -> Result<Date, SheetError> {
         let wrong = |cause| self.table.error(row, self.date.index, cause);
         let day = row.get(self.date.index).and_then(Day::parse);
-        let day = day.ok_or_else(|| wrong("is no date such as 2027-01-31 or 31.01.2027"))?;
+        let day = day.ok_or_else(|| wrong("is not a valid date such as 2027-01-31 or 31.01.2027"))?;
         day.date(self.order).ok_or_else(|| {
-            wrong("may begin with the day or the month, and the other rows do not tell which: write dates as 2027-01-31, or export a longer period")
+            wrong("may begin with the day or the month, and the other rows do not show which: write dates as 2027-01-31, or \
+             export a longer period")
         })
     }
 
@@ -501,7 +503,7 @@ impl<'a> Reader<'a> {
                     return Err(self.table.error(
                         row,
                         column.index,
-                        "stands beside a credit: a row has only one amount",
+                        "is in the same row as a credit: a row must have only one amount",
                     ));
                 }
                 _ => found = Some((number, column, label)),
@@ -511,7 +513,7 @@ impl<'a> Reader<'a> {
             self.table.error(
                 row,
                 column.index,
-                "is no amount such as -1234.50 or 1.234,50 €",
+                "is not a valid amount such as -1234.50 or 1.234,50 €",
             )
         };
         let (number, column, label) = found.ok_or_else(|| wrong(self.amounts[0]))?;
@@ -539,7 +541,7 @@ impl<'a> Reader<'a> {
             self.table.error(
                 row,
                 column,
-                "does not say whether money came in: write `credit` or `debit`",
+                "is not a valid direction: enter `credit` or `debit`",
             )
         };
         let cell = row.cells.get(column).and_then(|cell| direction(cell));
@@ -554,7 +556,7 @@ impl<'a> Reader<'a> {
         let Some((index, cell)) = nearest.and_then(|index| Some((index, row.get(index)?))) else {
             return Ok(None);
         };
-        let unknown = || self.table.error(row, index, "is no currency such as EUR");
+        let unknown = || self.table.error(row, index, "is not a valid currency such as EUR");
         Currencies::of_sign(cell).map(Some).ok_or_else(unknown)
     }
 }

@@ -184,7 +184,7 @@ fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
         ("", "the file is empty", "`Name,Quantity,Price,VAT`"),
         (
             "Tea,2,4",
-            "no row is a header (the file begins with `Tea,2,4`)",
+            "no header row found (the file begins with `Tea,2,4`)",
             "VAT`",
         ),
         ("PK\u{3}\u{4}", "this is an .xlsx", "save the table as CSV"),
@@ -201,8 +201,8 @@ fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
         ),
         (
             "Name,Price\nTea,4,50",
-            "row 2: it has 3 cells and the header 2",
-            "with ',' in it",
+            "row 2: the row has 3 cells but the header has 2",
+            "values that contain ','",
         ),
         ("Name,Price\n\"Tea,4\nCake,3", "row 2: a quote", "remove it"),
     ]);
@@ -213,22 +213,22 @@ fn a_wrong_line_is_refused_with_its_place_and_a_remedy() {
     assert_refused(&[
         (
             "Name,Price\nTea,\nCake,3",
-            "row 2, column B (Price): an empty cell is no price",
+            "row 2, column B (Price): an empty cell is not a valid price",
             "free item",
         ),
         (
             "Name,Price\nTea,free",
-            "row 2, column B (Price): `free` is no number",
+            "row 2, column B (Price): `free` is not a valid number",
             "1.234,50",
         ),
         (
             "Name,Price\nTea,€4\nCake,$3",
-            "row 3, column B (Price): `$3` names another currency",
+            "row 3, column B (Price): `$3` has a different currency",
             "only one",
         ),
         (
             "Name,Price,Price\nTea,4,5",
-            "row 1, column C (Price): `Price` also names column B",
+            "row 1, column C (Price): `Price` duplicates the name of column B",
             "one of them",
         ),
         (
@@ -243,7 +243,7 @@ fn a_wrong_line_is_refused_with_its_place_and_a_remedy() {
         ),
         (
             "Name,Price,VAT\nTea,200,38.00",
-            "row 2, column C (VAT): `38.00` is no rate",
+            "row 2, column C (VAT): `38.00` is not a valid rate",
             "`VAT amount`",
         ),
         (
@@ -335,9 +335,9 @@ fn nothing_among_the_totals_is_an_item() {
         (
             "Subtotal,,,200\nDiscount,,,20.00\nTotal,,,180",
             "row 4, column D",
-            "correct them",
+            "correct the totals",
         ),
-        ("Discount 10%,,,20.00", "row 3, column D", "correct them"),
+        ("Discount 10%,,,20.00", "row 3, column D", "correct the totals"),
         ("Deposit,,,20.00", "row 3, column D", "on the invoice"),
         (
             "Subtotal,,,200\nShipping,,,5\nTotal,,,205",
@@ -439,12 +439,12 @@ fn a_column_with_two_meanings_is_refused() {
         (
             "Item,Qty (kg),Price per 100 g\nTea,2,4",
             "row 2, column C",
-            "remove this one",
+            "remove this column",
         ),
         ("Item,Days,Price\nWork,1:30,4", "row 2, column B", "3 hours"),
         (
             "Thing,Qty,Price\nTea,2,4",
-            "no row is a header: row 1 has no column for the items",
+            "no header row found: row 1 has no column for the items",
             "`Description`",
         ),
     ]);

@@ -200,11 +200,11 @@ fn a_refusal_names_the_place_and_the_cause() {
         ),
         (
             "Date,Amount\n,5.00",
-            "row 2, column A (Date): an empty cell is no date",
+            "row 2, column A (Date): an empty cell is not a valid date",
         ),
         (
             "Date,Amount,Text\n2027-02-01,,a",
-            "row 2, column B (Amount): an empty cell is no amount",
+            "row 2, column B (Amount): an empty cell is not a valid amount",
         ),
         (
             "Date;Amount\n2027-02-01;1.190",
@@ -212,16 +212,16 @@ fn a_refusal_names_the_place_and_the_cause() {
         ),
         (
             "Date,Credit,Debit\n2027-02-01,5,6",
-            "row 2, column C (Debit): `6` stands beside a credit",
+            "row 2, column C (Debit): `6` is in the same row as a credit",
         ),
         (
             "Date,Amount,D/C\n2027-02-01,5,X",
-            "row 2, column C (D/C): `X` does not say",
+            "row 2, column C (D/C): `X` is not a valid direction",
         ),
-        ("Name,Price\nTea,4", "no row is a header"),
+        ("Name,Price\nTea,4", "no header row found"),
         (
             "<Invoice/>",
-            "line 1, element Invoice: this XML is no bank statement",
+            "line 1, element Invoice: this XML is not a bank statement",
         ),
         (
             &CAMT.replace("DBIT", "OUT"),
@@ -229,7 +229,7 @@ fn a_refusal_names_the_place_and_the_cause() {
         ),
         (
             &MT940.replace("CR119,", "CR"),
-            "line 6: field 61 is not like `:61:27",
+            "line 6: field 61 is invalid: expected a value such as `:61:27",
         ),
     ] {
         let refusal = statement::read(text.as_bytes())

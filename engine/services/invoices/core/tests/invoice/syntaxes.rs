@@ -196,17 +196,17 @@ fn an_error_names_the_element_and_its_line() {
         (
             "20270201",
             "2027-02-01",
-            "line 3, element DateTimeString: `2027-02-01` is no date",
+            "line 3, element DateTimeString: `2027-02-01` is not a valid date",
         ),
         (
             ">100<",
             ">1,00<",
-            "line 10, element TaxBasisTotalAmount: `1,00` is no number",
+            "line 10, element TaxBasisTotalAmount: `1,00` is not a valid number",
         ),
         (
             ">100<",
             ">1.005<",
-            "line 10, element TaxBasisTotalAmount: 1.005 is no amount of EUR",
+            "line 10, element TaxBasisTotalAmount: 1.005 is not a valid amount in EUR",
         ),
         (
             "<ID>A-1</ID>",
@@ -216,7 +216,7 @@ fn an_error_names_the_element_and_its_line() {
         (
             "CrossIndustryInvoice",
             "Order",
-            "line 1, element Order: this is no e-invoice",
+            "line 1, element Order: this is not an e-invoice",
         ),
         (
             "Kreis Druck",

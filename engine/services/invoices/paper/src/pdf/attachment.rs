@@ -132,7 +132,7 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, PaperError> {
     let mut reader = ZlibDecoder::new(packed).take(LARGEST_XML as u64 + 1);
     reader
         .read_to_end(&mut xml)
-        .map_err(|_| damaged("its attachment cannot be unpacked"))?;
+        .map_err(|_| damaged("its attachment cannot be decompressed"))?;
     Ok(xml)
 }
 

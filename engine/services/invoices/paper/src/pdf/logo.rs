@@ -82,5 +82,5 @@ fn proof(image: Image) -> Result<Image, String> {
 }
 
 fn damaged(reason: impl ToString) -> String {
-    format!("is damaged: {}", reason.to_string().trim())
+    format!("is corrupt: {}", reason.to_string().trim())
 }

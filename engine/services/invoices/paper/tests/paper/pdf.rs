@@ -307,9 +307,9 @@ fn a_bad_logo_is_explained() {
     let cases: [(&[u8], &str); 8] = [
         (b"<?xml version=\"1.0\"?><svg/>", "is an SVG"),
         (b"GIF89a", "neither a PNG nor a JPEG"),
-        (&PNG[..10], "is damaged"),
-        (&PNG[..PNG.len() / 2], "is damaged"),
-        (&JPEG[..JPEG.len() / 2], "is damaged"),
+        (&PNG[..10], "is corrupt"),
+        (&PNG[..PNG.len() / 2], "is corrupt"),
+        (&JPEG[..JPEG.len() / 2], "is corrupt"),
         (&huge, "too many pixels (10000 × 10000)"),
         (include_bytes!("logos/cmyk.jpg"), "CMYK"),
         (&vec![0; 3 << 20], "more than 2 MiB"),

@@ -239,7 +239,7 @@ impl<'a> Columns<'a> {
         let balance = self.other_balance(role, amount);
         if let Some(rival) = rivals.into_iter().find(differs).or(balance) {
             let name = &table.header.cells[amount];
-            return Err(self.refusal(rival, format!("leaves open whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
+            return Err(self.refusal(rival, format!("makes it ambiguous whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
         }
         if role == Net && has_vat || role == Gross && is_payroll {
             return Err(self.refusal(amount, format!("may be the amount before taxes: {ADVICE}")));
@@ -281,7 +281,7 @@ impl<'a> Columns<'a> {
         if let Some(column) = other_iban.filter(|_| !iban_is_named && !account_is_named) {
             return Err(self.refusal(
                 column,
-                "has IBANs, too: remove it, or name the right column `Recipient IBAN`",
+                "also contains IBANs: remove it, or name the correct column `Recipient IBAN`",
             ));
         }
         if let [column] = *self.all(Account)
@@ -294,7 +294,7 @@ impl<'a> Columns<'a> {
                 .flat_map(|role| self.all(*role))
                 .any(|party| !self.is_constant(*party))
         {
-            return Err(self.refusal(column, "is the same for all recipients, so it may be yours: name it `Payer account` or `Recipient account`"));
+            return Err(self.refusal(column, "is the same for all recipients, so it may be your own account: name it `Payer account` or `Recipient account`"));
         }
         Ok(())
     }
@@ -395,7 +395,7 @@ impl<'a> Columns<'a> {
                 let name = &self.table.header.cells[best];
                 return Err(self.refusal(
                     *other,
-                    format!("means the same as `{name}`, but has other values: remove one of them"),
+                    format!("means the same as `{name}`, but has different values: remove one of them"),
                 ));
             }
         }

@@ -36,7 +36,7 @@ fn cut_cents(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
         && rests.all(|(_, text)| is_cents(text));
     let whole = row.get(column).filter(|_| is_cut)?;
     let cause = format!(
-        "seems to go on in the next cell: write `{whole}.{cents}`, or `{whole}.00` if `{cents}` is not its cents"
+        "seems to continue in the next cell: write `{whole}.{cents}`, or `{whole}.00` if `{cents}` is not its cents"
     );
     Some(reader.table.error(row, column, cause))
 }
@@ -84,7 +84,7 @@ fn other_date(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
         }
         let (row, _) = cells
             .find(|(row, text)| !reader.cells(row, Role::Date).any(|(_, read)| read == *text))?;
-        let cause = "may be the day of the payment: name the column `Execution date`, or remove it";
+        let cause = "may be the payment date: name the column `Execution date`, or remove it";
         Some(table.error(row, column, cause))
     })
 }

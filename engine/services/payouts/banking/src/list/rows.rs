@@ -22,7 +22,7 @@ use std::{
 
 type Result<T> = std::result::Result<T, SheetError>;
 
-const NO_TRANSFER: &str = "is not paid by a transfer: remove the row";
+const NO_TRANSFER: &str = "is not paid by bank transfer: remove the row";
 /// The currencies that count in a title. Other codes, such as ALL and TOP, are also words.
 pub(super) const COMMON: [&str; 14] = [
     "EUR", "USD", "GBP", "CHF", "CAD", "AUD", "JPY", "SEK", "NOK", "DKK", "PLN", "CZK", "€", "£",
@@ -154,13 +154,13 @@ impl<'a> Reader<'a> {
         if is_scientific(text) {
             return Err(self
                 .table
-                .error(row, column, format!("is spoilt: {LOST_DIGITS}")));
+                .error(row, column, format!("is corrupt: {LOST_DIGITS}")));
         }
         if matches!(
             text,
             "#N/A" | "#NV" | "#NAME?" | "#REF!" | "#BEZUG!" | "#VALUE!" | "#WERT!" | "#ERROR!"
         ) {
-            return Err(self.table.error(row, column, "is the error of a formula"));
+            return Err(self.table.error(row, column, "is a formula error"));
         }
         let is_tidy =
             !text.contains(|c: char| c != ' ' && c.is_whitespace()) && !text.contains("  ");
@@ -230,11 +230,11 @@ impl<'a> Reader<'a> {
             .ok_or_else(|| {
                 let (currency, decimals) = (payment.currency, payment.currency.exponent());
                 let cause = if number <= Number::ZERO {
-                    "is not above 0: remove the row if nothing is to be paid".to_owned()
+                    "is not greater than 0: remove the row if nothing is to be paid".to_owned()
                 } else if currency.round(number).is_none() {
                     "is too large".to_owned()
                 } else {
-                    format!("has more decimals than the {decimals} of {currency}: round it")
+                    format!("has more than the {decimals} decimals of {currency}: round it")
                 };
                 self.table.error(row, self.columns.amount, cause)
             })?;
@@ -252,7 +252,7 @@ impl<'a> Reader<'a> {
             if let Some(name) = self.joined(row, roles)? {
                 let mut cells = roles.iter().flat_map(|role| self.cells(row, *role));
                 if let Some((column, _)) = cells.find(|(_, text)| is_garbled(text)) {
-                    let cause = "has garbled letters: correct the name, and save the file as UTF-8";
+                    let cause = "has garbled characters: correct the name, and save the file as UTF-8";
                     return Err(self.table.error(row, column, cause));
                 }
                 return Ok(Some(name));
@@ -282,11 +282,11 @@ impl<'a> Reader<'a> {
             return Err(self.table.error(
                 row,
                 column,
-                "does not say that the row is to be paid: remove the row, or the column",
+                "does not mark the row as payable: remove the row, or the column",
             ));
         }
         match self.cells(row, Role::Direction).find(|(_, text)| !is_credit(text)) {
-Some((column, _)) => Err(self.table.error(row, column, "is no credit to the recipient: remove the row, or the column if all rows are to be paid")),
+Some((column, _)) => Err(self.table.error(row, column, "is not a credit to the recipient: remove the row, or the column if all rows are to be paid")),
 None => Ok(()),
 }
     }
@@ -296,9 +296,9 @@ None => Ok(()),
         let column = self.columns.amount;
         let wrong = |cause: &str| self.table.error(row, column, cause);
         let text =
-            cell(row, column).ok_or_else(|| wrong("is no amount: enter one, or remove the row"))?;
+            cell(row, column).ok_or_else(|| wrong("is not a valid amount: enter one, or remove the row"))?;
         let figure =
-            Figure::parse(text).ok_or_else(|| wrong("is no amount such as 1234.50 or 1.234,50"))?;
+            Figure::parse(text).ok_or_else(|| wrong("is not a valid amount such as 1234.50 or 1.234,50"))?;
         if is_scientific(text) && !has_cents(text) {
             return Err(wrong(
                 "is in scientific notation, which may have lost digits: format the column as a number",
@@ -306,7 +306,7 @@ None => Ok(()),
         }
         if self.is_split(row, text) {
             return Err(wrong(
-                "seems to go on in the next cell: put quotes around an amount with a comma",
+                "seems to continue in the next cell: put quotes around an amount with a comma",
             ));
         }
         let mark = match (is_scientific(text), text.contains(',')) {
@@ -336,7 +336,7 @@ None => Ok(()),
             .is_some_and(|currency| currency.exponent() >= 3);
         if number.0.scale() == 3 && sure.is_none() && !has_mills {
             return Err(wrong(
-                "has three decimals, or its thousands are marked unlike those of the other rows: write it with two decimals",
+                "has three decimals, or a different thousands separator than the other rows: write it with two decimals",
             ));
         }
         Ok((number, named.or_else(|| self.titled.clone())))
@@ -367,12 +367,12 @@ None => Ok(()),
                 .flatten()
                 .or_else(|| Currencies::of_sign(sign));
             let own =
-                own.ok_or_else(|| wrong("has text that is no currency such as EUR or USD"))?;
+                own.ok_or_else(|| wrong("contains text that is not a currency such as EUR or USD"))?;
             let both = match named {
                 Some(named) => named.and(&own),
                 None => Some(own),
             };
-            named = Some(both.ok_or_else(|| wrong("contradicts another currency of the row or the header, and nothing is converted"))?);
+            named = Some(both.ok_or_else(|| wrong("conflicts with another currency in the row or the header; currencies are not converted"))?);
         }
         Ok(named)
     }
@@ -416,7 +416,7 @@ None => Ok(()),
             .filter(|first| possible().all(|other| other == *first));
         let found = only.or_else(|| possible().find(|usual| Some(*usual) == of_account));
         let cause =
-            "the currency is not clear: add a column `Currency` with a code such as EUR or USD";
+            "the currency is ambiguous: add a column `Currency` with a code such as EUR or USD";
         found.ok_or_else(|| SheetError::of_row(payment.number, cause))
     }
 
@@ -444,12 +444,12 @@ None => Ok(()),
                 let own = check(Some(found), iban)?;
                 if payment.iban.is_some() && payment.iban != own {
                     return wrong(
-                        "is a second IBAN: remove one column, or name the right one `Recipient IBAN`",
+                        "is a second IBAN: remove one column, or name the correct one `Recipient IBAN`",
                     );
                 }
                 payment.iban = own;
             } else if payment.iban.is_none() {
-                return wrong("is no IBAN, and a US account needs a routing number");
+                return wrong("is not an IBAN, and a US account needs a routing number");
             }
         }
         let cause = match (&payment.iban, &payment.routing, &payment.account) {
@@ -513,12 +513,12 @@ None => Ok(()),
                 "32" => true,
                 _ => {
                     return wrong(
-                        "is no credit to a checking account (22) or a savings account (32): correct or remove the row",
+                        "is not a credit to a checking account (22) or a savings account (32): correct or remove the row",
                     );
                 }
             };
             if payment.savings.replace(savings) == Some(!savings) {
-                return wrong("contradicts the account's type: 22 is checking, and 32 is savings");
+                return wrong("conflicts with the account type: 22 is checking, and 32 is savings");
             }
         }
         Ok(())
@@ -550,8 +550,8 @@ None => Ok(()),
             Some(Some(date)) => return Ok(Some(date)),
             Some(None) => "may begin with the day or with the month: write dates as 2027-01-31",
             None if Word::of(text) == Some(Word::Now) => return Ok(None),
-            None if Day::parse(text).is_some() => "does not have the order that `dates` names",
-            None => "is no date such as 2027-01-31",
+            None if Day::parse(text).is_some() => "does not match the date order set by `dates`",
+            None => "is not a valid date such as 2027-01-31",
         };
         Err(self.table.error(row, column, cause))
     }

@@ -29,14 +29,14 @@ fn national_check_digits_find_a_typo_from_before_the_iban_was_made() {
         assert!(
             iban(&mistyped)
                 .expect_err(country)
-                .contains("in the account number")
+                .contains("do not match the account number")
         );
     }
     let with_letter = iban(&with_check_digits("DE", "37O400440532013000"));
     assert!(
         with_letter
             .expect_err("a letter")
-            .contains("character 7 of one from DE must be a digit")
+            .contains("character 7 of an IBAN from DE must be a digit")
     );
 }
 
@@ -53,10 +53,10 @@ fn numbers_get_their_normal_form() {
 fn a_refusal_names_its_cause() {
     for (result, cause) in [
         (bic("COBADEF"), "8 or 11"),
-        (bic("COBAQQFF"), "QQ is none"),
+        (bic("COBAQQFF"), "country code, not QQ"),
         (routing("21000021"), "9 digits, not 8"),
         (routing("021000022"), "check digit"),
-        (routing("000000000"), "only zeros"),
+        (routing("000000000"), "all zeros"),
         (routing("500000005"), "begins with 50"),
         (account_number("****1234"), "masked"),
         (account_number("xxxx1234"), "masked"),

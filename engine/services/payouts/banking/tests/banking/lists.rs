@@ -116,7 +116,7 @@ fn ordinary_lists_are_read() {
 #[test]
 fn a_doubtful_header_is_refused_with_its_cause() {
     for (text, cause) in [
-        ("Ada,@de,5", "no row is a header"),
+        ("Ada,@de,5", "no header row found"),
         ("Name,IBAN,Amount", "no payments"),
         (
             "Name,Payer IBAN,Amount\nAda,@de,5",
@@ -133,11 +133,11 @@ fn a_doubtful_header_is_refused_with_its_cause() {
         ),
         ("Name,IBAN,Betrag,Skonto\nAda,@de,100,2", "Amount to pay"),
         ("Employee,IBAN,Gross\nAda,@de,6", "before taxes"),
-        ("Name,IBAN,New IBAN,Amount\nAda,@de,@nl,5", "has IBANs, too"),
+        ("Name,IBAN,New IBAN,Amount\nAda,@de,@nl,5", "also contains IBANs"),
         ("Name,IBAN,Account,Amount\nAda,@de,@nl,5", "second IBAN"),
         (
             "Recipient id,Name,Account,Amount\na,A,@de,5\nb,B,@de,5",
-            "may be yours",
+            "may be your own account",
         ),
     ] {
         assert_refused(text, cause);
@@ -147,17 +147,17 @@ fn a_doubtful_header_is_refused_with_its_cause() {
 #[test]
 fn a_doubtful_row_is_refused_with_its_cause() {
     for (text, cause) in [
-        ("Name,IBAN,Amount\nAda,@de,-5", "not above 0"),
+        ("Name,IBAN,Amount\nAda,@de,-5", "not greater than 0"),
         ("Name,IBAN,Salary,Bonus\nAda,@de,5,5", "Amount to pay"),
-        ("Name,IBAN,Amount,State\nAda,@de,5,Paid", "does not say"),
+        ("Name,IBAN,Amount,State\nAda,@de,5,Paid", "does not mark the row as payable"),
         (
             "Name,IBAN,Amount,Memo\nAda,@de,12,50\nBo,@nl,6",
             "next cell",
         ),
-        ("Name,IBAN,Amount\nAda,@de,0.125", "more decimals"),
-        ("Name,IBAN,Amount\nAda,@de,5k", "no currency"),
+        ("Name,IBAN,Amount\nAda,@de,0.125", "more than the 2 decimals"),
+        ("Name,IBAN,Amount\nAda,@de,5k", "not a currency"),
         ("Name,IBAN,Amount\nAda,@de,1.23E+03", "scientific"),
-        ("Name,IBAN,Amount\nAda,@de,1.500", "do not tell"),
+        ("Name,IBAN,Amount\nAda,@de,1.500", "do not resolve the ambiguity"),
         (
             "Name,IBAN,Amount\nAda,@de,1.500\nBo,@nl,2.50",
             "three decimals",
@@ -165,28 +165,28 @@ fn a_doubtful_row_is_refused_with_its_cause() {
         ("Name,IBAN,Amount,Reference\nAda,@de,12,50,", "next cell"),
         ("Name,IBAN,Amount\nAda,@de,5\nTotal,,6", "which is 5.00 EUR"),
         ("Name,IBAN,Amount\nAda,@de,5\nBo,,5", "no account"),
-        ("Name,IBAN,Amount\nAda,@de,5\nBo,,", "no amount"),
+        ("Name,IBAN,Amount\nAda,@de,5\nBo,,", "not a valid amount"),
         ("Name,IBAN,Amount\n#N/A,@de,5", "formula"),
-        ("Name,IBAN,Amount,Status\nAda,@de,5,On hold", "does not say"),
+        ("Name,IBAN,Amount,Status\nAda,@de,5,On hold", "does not mark the row as payable"),
         (
             "Name,IBAN,Amount,Paid on\nAda,@de,5,2027-01-01",
-            "does not say",
+            "does not mark the row as payable",
         ),
-        ("Name,IBAN,Amount,Pay?\nAda,@de,5,no", "does not say"),
+        ("Name,IBAN,Amount,Pay?\nAda,@de,5,no", "does not mark the row as payable"),
         (
             "Name,IBAN,Amount,Zahlungsart\nAda,@de,5,Lastschrift",
-            "not paid by a transfer",
+            "not paid by bank transfer",
         ),
         (
             "Name,IBAN,Amount,Date\nAda,@de,5,01/02/2027",
             "day or with the month",
         ),
-        ("Name,IBAN,Amount,Currency\nAda,@de,$5,EUR", "contradicts"),
+        ("Name,IBAN,Amount,Currency\nAda,@de,$5,EUR", "conflicts with"),
         (
             "Name,IBAN,Amount,Currency\nAda,@de,5,GBP\nBo,@nl,5,",
-            "names no currency",
+            "no currency is given",
         ),
-        ("Recipient,Amount\nada,5", "currency is not clear"),
+        ("Recipient,Amount\nada,5", "currency is ambiguous"),
         (
             "Payment id,Name,IBAN,Amount\n1,Ada,@de,5\n1,Bo,@nl,5",
             "row 2 has the same id",
@@ -261,11 +261,11 @@ fn a_column_that_casts_doubt_on_a_payment_is_refused() {
         ("Offen", "0", "Amount to pay"),
         ("Rest", "4", "Amount to pay"),
         ("Saldo", "4", "Amount to pay"),
-        ("Transaction code", "27", "no credit"),
-        ("Transaction type", "27", "not paid by a transfer"),
-        ("Account type,Tran code", "checking,32", "contradicts"),
-        ("Debit/Credit", "Debit", "no credit"),
-        ("Soll/Haben", "S", "no credit"),
+        ("Transaction code", "27", "not a credit"),
+        ("Transaction type", "27", "not paid by bank transfer"),
+        ("Account type,Tran code", "checking,32", "conflicts with"),
+        ("Debit/Credit", "Debit", "not a credit"),
+        ("Soll/Haben", "S", "not a credit"),
         ("Planned payment date", "2027-01-31", "`Execution date`"),
         ("Reference", "50", "write `100.50`"),
         ("Notes", "50 €", "next cell"),
@@ -301,7 +301,7 @@ fn unread_columns_and_the_first_faulty_rows_are_reported() {
         read(&format!("Name,IBAN,Amount\n{}", "Ada,DE00,5\n".repeat(30))).expect_err("faulty rows");
     assert_eq!(errors.lines().count(), 20);
     assert!(
-        errors.starts_with("row 2, column B (IBAN): `DE00` is no IBAN"),
+        errors.starts_with("row 2, column B (IBAN): `DE00` is not a valid IBAN"),
         "{errors}"
     );
 }
