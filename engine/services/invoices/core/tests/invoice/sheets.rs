@@ -187,7 +187,7 @@ fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
             "no header row found (the file begins with `Tea,2,4`)",
             "VAT`",
         ),
-        ("PK\u{3}\u{4}", "this is an .xlsx", "save the table as CSV"),
+        ("PK\u{3}\u{4}", "cannot read the .xlsx", "save the table as CSV"),
         (
             "Name,Amount\n,5\nTea,4",
             "row 2: the line has no name",
