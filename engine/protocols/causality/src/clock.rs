@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 use std::{cmp::Ordering, collections::BTreeMap};
 
-/// A vector clock: for each process, the number of its last event that is covered.
+/// A vector clock: maps each process to the counter of its latest covered event.
 ///
-/// `a < b` says that `a` happened before `b`. Concurrent clocks are not ordered: `partial_cmp` gives `None`.
+/// `a < b` means that `a` happened before `b`. Concurrent clocks are unordered: `partial_cmp` returns `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(
     from = "BTreeMap<N, u64>",
@@ -14,7 +14,7 @@ use std::{cmp::Ordering, collections::BTreeMap};
     )
 )]
 pub struct Clock<N>(
-    /// In ascending order of names, without zeros.
+    /// Sorted by process name, with no zero counters.
     Vec<(N, u64)>,
 );
 
@@ -44,35 +44,35 @@ impl<N: Ord> FromIterator<(N, u64)> for Clock<N> {
 }
 
 impl<N: Ord> Clock<N> {
-    /// The entries, in ascending order of names.
+    /// Returns the entries, sorted by process name.
     pub fn iter(&self) -> impl Iterator<Item = (&N, u64)> {
         self.0.iter().map(|(name, number)| (name, *number))
     }
 
-    /// Whether it covers nothing.
+    /// Returns whether the clock covers no events.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The number of the last event of `name` that is covered; 0 for none.
+    /// Returns the counter for `name`, or 0 if it has no entry.
     pub fn get(&self, name: &N) -> u64 {
         let place = self.0.binary_search_by(|(one, _)| one.cmp(name));
         place.map_or(0, |place| self.0[place].1)
     }
 
-    /// Whether it covers an event.
+    /// Returns whether the clock covers an event.
     pub fn covers(&self, (name, number): &(N, u64)) -> bool {
         self.get(name) >= *number
     }
 
-    /// Covers the next event of `name`. Returns its number.
+    /// Increments the counter for `name` and returns the new value.
     pub fn increment(&mut self, name: N) -> u64 {
         let next = self.get(&name) + 1;
         self.raise(name, next);
         next
     }
 
-    /// Covers the events of `name` up to `number`.
+    /// Raises the counter for `name` to at least `number`.
     pub fn raise(&mut self, name: N, number: u64) {
         match self.0.binary_search_by(|(one, _)| one.cmp(&name)) {
             Ok(place) => self.0[place].1 = self.0[place].1.max(number),
@@ -81,7 +81,7 @@ impl<N: Ord> Clock<N> {
         }
     }
 
-    /// Covers everything that `other` covers, too.
+    /// Merges `other` into this clock by taking the pointwise maximum.
     pub fn merge(&mut self, other: &Clock<N>)
     where
         N: Clone,
@@ -91,7 +91,7 @@ impl<N: Ord> Clock<N> {
         }
     }
 
-    /// Covers only what `other` covers, too.
+    /// Intersects this clock with `other` by taking the pointwise minimum.
     pub fn meet(&mut self, other: &Clock<N>) {
         for (name, number) in &mut self.0 {
             *number = (*number).min(other.get(name));
@@ -105,7 +105,7 @@ impl<N: Ord> PartialOrd for Clock<N> {
         let (mut left, mut right) = (&self.0[..], &other.0[..]);
         let (mut is_less, mut is_greater) = (false, false);
         while let ([(a, m), left_rest @ ..], [(b, n), right_rest @ ..]) = (left, right) {
-            // Mostly the names are the same, and to see that is faster than to order them.
+            // The names are usually equal, and testing for equality is faster than ordering them.
             match a == b {
                 true => {
                     (left, right) = (left_rest, right_rest);

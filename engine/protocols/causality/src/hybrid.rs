@@ -1,27 +1,27 @@
 use serde::{Deserialize, Serialize};
 
-/// A time of a [`HybridClock`]. Later events have greater times, whatever their machines' clocks say.
+/// A [`HybridClock`] timestamp. Causally later events have greater timestamps, regardless of physical clock skew.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct HybridTime {
-    /// The greatest wall clock that was heard of, nanoseconds since the epoch.
+    /// The highest wall-clock time observed, in nanoseconds since the epoch.
     pub wall: u64,
-    /// Orders the events of one `wall`.
+    /// The logical counter, which orders events with the same `wall`.
     pub count: u32,
 }
 
-/// A time that is refused because it lies too far ahead of this machine's clock.
+/// The error returned for a timestamp that is too far ahead of the local clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the time is {ahead_ns} ns ahead, {bound_ns} are allowed")]
+#[error("timestamp is {ahead_ns} ns ahead of the local clock; the limit is {bound_ns} ns")]
 pub struct TooFarAhead {
-    /// How far.
+    /// The offset of the timestamp from the local clock.
     pub ahead_ns: u64,
-    /// The largest skew that is accepted.
+    /// The maximum accepted skew.
     pub bound_ns: u64,
 }
 
-/// A hybrid logical clock (Kulkarni and others, 2014).
+/// A hybrid logical clock (Kulkarni et al., 2014).
 #[derive(Clone, Copy, Debug)]
 pub struct HybridClock {
     last: HybridTime,
@@ -29,7 +29,7 @@ pub struct HybridClock {
 }
 
 impl HybridClock {
-    /// A clock that accepts times up to `max_skew_ns` ahead of its machine's.
+    /// Creates a clock that accepts timestamps up to `max_skew_ns` ahead of the local clock.
     pub fn new(max_skew_ns: u64) -> HybridClock {
         HybridClock {
             last: HybridTime::default(),
@@ -37,7 +37,7 @@ impl HybridClock {
         }
     }
 
-    /// The time of an event here. `wall` is what the machine's clock says.
+    /// Returns the timestamp of a local event. `wall` is the current wall-clock time.
     pub fn tick(&mut self, wall: u64) -> HybridTime {
         self.last = match (wall > self.last.wall, self.last.count.checked_add(1)) {
             (true, _) => HybridTime { wall, count: 0 },
@@ -50,10 +50,10 @@ impl HybridClock {
         self.last
     }
 
-    /// The time at which a message arrives that was sent at `sent`.
+    /// Returns the receive timestamp of a message that was sent at `sent`.
     ///
     /// # Errors
-    /// [`TooFarAhead`] when `sent` is beyond the bound. The clock stays as it is.
+    /// Returns [`TooFarAhead`] if `sent` exceeds the maximum skew. The clock is left unchanged.
     pub fn receive(&mut self, wall: u64, sent: HybridTime) -> Result<HybridTime, TooFarAhead> {
         let ahead_ns = sent.wall.saturating_sub(wall);
         if ahead_ns > self.max_skew_ns {

@@ -1,12 +1,12 @@
-//! Causality: what happened before what, without clocks that agree.
+//! Causality tracking: the happened-before relation without synchronized clocks.
 //!
-//! - [`Clock`] is a vector clock. Two clocks are before, after, equal or concurrent.
-//! - [`Siblings`] are the values of one key that no write has seen and replaced. Each has a dot, the event that wrote it, so
-//!   that a write replaces exactly what its author saw (dotted version vectors).
-//! - [`Server`] holds a copy of all keys. Servers take writes alone and copy from each other in any order; what all of them
-//!   have is forgotten by a stable cut, never by size or age.
-//! - [`token`] turns a clock into opaque text for clients.
-//! - [`HybridClock`] gives times that are close to the wall clock and never contradict causality.
+//! - [`Clock`] is a vector clock. Two clocks are ordered, equal or concurrent.
+//! - [`Siblings`] are the values of one key that no write has superseded. Each has a dot that identifies its write, so
+//!   a write replaces exactly the values that its client read (dotted version vectors).
+//! - [`Server`] is a replica of all keys. Replicas accept writes independently and synchronize in any order. Clocks are
+//!   pruned only below a stable cut that all replicas have reached, never by size or age.
+//! - [`token`] encodes a clock as an opaque causal context for clients.
+//! - [`HybridClock`] issues timestamps that stay close to wall-clock time and respect causality.
 
 mod clock;
 mod hybrid;

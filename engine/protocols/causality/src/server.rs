@@ -3,29 +3,29 @@ use holdfast_planted::planted;
 use rand_chacha::rand_core::RngCore;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A bug that Riak had, planted in a [`Server`]. Has an effect only where debug assertions are on.
+/// A bug that Riak once had, planted in a [`Server`]. Takes effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A server that has lost writes goes on under its old name, and uses numbers twice.
+    /// A server that has lost writes keeps its actor id and reuses counters.
     NameKept,
-    /// Names are drawn from so few that two servers may get the same one.
+    /// Actor ids come from a range so small that two servers may collide.
     NamesFromFew,
-    /// A deleted key's clock is dropped at once.
+    /// The tombstone of a deleted key is dropped immediately.
     DeletedForgotten,
-    /// The stable cut leaves out the server that is furthest behind.
+    /// The stable cut omits the server that lags the most.
     SlowestLeftOut,
-    /// Clocks are cut to their two highest entries.
+    /// Clocks are pruned to their two highest entries.
     Pruned,
-    /// A value goes only if its whole clock was seen, as with plain version vectors.
+    /// A value is replaced only if the context covers the key's whole clock, as with plain version vectors.
     NoDots,
-    /// Of concurrent values only the last one is kept.
+    /// Only the last of several concurrent values is kept.
     LastWriteWins,
-    /// A server counts as up to date after a copy that has left keys out.
+    /// A server is considered up to date after a sync that skipped some keys.
     HalfCopied,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Mutant; 8] = [
         Mutant::NameKept,
         Mutant::NamesFromFew,
@@ -38,23 +38,23 @@ impl Mutant {
     ];
 }
 
-/// A server's copy of all keys.
+/// One server's replica of all keys.
 ///
-/// It takes writes alone, and copies from other servers in any order. Its writes are numbered through all keys, under a name
-/// that it uses for one life only.
+/// It accepts writes independently and syncs from other servers in any order. Its writes share one counter across all
+/// keys, under an actor id that is used for a single incarnation.
 #[derive(Clone, Debug)]
 pub struct Server<K, V> {
     name: u64,
-    /// Every write, of whichever server, that its keys reflect.
+    /// Covers every write, from any server, that is reflected in `keys`.
     reflects: Clock<u64>,
-    /// What all servers reflect. Keys without newer writes need no clock.
+    /// The stable cut: the writes that all servers have applied. Keys without newer writes need no clock.
     stable: Clock<u64>,
     keys: BTreeMap<K, Siblings<u64, V>>,
     mutant: Option<Mutant>,
 }
 
 impl<K: Ord + Clone, V: Clone> Server<K, V> {
-    /// An empty server with a name from `rng`.
+    /// Creates an empty server with a random actor id from `rng`.
     pub fn new(rng: &mut impl RngCore, mutant: Option<Mutant>) -> Self {
         let mut server = Server {
             name: 0,
@@ -67,7 +67,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         server
     }
 
-    /// Takes a new name: needed after each start from a disk, which may lack the last writes.
+    /// Picks a new actor id. Required after every restart from disk, which may be missing the latest writes.
     pub fn rename(&mut self, rng: &mut impl RngCore) {
         if planted!(self.mutant, NameKept) && self.name != 0 {
             return;
@@ -80,27 +80,27 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         };
     }
 
-    /// Its name.
+    /// Returns the server's actor id.
     pub fn name(&self) -> u64 {
         self.name
     }
 
-    /// Every write that its keys reflect.
+    /// Returns the clock of all writes that this server has applied.
     pub fn reflects(&self) -> &Clock<u64> {
         &self.reflects
     }
 
-    /// How many keys it keeps a clock or value of.
+    /// Returns the number of keys that have a clock or a value.
     pub fn len(&self) -> usize {
         self.keys.len()
     }
 
-    /// Whether it keeps nothing.
+    /// Returns whether the server stores no keys.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty()
     }
 
-    /// The values of a key, and the context for the next write.
+    /// Returns the values of a key and the causal context for the next write.
     pub fn get(&self, key: &K) -> (Vec<&V>, Clock<u64>) {
         self.keys.get(key).map_or_else(Default::default, |found| {
             let values = found.values().iter().map(|(_, value)| value);
@@ -108,7 +108,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         })
     }
 
-    /// Writes a value. It replaces those that its author saw. Returns its dot.
+    /// Writes a value, replacing those covered by `context`. Returns its dot.
     pub fn put(&mut self, key: K, context: &Clock<u64>, value: V) -> (u64, u64) {
         let dot = (self.name, self.reflects.increment(self.name));
         let (no_dots, last_wins) = (
@@ -129,20 +129,20 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         dot
     }
 
-    /// Deletes the values that the author saw.
+    /// Deletes the values covered by `context`.
     pub fn delete(&mut self, key: &K, context: &Clock<u64>) {
         let is_forgotten = planted!(self.mutant, DeletedForgotten);
         let number = self.reflects.increment(self.name);
         let found = self.keys.entry(key.clone()).or_default();
         found.delete(context);
-        // The deletion has a number, too: the clock is needed until all servers know of it.
+        // A delete also gets a dot: the tombstone is needed until all servers have applied it.
         found.clock.raise(self.name, number);
         if is_forgotten && found.values.is_empty() {
             self.keys.remove(key);
         }
     }
 
-    /// Takes in all keys of another server.
+    /// Merges all keys from another server.
     pub fn copy(&mut self, other: &Self) {
         let none = Siblings::default();
         let all: BTreeSet<K> = self.keys.keys().chain(other.keys.keys()).cloned().collect();
@@ -160,10 +160,11 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         self.stable.merge(&other.stable);
     }
 
-    /// Forgets the clocks of keys that are the same everywhere.
+    /// Prunes the clocks of keys that have converged on all servers.
     ///
-    /// `servers` has what each server [reflects](Server::reflects) on its disk, this one included. A server counts from before
-    /// its first copy. One that has left for good does not count, and may return only as a new one.
+    /// `servers` holds the durable [applied clock](Server::reflects) of every server, including this one. A server must
+    /// be included before its first sync. A server that has left permanently is omitted, and may rejoin only as a new
+    /// server.
     pub fn settle<'a>(&mut self, servers: impl IntoIterator<Item = &'a Clock<u64>>) {
         let mut servers: Vec<_> = servers.into_iter().collect();
         if planted!(self.mutant, SlowestLeftOut) && servers.len() > 1 {
@@ -185,7 +186,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         });
     }
 
-    /// Cuts clocks as [`Mutant::Pruned`] says.
+    /// Prunes clocks as described for [`Mutant::Pruned`].
     fn prune(&mut self) {
         for found in self.keys.values_mut() {
             let mut entries: Vec<_> = found.clock.iter().map(|(name, n)| (n, *name)).collect();

@@ -1,16 +1,16 @@
 use crate::Clock;
 use serde::{Deserialize, Serialize};
 
-/// The values of one key that no write has replaced: one, or several that were written without knowledge of each other.
+/// The values of one key that no write has superseded: either one value or several concurrent ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound(
     serialize = "N: Ord + Clone + Serialize, V: Serialize",
     deserialize = "N: Ord + Deserialize<'de>, V: Deserialize<'de>"
 ))]
 pub struct Siblings<N, V> {
-    /// Covers every write that is known here, also of values that are gone.
+    /// Covers every write known to this replica, including those whose values were removed.
     pub(crate) clock: Clock<N>,
-    /// Each value with its dot: the server that wrote it, and that server's number.
+    /// Each value with its dot: the id and counter of the server that wrote it.
     pub(crate) values: Vec<((N, u64), V)>,
 }
 
@@ -24,12 +24,12 @@ impl<N, V> Default for Siblings<N, V> {
 }
 
 impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
-    /// The values, each with its dot.
+    /// Returns the values, each with its dot.
     pub fn values(&self) -> &[((N, u64), V)] {
         &self.values
     }
 
-    /// The context of the next write by somebody who has read the values.
+    /// Returns the causal context that a client passes to its next write after reading the values.
     pub fn context(&self) -> Clock<N> {
         let mut context = self.clock.clone();
         for ((name, number), _) in &self.values {
@@ -38,25 +38,25 @@ impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
         context
     }
 
-    /// Writes a value. It replaces those that its author saw. No two writes may have the same `dot`.
+    /// Writes a value, replacing those covered by `context`. `dot` must be unique to this write.
     pub fn put(&mut self, dot: (N, u64), context: &Clock<N>, value: V) {
         self.delete(context);
         self.clock.raise(dot.0.clone(), dot.1);
         self.values.push((dot, value));
     }
 
-    /// Deletes the values that the author saw.
+    /// Deletes the values covered by `context`.
     pub fn delete(&mut self, context: &Clock<N>) {
         self.values.retain(|(dot, _)| !context.covers(dot));
         self.clock.merge(context);
     }
 
-    /// Takes in another copy of the same key.
+    /// Merges another replica of the same key.
     pub fn merge(&mut self, other: &Self) {
         self.merge_below(&Clock::default(), other, &Clock::default());
     }
 
-    /// The same for copies whose clocks leave out what each side's `stable` clock covers.
+    /// Merges replicas whose clocks omit the events covered by each side's stable clock.
     pub(crate) fn merge_below(&mut self, stable: &Clock<N>, other: &Self, others: &Clock<N>) {
         let is_known = |dot: &(N, u64)| self.clock.covers(dot) || stable.covers(dot);
         let new = other.values.iter().filter(|(dot, _)| !is_known(dot));

@@ -1,31 +1,32 @@
-//! Clocks as opaque text that clients send back.
+//! Encodes clocks as opaque tokens that clients send back.
 
 use crate::Clock;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The version of the format. A token is base64url over version, clock in postcard, CRC-32C of both, and that of the key.
+/// The format version. A token is the base64url encoding of the version, the postcard-encoded clock, a CRC-32C of both,
+/// and a CRC-32C of the key.
 const VERSION: u8 = 1;
-/// The longest token that is read.
+/// The maximum token length.
 const MAX_LETTERS: usize = 64 << 10;
 
-/// Why a token is refused.
+/// An error from decoding a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// A part is missing or changed.
-    #[error("the context is damaged; send it back as it was received")]
+    /// The token is truncated or modified.
+    #[error("the context is corrupt; send it back exactly as received")]
     Damaged,
-    /// It belongs to another key.
-    #[error("the context is of another key")]
+    /// The token belongs to a different key.
+    #[error("the context came from a read of another key")]
     OtherKey,
-    /// It has a format that this program does not know.
+    /// The token has an unsupported format version.
     #[error(
-        "the context has format version {0}, and this program reads {VERSION}; read the key again"
+        "unsupported context format version {0} (expected {VERSION}); read the key again"
     )]
     Version(u8),
 }
 
-/// Writes a clock as a token for `key`.
+/// Encodes a clock as a token for `key`.
 pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> String {
     let mut bytes = vec![VERSION];
     bytes = postcard::to_extend(clock, bytes).expect("a clock encodes");
@@ -35,7 +36,7 @@ pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> Strin
     BASE64.encode(bytes)
 }
 
-/// Reads a token of `key`.
+/// Decodes a token that was issued for `key`.
 pub fn decode<N: Ord + DeserializeOwned>(key: &[u8], token: &str) -> Result<Clock<N>, TokenError> {
     let is_long = token.len() > MAX_LETTERS;
     let bytes = BASE64.decode(token).ok().filter(|_| !is_long);

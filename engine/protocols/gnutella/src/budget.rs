@@ -1,29 +1,29 @@
-//! Token buckets in one word.
+//! Token buckets whose state fits in one machine word.
 
 use crate::Nanos;
 
-/// A limit on how often something may happen.
+/// A rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
-    /// The time in which one unit is earned.
+    /// The time to refill one token.
     pub every: Nanos,
-    /// The most units that can be saved up.
+    /// The bucket capacity, in tokens.
     pub burst: u64,
 }
 
 impl Rate {
-    /// The most units that may be spent within `time`.
+    /// Returns the maximum number of tokens that can be consumed within `time`.
     pub fn within(self, time: Nanos) -> u64 {
         self.burst + time / self.every.max(1)
     }
 }
 
-/// The state of one [`Rate`]: the moment at which the bucket is full again.
+/// The state of one [`Rate`]: the time at which the bucket will be full again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Bucket(Nanos);
 
 impl Bucket {
-    /// Spends `units` if they are there.
+    /// Consumes `units` tokens if they are available, and returns whether they were.
     #[inline]
     pub fn take(&mut self, now: Nanos, rate: Rate, units: u64) -> bool {
         let full_at = self

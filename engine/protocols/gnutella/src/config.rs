@@ -1,29 +1,29 @@
-//! The settings of a servent.
+//! Servent configuration.
 
 use crate::{Mutant, Nanos, Rate, SECOND};
 
-/// The most links of a servent, those that are still in their handshake included.
+/// The maximum number of links per servent, including those still in the handshake.
 pub const MAX_LINKS: usize = 4_096;
 
-/// The part that a servent plays.
+/// The role of a servent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It keeps a few ultrapeers and relays nothing.
+    /// Connects to a few ultrapeers and relays nothing.
     Leaf,
-    /// It relays queries, and searches on behalf of its leaves.
+    /// Relays queries and searches on behalf of its leaves.
     Ultrapeer,
 }
 
-/// The way in which an ultrapeer spreads queries. All but the default are there for comparisons.
+/// An ultrapeer's query propagation strategy. The non-default variants exist for comparison.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Strategy {
-    /// Every query goes to every neighbour, with the highest TTL.
+    /// Sends every query to every neighbour with the maximum TTL.
     Flooding,
-    /// A search widens step by step until it has enough results.
+    /// Dynamic querying: widens a search step by step until it has enough results.
     Dynamic,
-    /// A query floods the ultrapeers, but tables decide about its last hop and about leaves.
+    /// Floods the ultrapeers, but uses QRP tables to filter the last hop and delivery to leaves.
     Routed,
-    /// A search widens step by step, and tables decide about its last hop and about leaves.
+    /// Dynamic querying, with QRP tables filtering the last hop and delivery to leaves.
     #[default]
     DynamicRouted,
 }
@@ -38,48 +38,51 @@ impl Strategy {
     }
 }
 
-/// The settings of a servent.
+/// Servent configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// Its part. It never changes by itself.
+    /// The servent's role. It never changes automatically.
     pub role: Role,
-    /// The most ultrapeers that an ultrapeer keeps as neighbours. It calls others until it has seven eighths of them.
+    /// The maximum number of ultrapeer neighbours of an ultrapeer. It opens outgoing connections until it has seven
+    /// eighths of this number.
     pub ultrapeers: usize,
-    /// The most leaves of an ultrapeer.
+    /// The maximum number of leaves per ultrapeer.
     pub leaves: usize,
-    /// The number of ultrapeers that a leaf keeps.
+    /// The number of ultrapeers that a leaf connects to.
     pub uplinks: usize,
-    /// Whether it calls hosts that others name. Otherwise it calls only its configured peers.
+    /// Whether to connect to hosts learned from peers. If false, only configured peers are dialed.
     pub discovers: bool,
-    /// Whether others cannot call it, so that they have to ask for a push.
+    /// Whether the servent cannot accept incoming connections, so that downloaders must send a push.
     pub is_firewalled: bool,
-    /// Whether it offers and takes compressed links. Each takes about 350 KiB.
+    /// Whether to offer and accept link compression. Each compressed link uses about 350 KiB.
     pub compresses: bool,
-    /// Whether it offers and uses the extensions of Holdfast.
+    /// Whether to advertise and use the Holdfast protocol extensions.
     pub has_extensions: bool,
-    /// The way in which it spreads queries.
+    /// The query propagation strategy.
     pub strategy: Strategy,
-    /// The highest TTL that it gives a query or lets pass.
+    /// The maximum TTL of an originated or relayed query.
     pub max_ttl: u8,
-    /// An ultrapeer's routing table has 2^this slots, and a leaf's at least as many.
+    /// The base-2 logarithm of the slot count of an ultrapeer's QRP table. A leaf's table is at least as large.
     pub table_bits: u8,
-    /// The least time between two changes that an ultrapeer makes to its table at its neighbours.
+    /// The minimum interval between QRP table updates that an ultrapeer sends to its neighbours.
     pub table_period: Nanos,
-    /// The silence after which a link is pinged. It is closed after half as long again.
+    /// The idle time after which a link is pinged. The link is closed if it stays idle for a further half of this time.
     pub keepalive: Nanos,
-    /// The mean time after which an ultrapeer calls one more host, so that the parts of a split network join again.
+    /// The mean interval at which an ultrapeer connects to one extra host, so that network partitions heal.
     pub mix_period: Nanos,
-    /// The longest time that a search takes.
+    /// The search timeout.
     pub search_time: Nanos,
-    /// The searches that an ultrapeer makes for one leaf.
+    /// The rate limit on searches that an ultrapeer runs for one leaf.
     pub leaf_queries: Rate,
-    /// The queries that it takes from one ultrapeer with a TTL of 1, of 2, and of more. Higher TTLs cost the network more.
+    /// The rate limits on queries from one ultrapeer with a TTL of 1, 2, and 3 or more. Higher TTLs cost the network
+    /// more.
     pub relayed_queries: [Rate; 3],
-    /// The bytes of queries, hits, pongs and pushes that it sends on one link, before compression. Queries may use half the burst.
+    /// The per-link limit on outgoing bytes of queries, hits, pongs and pushes, before compression. Queries may use
+    /// half of the burst.
     pub output: Rate,
-    /// The bytes that it takes from one link, after decompression. It closes a link that sends more.
+    /// The per-link limit on incoming bytes, after decompression. A link that exceeds it is closed.
     pub input: Rate,
-    /// A bug to plant.
+    /// The planted bug to enable, if any.
     pub mutant: Option<Mutant>,
 }
 
@@ -116,7 +119,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The number of ultrapeers that it calls others for.
+    /// Returns the target number of ultrapeer links, below which the servent opens outgoing connections.
     pub fn wanted_ultrapeers(&self) -> usize {
         match self.role {
             Role::Leaf => self.uplinks,

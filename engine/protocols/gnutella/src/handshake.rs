@@ -1,30 +1,32 @@
-//! The text of the handshake: a first line and headers, as in HTTP.
+//! Handshake parsing: an HTTP-style start line and headers.
 
 use crate::wire::text;
 use std::net::SocketAddrV4;
 
-/// The longest part of a handshake.
+/// The maximum size of one handshake message.
 pub const MAX_HEAD_BYTES: usize = 8 << 10;
 
-/// A part of a handshake is too long.
+/// The error returned when a handshake message is too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no empty line within {MAX_HEAD_BYTES} bytes of headers")]
 pub struct HeadTooLong;
 
-/// A first line and its headers.
+/// A start line and its headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Head {
-    /// The first line.
+    /// The start line.
     pub line: String,
-    /// The names in lower case, and their values. Continued lines are joined by a blank, repeated headers by a comma.
+    /// Lower-case header names and their values. Continuation lines are joined with a space, repeated headers with a
+    /// comma.
     pub headers: Vec<(String, String)>,
 }
 
 impl Head {
-    /// Returns the head with which `bytes` begin and its length, once its empty line is there. Lines end in CR LF or in LF.
+    /// Parses the head at the start of `bytes` and returns it with its length, or `None` until the terminating empty
+    /// line has arrived. Lines end in CRLF or LF.
     ///
     /// # Errors
-    /// The head is longer than [`MAX_HEAD_BYTES`].
+    /// Fails if the head is longer than [`MAX_HEAD_BYTES`].
     pub fn parse(bytes: &[u8]) -> Result<Option<(Head, usize)>, HeadTooLong> {
         let within = &bytes[..bytes.len().min(MAX_HEAD_BYTES)];
         let ends =
@@ -56,7 +58,7 @@ impl Head {
         Ok(Some((head, length)))
     }
 
-    /// Adds a header, and returns its place.
+    /// Adds a header and returns its index.
     fn add(&mut self, name: &str, value: &str) -> usize {
         let place = self
             .headers
@@ -71,7 +73,7 @@ impl Head {
         place.unwrap_or(self.headers.len() - 1)
     }
 
-    /// Returns the value of a header, whose name may be in any case.
+    /// Returns the value of a header. The name is case-insensitive.
     pub fn get(&self, name: &str) -> Option<&str> {
         let found = self
             .headers
@@ -80,13 +82,13 @@ impl Head {
         found.map(|(_, value)| value.trim())
     }
 
-    /// Returns the items of a header that lists them with commas.
+    /// Returns the items of a comma-separated header.
     pub fn list(&self, name: &str) -> impl Iterator<Item = &str> {
         let items = self.get(name).unwrap_or("").split(',');
         items.map(str::trim).filter(|item| !item.is_empty())
     }
 
-    /// Whether a header lists this word, with or without a version or a weight.
+    /// Returns whether a header lists `word`, ignoring any version or weight.
     pub fn lists(&self, name: &str, word: &str) -> bool {
         let mut words = self
             .list(name)
@@ -94,13 +96,13 @@ impl Head {
         words.any(|listed| listed.trim().eq_ignore_ascii_case(word))
     }
 
-    /// Returns the IPv4 addresses that a header lists. Some servents write a time after each.
+    /// Returns the IPv4 addresses listed in a header. Some servents append a timestamp to each.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = SocketAddrV4> {
         self.list(name)
             .filter_map(|item| item.split_whitespace().next()?.parse().ok())
     }
 
-    /// Returns the code of a first line such as `GNUTELLA/0.6 200 OK` or `HTTP/1.1 206 Partial Content`.
+    /// Returns the status code of a start line such as `GNUTELLA/0.6 200 OK` or `HTTP/1.1 206 Partial Content`.
     pub fn status(&self) -> Option<u16> {
         self.line.split_whitespace().nth(1)?.parse().ok()
     }

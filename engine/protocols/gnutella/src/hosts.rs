@@ -1,15 +1,15 @@
-//! The addresses of ultrapeers that a servent may call.
+//! The host cache: addresses of ultrapeers that a servent may connect to.
 
 use crate::{Mutant, Nanos, SECOND};
 use holdfast_planted::planted;
 use rand::{Rng, RngCore};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-/// The longest pause before a configured peer is called again, and before another host is.
+/// The maximum reconnect backoff for a configured peer and for any other host.
 const LONGEST_PEER_PAUSE: Nanos = 30 * SECOND;
 const LONGEST_HOST_PAUSE: Nanos = 300 * SECOND;
 
-/// The part of the world in which an address has a meaning.
+/// The scope within which an address is routable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
     Machine,
@@ -18,7 +18,8 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    /// Returns `None` for an address at which no servent can be. Link-local ones count as such: clouds keep secrets there.
+    /// Returns `None` for an address that cannot belong to a servent. That includes link-local addresses, where cloud
+    /// metadata services expose secrets.
     pub fn of(ip: Ipv4Addr) -> Option<Scope> {
         match ip.octets() {
             [0 | 224.., ..] | [169, 254, ..] => None,
@@ -29,8 +30,8 @@ impl Scope {
     }
 }
 
-/// Whether a servent may call an address that the peer at `told_by` named. A stranger must not point it at its own machine or
-/// site, so the address may be no more private than the peer's.
+/// Returns whether a servent may connect to an address supplied by the peer at `told_by`. The address must be no more
+/// private than the peer's own, so that an untrusted peer cannot direct connections to loopback or the local network.
 pub fn may_call(told_by: Ipv4Addr, address: SocketAddrV4) -> bool {
     let told_by = Scope::of(told_by).unwrap_or(Scope::World);
     address.port() != 0 && Scope::of(*address.ip()).is_some_and(|scope| scope >= told_by)
@@ -40,12 +41,13 @@ pub fn may_call(told_by: Ipv4Addr, address: SocketAddrV4) -> bool {
 struct Host {
     address: SocketAddrV4,
     failures: u8,
-    /// It is configured, and never forgotten.
+    /// Whether this is a configured peer, which is never evicted.
     is_peer: bool,
     call_at: Nanos,
 }
 
-/// A bounded cache of hosts. A host that fails is only called less often: after a network outage all have failed.
+/// A bounded host cache. A failing host is backed off rather than removed, because every host fails during a network
+/// outage.
 #[derive(Debug)]
 pub(crate) struct Hosts {
     hosts: Vec<Host>,
@@ -66,7 +68,7 @@ impl Hosts {
         self.hosts.len()
     }
 
-    /// Returns the addresses, those with the fewest failures first.
+    /// Returns the addresses, ordered by fewest failures.
     pub fn addresses(&self) -> Vec<SocketAddrV4> {
         let mut hosts = self.hosts.clone();
         hosts.sort_by_key(|host| host.failures);
@@ -99,7 +101,7 @@ impl Hosts {
         self.hosts.retain(|host| host.address != address);
     }
 
-    /// Adds a host. In a full cache it replaces the worse of two that are drawn. Returns true if it is new.
+    /// Adds a host. If the cache is full, replaces the worse of two random entries. Returns whether the host was added.
     pub fn add(&mut self, address: SocketAddrV4, rng: &mut dyn RngCore) -> bool {
         if self.find(address).is_some() {
             return false;
@@ -122,7 +124,7 @@ impl Hosts {
         worse.map(|place| self.hosts[place] = host).is_some()
     }
 
-    /// Notes that a call failed or a link ended. The pause doubles with each failure in a row.
+    /// Records a failed connection attempt or a closed link. The backoff doubles with each consecutive failure.
     pub fn failed(&mut self, address: SocketAddrV4, now: Nanos, rng: &mut dyn RngCore) {
         if planted!(self.mutant, HostsForgotten) {
             return self.remove(address);
@@ -143,18 +145,18 @@ impl Hosts {
         host.call_at = now + rng.random_range(pause / 2..=pause);
     }
 
-    /// Notes that a link to the host has worked for a while.
+    /// Resets the host's failure count after a link to it has been stable for a while.
     pub fn proved(&mut self, address: SocketAddrV4) {
         if let Some(host) = self.find(address) {
             host.failures = 0;
         }
     }
 
-    /// Chooses a host that `is_free` accepts: a configured one if possible, and otherwise any. `is_free` also learns whether
+    /// Chooses a host that `is_free` accepts, preferring configured peers. The second argument of `is_free` is whether
     /// the host is configured.
     ///
     /// # Errors
-    /// The moment at which the first such host may be called.
+    /// If no such host is due, returns the earliest time at which one may be dialed.
     pub fn choose(
         &self,
         now: Nanos,

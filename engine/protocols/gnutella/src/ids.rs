@@ -1,15 +1,15 @@
-//! The names of messages, servents and files.
+//! Identifiers of messages, servents and files.
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE};
 use rand::RngCore;
 use std::{fmt, str::FromStr};
 
-/// The id of a message or of a servent.
+/// A message or servent GUID.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Guid(pub [u8; 16]);
 
 impl Guid {
-    /// Draws an id, with the two fixed bytes by which servents of version 0.6 mark theirs.
+    /// Generates a random GUID with the two marker bytes of Gnutella 0.6.
     pub fn random(rng: &mut dyn RngCore) -> Guid {
         let mut bytes = [0; 16];
         rng.fill_bytes(&mut bytes);
@@ -17,7 +17,7 @@ impl Guid {
         Guid(bytes)
     }
 
-    /// Reads 32 hexadecimal digits.
+    /// Parses 32 hexadecimal digits.
     pub fn from_hex(text: &str) -> Option<Guid> {
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?;
         Some(Guid(bytes.try_into().ok()?))
@@ -36,19 +36,19 @@ impl fmt::Debug for Guid {
     }
 }
 
-/// The SHA-1 of a file. It is written in base32.
+/// The SHA-1 hash of a file, displayed in base32.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Sha1(pub [u8; 20]);
 
-/// A text is no SHA-1.
+/// The error returned when a string is not a valid SHA-1 hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "not a SHA-1: expected 32 letters of base32 or 40 hexadecimal digits, alone or after `urn:sha1:`"
+    "invalid SHA-1: expected 32 base32 characters or 40 hexadecimal digits, optionally prefixed with `urn:sha1:`"
 )]
 pub struct MalformedSha1;
 
 impl Sha1 {
-    /// Returns `urn:sha1:` and the hash.
+    /// Returns the hash as a `urn:sha1:` URN.
     pub fn urn(&self) -> String {
         format!("urn:sha1:{self}")
     }
@@ -60,7 +60,7 @@ impl FromStr for Sha1 {
     fn from_str(text: &str) -> Result<Sha1, MalformedSha1> {
         let text = text.trim().to_ascii_uppercase();
         let digits = match text.strip_prefix("URN:BITPRINT:") {
-            // The root of a tiger tree follows.
+            // The Tiger tree root follows the dot.
             Some(both) => both.split('.').next().unwrap_or(both),
             None => text.strip_prefix("URN:SHA1:").unwrap_or(&text),
         };

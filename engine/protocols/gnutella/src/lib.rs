@@ -1,15 +1,16 @@
-//! Gnutella 0.6 as a state machine without I/O: a search by words in a network that has no index.
+//! Gnutella 0.6 as a sans-I/O state machine: keyword search in a network without a central index.
 //!
-//! A [`Servent`] is one node. Its driver tells it of connections, bytes and time, and carries out the [`Action`]s in its
-//! [`Outbox`]. A servent reads no clock, opens no socket, and draws all chance from the generator that it is handed.
+//! A [`Servent`] is one node. Its driver feeds it connection events, received bytes and the current time, and executes
+//! the [`Action`]s in its [`Outbox`]. A servent reads no clock, opens no socket, and takes all randomness from the
+//! supplied generator.
 //!
-//! A servent keeps these promises, whatever its peers send:
-//! - It answers a query once, and never sends it back on the link that brought it.
-//! - Each hop lowers a query's TTL, and TTL and hops together never exceed [`wire::MAX_LIFE`].
-//! - Every buffer, table and cache has a bound, and every link a budget in each direction.
-//! - It closes a link that breaks the protocol, and says why.
+//! A servent maintains these invariants regardless of what its peers send:
+//! - It responds to a query at most once, and never forwards it on the link it arrived on.
+//! - Each hop decrements a query's TTL, and TTL plus hops never exceeds [`wire::MAX_LIFE`].
+//! - Every buffer, table and cache is bounded, and every link is rate-limited in both directions.
+//! - It closes a link that violates the protocol, and reports the reason.
 //!
-//! Files travel over HTTP, outside this crate. `README.md` beside this crate has the limits and the extensions.
+//! Files are transferred over HTTP, outside this crate. The crate's `README.md` lists the limits and extensions.
 
 mod budget;
 mod config;
@@ -37,7 +38,7 @@ pub use output::{
 pub use servent::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, Servent, USUAL_RESULTS, Wanted};
 pub use words::{Keywords, hash};
 
-/// A moment or a length of time, nanoseconds.
+/// An instant or a duration, in nanoseconds.
 pub type Nanos = u64;
 
 /// One second.

@@ -1,4 +1,4 @@
-//! The files that a servent shares, with an index of their words.
+//! A servent's shared files and their keyword index.
 
 use crate::{
     Keywords, Sha1, hash,
@@ -6,46 +6,47 @@ use crate::{
 };
 use std::sync::Arc;
 
-/// The most files of a library.
+/// The maximum number of files in a library.
 pub const MAX_FILES: usize = 200_000;
-/// The longest name of a file, in bytes.
+/// The maximum length of a file name, in bytes.
 const MAX_NAME_BYTES: usize = 1_024;
 
 /// One shared file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SharedFile {
-    /// The name by whose words it is found. It has no folders.
+    /// The file name, without directories. Queries match against its keywords.
     pub name: String,
-    /// Its length in bytes.
+    /// The file size in bytes.
     pub size: u64,
-    /// Its hash.
+    /// The SHA-1 hash of the contents.
     pub sha1: Sha1,
 }
 
-/// The files of a servent. A file's index in hits and pushes is its place in the list.
+/// A servent's shared files. The file index in hits and pushes is the file's position in the list.
 ///
-/// A large library takes a while to build, so a driver builds it away from the servent's task.
+/// Building a large library is slow, so a driver should do it outside the servent's task.
 #[derive(Clone, Debug, Default)]
 pub struct Library {
     files: Vec<Arc<SharedFile>>,
-    /// One for each word of each name, sorted. The low bits have the file's index, and the others the key of the word's stem, or
-    /// of the word if it has none.
+    /// One posting per word of each name, sorted. The low bits hold the file index; the high bits hold the key of the
+    /// word's stem, or of the word itself if it has no stem.
     postings: Vec<u32>,
-    /// The bits of a posting that have the index.
+    /// The mask that selects the file index from a posting.
     index_mask: u32,
-    /// The indexes in the order of the files' hashes.
+    /// The file indexes, sorted by SHA-1.
     by_sha1: Vec<u32>,
     kilobytes: u64,
 }
 
-/// A hash whose high bits depend on all letters. The hash of routing tables only xors them, and collides too often for an index.
+/// Returns a hash whose high bits depend on every character. The QRP hash only XORs them and collides too often for an
+/// index.
 fn key(word: &str) -> u32 {
     word.bytes().fold(0, |key: u32, byte| {
         (key.rotate_left(5) ^ u32::from(byte)).wrapping_mul(0x9e37_79b1)
     })
 }
 
-/// Returns the number of postings that `is_before` accepts, searching outwards from `guess` in growing steps.
+/// Returns the number of postings that satisfy `is_before`, using an exponential search outwards from `guess`.
 fn partition_near(sorted: &[u32], guess: usize, is_before: impl Fn(u32) -> bool) -> usize {
     let (mut start, mut end, mut step) = (guess, guess, 8);
     while start > 0 && !is_before(sorted[start - 1]) {
@@ -62,7 +63,8 @@ fn fits_in_a_hit(file: &SharedFile) -> bool {
 }
 
 impl Library {
-    /// Indexes the first [`MAX_FILES`] files. A file whose name has a zero or more than 1,024 bytes is never found.
+    /// Indexes the first [`MAX_FILES`] files. A file whose name contains a NUL byte or exceeds 1,024 bytes never
+    /// matches.
     pub fn new(mut files: Vec<Arc<SharedFile>>) -> Library {
         files.truncate(MAX_FILES);
         files.shrink_to_fit();
@@ -106,12 +108,12 @@ impl Library {
         place.ok().map(|place| self.by_sha1[place])
     }
 
-    /// Returns the indexes of at most `most` files that answer a query.
+    /// Returns the indexes of at most `most` files that match a query.
     pub fn search(&self, keywords: &Keywords, most: usize) -> Vec<u32> {
         if let Some(sha1) = keywords.sha1() {
             return Vec::from_iter(self.find(sha1));
         }
-        // A word of the query is the stem of a name's word, or the whole of it.
+        // A query word matches either the stem of a word in the name or the whole word.
         let lists = |word| {
             [
                 self.postings(word),
@@ -145,7 +147,7 @@ impl Library {
 
     fn postings(&self, word: &str) -> &[u32] {
         let key = key(word) & !self.index_mask;
-        // Keys are spread evenly, so their place can be guessed. That saves most cache misses of a binary search.
+        // Keys are uniformly distributed, so interpolating the position avoids most cache misses of a binary search.
         let guess = ((u64::from(key) * self.postings.len() as u64) >> 32) as usize;
         let start = partition_near(&self.postings, guess, |posting| posting < key);
         let end = partition_near(&self.postings, start, |posting| {
@@ -154,7 +156,7 @@ impl Library {
         &self.postings[start..end]
     }
 
-    /// Returns the indexes of the files that can be found.
+    /// Returns the indexes of the searchable files.
     pub(crate) fn listed(&self) -> &[u32] {
         &self.by_sha1
     }
@@ -163,7 +165,7 @@ impl Library {
         self.kilobytes.try_into().unwrap_or(u32::MAX)
     }
 
-    /// Returns the hashes for a routing table, each once.
+    /// Returns the deduplicated hashes for a QRP table.
     pub(crate) fn hashes(&self) -> Vec<u32> {
         let mut hashes = Vec::new();
         for file in self

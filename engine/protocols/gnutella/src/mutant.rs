@@ -1,42 +1,42 @@
-/// A bug of the zoo, planted in a servent. It has an effect only where debug assertions are on.
+/// A planted bug in a servent. Takes effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A relayed query keeps its TTL.
+    /// The TTL of a relayed query is not decremented.
     TtlKept,
-    /// A query with any TTL is relayed as it came.
+    /// A query is relayed without limiting its TTL.
     HighTtlAccepted,
-    /// A query also goes to the link that brought it.
+    /// A query is also forwarded on the link it arrived on.
     ForwardedBack,
-    /// A query that comes again with a higher TTL is answered again.
+    /// A query that is repeated with a higher TTL gets a second response.
     ProbeAnsweredAgain,
-    /// A query that comes again with a higher TTL is dropped as a duplicate.
+    /// A query that is repeated with a higher TTL is dropped as a duplicate.
     DeeperProbeDropped,
-    /// Routes are forgotten while their queries are still under way.
+    /// Routes expire while their queries are still in flight.
     RoutesForgottenEarly,
-    /// A new link gets patches without a reset.
+    /// A new link receives QRP patches without a preceding reset.
     PatchBeforeReset,
-    /// The two slots in a byte of a patch are read in the wrong order.
+    /// The two nibbles of each patch byte are read in the wrong order.
     NibblesSwapped,
-    /// An ultrapeer does not tell its neighbours of the words of a new leaf.
+    /// An ultrapeer does not publish a new leaf's keywords to its neighbours.
     LeafWordsUnpublished,
-    /// A push is routed by the id of its message, not by that of the servent.
+    /// A push is routed by its message id instead of the servent id.
     PushRoutedByMessageId,
     /// A compressed link is not flushed after a message.
     DeflateUnflushed,
-    /// A dynamic query goes on when it has enough results.
+    /// A dynamic query continues after it has enough results.
     SearchNeverStops,
-    /// The queries of a link are not counted against a budget.
+    /// Incoming queries are not rate-limited.
     QueriesUnlimited,
-    /// One host's results can satisfy a search.
+    /// Results from a single host can satisfy a search.
     SpamCounted,
-    /// A host that does not answer once is forgotten.
+    /// A host is removed from the cache after a single failure.
     HostsForgotten,
-    /// A link that has fallen silent stays open.
+    /// An unresponsive link is never closed.
     DeadLinksKept,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this bug is the planted one.
     #[inline]
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)

@@ -1,10 +1,10 @@
-//! The things that a servent asks for and tells.
+//! The actions and events that a servent emits.
 
 use crate::{Guid, Nanos, Role, Sha1};
 use rand::RngCore;
 use std::{net::SocketAddrV4, ops::Range};
 
-/// The name of one connection of a servent.
+/// The id of one of a servent's connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(u32);
 
@@ -15,32 +15,33 @@ impl LinkId {
         LinkId(serial << Self::SLOT_BITS | slot as u32)
     }
 
-    /// A small number that no other open link of the servent has.
+    /// Returns a small index that is unique among the servent's open links.
     pub fn slot(self) -> usize {
         self.0 as usize % crate::MAX_LINKS
     }
 }
 
-/// The name of one search of a servent.
+/// The id of one of a servent's searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SearchId(pub u64);
 
-/// The context of one call of a servent.
+/// The context passed to each servent method call.
 pub struct Turn<'a> {
-    /// The time by a clock that never goes back.
+    /// The current time on a monotonic clock.
     pub now: Nanos,
-    /// The source of all chance. Message ids come from it, so strangers should not be able to predict it.
+    /// The source of all randomness. It generates message ids, so untrusted peers should not be able to predict it.
     pub rng: &'a mut dyn RngCore,
-    /// The place for the servent's actions and events.
+    /// The buffer that collects the servent's actions and events.
     pub out: &'a mut Outbox,
 }
 
-/// Something that the driver must do, in the order given.
+/// An operation that the driver must perform. Actions must be executed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Call an address, and report with [`connected`](crate::Servent::connected) or [`closed`](crate::Servent::closed).
+    /// Connect to an address, and report the outcome with [`connected`](crate::Servent::connected) or
+    /// [`closed`](crate::Servent::closed).
     Connect {
-        /// The name of the new link.
+        /// The id of the new link.
         link: LinkId,
         /// The address.
         to: SocketAddrV4,
@@ -49,10 +50,11 @@ pub enum Action {
     Send {
         /// The link.
         link: LinkId,
-        /// Their place in [`Outbox::bytes`].
+        /// The range to write from [`Outbox::bytes`].
         range: Range<usize>,
     },
-    /// Write what is left and close the link, or give up calling. The servent has forgotten the link.
+    /// Flush and close the link, or abort the connection attempt. The servent has already dropped its state for the
+    /// link.
     Close {
         /// The link.
         link: LinkId,
@@ -62,45 +64,46 @@ pub enum Action {
 /// A host that has a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// The address that it gives for downloads.
+    /// The address that the host advertises for downloads.
     pub address: SocketAddrV4,
-    /// Its id, for [`push`](crate::Servent::push).
+    /// The host's servent id, for use with [`push`](crate::Servent::push).
     pub servent: Guid,
-    /// Whether it may be called. False if it says that it is firewalled, or if [`may_call`](crate::may_call) forbids its address.
+    /// Whether the host can be contacted directly. False if it reports being firewalled or if
+    /// [`may_call`](crate::may_call) rejects its address.
     pub is_reachable: bool,
-    /// The hops that its hit took.
+    /// The number of hops that the hit travelled.
     pub hops: u8,
 }
 
-/// One result of a search. Nothing but a download proves that name, size and hash are true.
+/// A search result. Its name, size and hash are unverified until the file is downloaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// The file's name.
     pub name: String,
-    /// Its length in bytes.
+    /// The file size in bytes.
     pub size: u64,
-    /// Its hash. Old servents give none.
+    /// The file's hash. Older servents omit it.
     pub sha1: Option<Sha1>,
-    /// Its number at the source.
+    /// The file index at the source.
     pub index: u32,
-    /// The host that has it.
+    /// The host that has the file.
     pub source: Source,
 }
 
 /// The reason why a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It has the results that it wanted.
+    /// The requested number of results was reached.
     Enough,
-    /// Everybody within reach was asked.
+    /// All reachable hosts were queried.
     Exhausted,
-    /// Its time is over.
+    /// The search timed out.
     TimedOut,
-    /// Its ultrapeers refused it or went away.
+    /// The ultrapeers rejected the search or disconnected.
     Unserved,
 }
 
-/// News for the driver.
+/// An event reported to the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A handshake succeeded.
@@ -109,39 +112,39 @@ pub enum Event {
         link: LinkId,
         /// The peer's address.
         address: SocketAddrV4,
-        /// The peer's part.
+        /// The peer's role.
         role: Role,
     },
-    /// A link ended, or a call or a handshake failed.
+    /// A link closed, or a connection attempt or handshake failed.
     Closed {
         /// The link.
         link: LinkId,
         /// The peer's address.
         address: SocketAddrV4,
-        /// Whether its handshake had succeeded.
+        /// Whether the handshake had completed.
         was_open: bool,
-        /// The reason, for people. It has no control characters.
+        /// The human-readable reason, free of control characters.
         reason: String,
     },
-    /// A search has a new result that matches it.
+    /// A search received a new matching result.
     Found {
         /// The search.
         search: SearchId,
         /// The result.
         file: Found,
     },
-    /// A search is over. No results follow.
+    /// A search ended. No further results follow.
     Ended {
         /// The search.
         search: SearchId,
         /// The reason.
         ending: Ending,
     },
-    /// Somebody who cannot call this servent asks it to call back and say `GIV`.
+    /// A push arrived: a host that cannot connect to this servent requests an outgoing connection and a `GIV`.
     Pushed {
-        /// The number of the file that is wanted.
+        /// The index of the requested file.
         index: u32,
-        /// The address to call.
+        /// The address to connect to.
         to: SocketAddrV4,
     },
 }
@@ -158,14 +161,14 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Empties it and keeps its memory.
+    /// Clears the outbox, keeping its allocations.
     pub fn clear(&mut self) {
         self.actions.clear();
         self.bytes.clear();
         self.events.clear();
     }
 
-    /// Sends the bytes that `write` appends. Bytes for one link that follow each other become one action.
+    /// Queues the bytes that `write` appends. Consecutive writes to the same link are coalesced into one action.
     #[inline]
     pub(crate) fn send(&mut self, link: LinkId, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         let start = self.bytes.len();
@@ -190,45 +193,45 @@ impl Outbox {
 pub struct PeerInfo {
     /// The link.
     pub link: LinkId,
-    /// The address at which the peer listens, or else the one from which it called.
+    /// The peer's listen address if known, otherwise the remote address of the connection.
     pub address: SocketAddrV4,
-    /// The peer's part.
+    /// The peer's role.
     pub role: Role,
     /// The peer's `User-Agent`, without control characters.
     pub agent: String,
-    /// Whether the peer called us.
+    /// Whether the peer initiated the connection.
     pub is_incoming: bool,
-    /// Whether we compress what we send to it.
+    /// Whether outgoing data is compressed.
     pub is_compressed: bool,
-    /// Whether its routing table has arrived.
+    /// Whether the peer's QRP table has been received.
     pub has_table: bool,
-    /// The moment at which the link began.
+    /// The time at which the link was created.
     pub since: Nanos,
-    /// The moment at which its last message came.
+    /// The time at which the last message was received.
     pub heard: Nanos,
-    /// The bytes that came, as on the wire.
+    /// Bytes received, as counted on the wire.
     pub received: u64,
-    /// The bytes that went, as on the wire.
+    /// Bytes sent, as counted on the wire.
     pub sent: u64,
 }
 
-/// The work of a servent since its start.
+/// A servent's counters since startup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Messages that came.
+    /// Messages received.
     pub received: u64,
-    /// Messages that went.
+    /// Messages sent.
     pub sent: u64,
-    /// Queries that were new.
+    /// New queries received.
     pub queries: u64,
-    /// Queries that had come before.
+    /// Duplicate queries received.
     pub duplicates: u64,
-    /// Queries that its own files answered.
+    /// Queries that matched local files.
     pub answered: u64,
-    /// Messages that were not taken or not sent, because a budget was used up.
+    /// Incoming or outgoing messages dropped by a rate limit.
     pub throttled: u64,
-    /// Messages that were dropped as malformed, forged or unknown.
+    /// Messages dropped as malformed, forged or unknown.
     pub rejected: u64,
-    /// Hits and pushes that had no way to go on.
+    /// Hits and pushes that could not be routed.
     pub unroutable: u64,
 }

@@ -1,17 +1,17 @@
-//! The memory of where messages came from.
+//! The reverse-path routing table, which records the link that each message arrived on.
 
 use crate::{Guid, Nanos};
 use hashbrown::HashTable;
 
-/// The most entries of one generation.
+/// The maximum number of entries per generation.
 const MAX_ENTRIES: usize = 100_000;
 
-/// A map from ids in two generations. An entry lives for one to two periods, and less only if a generation fills up.
+/// A two-generation map keyed by GUID. An entry lives for one to two periods, or less if a generation fills up.
 #[derive(Debug)]
 pub(crate) struct Routes<T> {
     young: HashTable<(Guid, T)>,
     old: HashTable<(Guid, T)>,
-    /// Strangers choose the ids, so the hash has a secret.
+    /// The hash key. It is secret because untrusted peers choose the ids.
     secret: [u64; 2],
     period: Nanos,
     turns_at: Nanos,
@@ -43,7 +43,7 @@ impl<T> Routes<T> {
             .map(|entry| &mut entry.1)
     }
 
-    /// Adds an entry or replaces it. It is young again in both cases.
+    /// Inserts or replaces an entry. Either way, the entry is placed in the young generation.
     pub fn put(&mut self, now: Nanos, id: Guid, value: T) {
         if now >= self.turns_at || self.young.len() >= MAX_ENTRIES {
             self.old = std::mem::take(&mut self.young);

@@ -1,19 +1,19 @@
-//! The words of file names and queries, and their hashes.
+//! Keyword extraction and hashing for file names and queries.
 
 use crate::Sha1;
 use std::cmp::Reverse;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
-/// Other servents enter only words of at least so many bytes in their tables.
+/// The minimum length, in bytes, of a keyword that other servents add to their QRP tables.
 const ROUTED_BYTES: usize = 3;
-/// A word of at least so many letters is also found without its last letter.
+/// The minimum length, in characters, of a word that also matches without its last character.
 const STEMMED_LETTERS: usize = 5;
-/// The most words of a query that are looked up in tables.
+/// The maximum number of query keywords looked up in QRP tables.
 const MAX_ROUTED: usize = 16;
 
-/// Returns the hash of a word. Its slot in a table of 2^n slots is the highest n bits.
+/// Returns the QRP hash of a word. Its slot in a table of 2^n slots is the top n bits.
 ///
-/// The hash takes the low byte of each UTF-16 unit of the word in lower case, as other servents do.
+/// The hash uses the low byte of each UTF-16 code unit of the lower-cased word, as other servents do.
 pub fn hash(word: &str) -> u32 {
     let mix = |folded, (place, byte): (usize, u8)| folded ^ u32::from(byte) << (place % 4 * 8);
     let folded: u32 = match word.is_ascii() {
@@ -32,7 +32,7 @@ pub fn hash(word: &str) -> u32 {
     folded.wrapping_mul(0x4f1b_bcdc)
 }
 
-/// A text in lower case and without accents, in which blanks stand for everything but letters and digits.
+/// Normalized text: lower case, without accents, and with spaces in place of non-alphanumeric characters.
 #[derive(Clone, Debug)]
 pub(crate) struct Folded(String);
 
@@ -65,11 +65,11 @@ impl Folded {
                 _ => folded.push(' '),
             }
         }
-        // Only Korean letters join again, into their syllables.
+        // Only Hangul jamo are recomposed, into syllables.
         Folded(folded.nfc().collect())
     }
 
-    /// Folds a file's name, and adds the other ways in which people type its words.
+    /// Normalizes a file name and adds alternative spellings that users may type.
     pub fn of_name(name: &str) -> Folded {
         let mut others = String::new();
         add_parts(name, &mut others);
@@ -85,7 +85,7 @@ impl Folded {
         self.0.split_ascii_whitespace()
     }
 
-    /// Returns the words: the runs, but each letter by itself in scripts that have no blanks.
+    /// Returns the words: the alphanumeric runs, or single characters for scripts written without spaces.
     pub fn words(&self) -> impl Iterator<Item = &str> {
         let is_ascii = self.0.is_ascii();
         self.runs().flat_map(move |mut run| {
@@ -104,7 +104,7 @@ impl Folded {
         })
     }
 
-    /// Returns the hashes that a table needs for a file of this name. Some come twice.
+    /// Returns the QRP hashes for a file with this name. May contain duplicates.
     pub fn hashes(&self) -> impl Iterator<Item = u32> {
         let whole_runs = self.runs().filter(|run| !run.is_ascii());
         let words = self.words().chain(whole_runs);
@@ -115,7 +115,8 @@ impl Folded {
     }
 }
 
-/// Adds the parts of words such as `MyPhotos2019` and `S01E02`: each alone, and letters with the number after them.
+/// Adds the parts of words such as `MyPhotos2019` and `S01E02`: each part alone, and each letter group with the number
+/// that follows it.
 fn add_parts(name: &str, others: &mut String) {
     if !name.contains(|letter: char| letter.is_uppercase() || letter.is_ascii_digit()) {
         return;
@@ -170,12 +171,12 @@ fn add_joined(name: &str, others: &mut String) {
     }
 }
 
-/// Thai, Lao, kana, ideographs and Korean syllables.
+/// Returns whether a character is a word by itself: Thai, Lao, kana, CJK ideographs and Hangul syllables.
 fn stands_alone(letter: char) -> bool {
     matches!(u32::from(letter), 0x0e00..=0x0eff | 0x3040..=0x30ff | 0x3400..=0x9fff | 0xac00..=0xd7a3 | 0x2_0000..=0x3_ffff)
 }
 
-/// Returns a long word without its last letter, so that `river` finds `rivers`.
+/// Returns a long word without its last character, so that `river` matches `rivers`.
 pub(crate) fn stem(word: &str) -> Option<&str> {
     if word.is_ascii() {
         return (word.len() >= STEMMED_LETTERS).then(|| &word[..word.len() - 1]);
@@ -184,27 +185,27 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
     word.char_indices().next_back().map(|(at, _)| &word[..at])
 }
 
-/// The things that a query asks for: words, or one file by its hash.
+/// The criteria of a query: keywords, or the hash of one file.
 #[derive(Clone, Debug)]
 pub struct Keywords {
     text: Folded,
     sha1: Option<Sha1>,
-    /// The hashes that a Holdfast servent's table has if the servent has an answer.
+    /// The hashes that a Holdfast servent's QRP table contains if the servent has a match.
     needed: Vec<u32>,
-    /// The hashes of the words as other servents cut them.
+    /// The keyword hashes as tokenized by other servents.
     usual: Vec<u32>,
-    /// The two lists differ.
+    /// Whether the two lists differ.
     is_cut_otherwise: bool,
 }
 
 impl Keywords {
-    /// Returns `None` for a query that asks for too much: one without a hash and with less than two letters.
+    /// Parses a query. Returns `None` if it is too broad: no hash and fewer than two letters.
     pub fn new(text: &str, sha1: Option<Sha1>) -> Option<Keywords> {
         let text = Folded::of(text);
         if sha1.is_none() && text.runs().map(str::len).sum::<usize>() < 2 {
             return None;
         }
-        // Long words are rare, so most tables and indexes that lack an answer show that at the first look.
+        // Long words are rare, so checking them first rules out most tables and indexes in one lookup.
         let mut runs: Vec<&str> = text.runs().collect();
         runs.sort_by_key(|run| Reverse(run.len()));
         let text = Folded(runs.join(" "));
@@ -218,7 +219,7 @@ impl Keywords {
         let needed = match sha1 {
             Some(sha1) => vec![hash(&sha1.urn())],
             None => {
-                // An ultrapeer's table lacks the short words of leaves that are not ours.
+                // An ultrapeer's table lacks the short words of third-party leaves.
                 let words = text
                     .words()
                     .filter(|word| usual.is_empty() || is_long(word));
@@ -234,7 +235,7 @@ impl Keywords {
         })
     }
 
-    /// Whether a file is an answer: it has the hash that is asked for, or else its name has all the words.
+    /// Returns whether a file matches: by hash if the query has one, otherwise by having all keywords in its name.
     pub fn matches(&self, name: &str, sha1: Option<Sha1>) -> bool {
         if self.sha1.is_some() {
             return self.sha1 == sha1;
@@ -254,19 +255,20 @@ impl Keywords {
         self.sha1
     }
 
-    /// The hash that tables are asked for first.
+    /// Returns the hash that is looked up first in QRP tables.
     pub(crate) fn first_hash(&self) -> u32 {
         self.needed.first().copied().unwrap_or(0)
     }
 
-    /// Whether a Holdfast servent whose table `has` these hashes may have an answer.
+    /// Returns whether a Holdfast servent may have a match. `has` tests its QRP table for a hash.
     #[inline]
     pub(crate) fn are_all_in(&self, has: impl Fn(u32) -> bool) -> bool {
         let all = |hashes: &[u32]| !hashes.is_empty() && hashes.iter().all(|hash| has(*hash));
         all(&self.needed) || (self.is_cut_otherwise && all(&self.usual))
     }
 
-    /// The same for any servent. By convention, two thirds of three or more words are enough.
+    /// Returns whether a servent of any vendor may have a match. By convention, two thirds of the keywords suffice if
+    /// there are three or more.
     pub(crate) fn are_mostly_in(&self, has: impl Fn(u32) -> bool) -> bool {
         let there = self.usual.iter().filter(|hash| has(**hash)).count();
         (self.usual.len() >= 3 && there * 3 >= self.usual.len() * 2) || self.are_all_in(has)

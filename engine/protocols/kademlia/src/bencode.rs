@@ -1,98 +1,98 @@
-//! Bencode (BEP 3, "bencoding"): a reader that borrows from what it reads, and a writer that writes canonically.
+//! Bencode (BEP 3, "bencoding"): a zero-copy decoder and a canonical encoder.
 //!
-//! The reader is for bytes of strangers. It recurses nowhere, allocates nothing, and looks at no byte more than a fixed
-//! number of times. What it accepts:
+//! The decoder is designed for untrusted input. It does not recurse or allocate, and reads each byte a bounded number
+//! of times. It accepts:
 //!
-//! - integers without leading zeros, without `-0`, of any size (BEP 3 sets none): [`Integer::to_i64`] says whether one
+//! - integers of any size (BEP 3 sets no limit), without leading zeros or `-0`; [`Integer::to_i64`] checks whether one
 //!   fits;
-//! - lengths of strings without leading zeros, within the input;
-//! - at most [`DEPTH_LIMIT`] levels and [`ELEMENT_LIMIT`] elements;
-//! - keys of dictionaries in any order, since there are nodes that do not sort them. [`Raw::is_canonical`] says
-//!   whether those of a value are in strictly ascending order at every level, as BEP 3 has it.
+//! - string lengths without leading zeros that stay within the input;
+//! - at most [`DEPTH_LIMIT`] nesting levels and [`ELEMENT_LIMIT`] elements;
+//! - dictionary keys in any order, since some nodes do not sort them. [`Raw::is_canonical`] reports whether a value's
+//!   keys are in strictly ascending order at every level, as BEP 3 requires.
 //!
-//! A key that occurs twice in a dictionary is not the reader's matter, who keeps no set of them: such a dictionary is
-//! not canonical, and whoever looks for a key by name refuses the second one.
+//! The decoder does not track keys, so it does not reject duplicates. A dictionary with a duplicate key is not
+//! canonical, and code that looks up a key by name rejects the second occurrence.
 
 use crate::CodecMutant;
 use holdfast_planted::planted;
 use std::fmt;
 use thiserror::Error;
 
-/// How many lists and dictionaries may be open at once.
+/// The maximum nesting depth of lists and dictionaries.
 pub const DEPTH_LIMIT: usize = 32;
-/// How many integers, strings, lists and dictionaries there may be, keys included. A value of BEP 44's 1000 bytes has
-/// half as many at most.
+/// The maximum number of integers, strings, lists and dictionaries, including keys. A 1000-byte BEP 44 value has at
+/// most half as many.
 pub const ELEMENT_LIMIT: usize = 2_048;
 
-/// Where and why bytes are no bencode.
+/// A bencode decoding error and its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{kind} at byte {offset}")]
 pub struct Error {
-    /// The first byte of what is wrong.
+    /// The offset of the first invalid byte.
     pub offset: usize,
-    /// What is wrong.
+    /// The kind of error.
     pub kind: ErrorKind,
 }
 
-/// Why bytes are no bencode.
+/// The kinds of bencode decoding error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ErrorKind {
-    /// There should be more.
-    #[error("the input ends too early")]
+    /// The input is truncated.
+    #[error("unexpected end of input")]
     UnexpectedEnd,
-    /// No element begins so.
+    /// The byte cannot start an element.
     #[error("unexpected byte 0x{0:02x}")]
     UnexpectedByte(u8),
-    /// An integer that is empty, has a leading zero, is `-0`, or has something else than digits.
+    /// An integer is empty, has a leading zero, is `-0`, or contains a non-digit.
     #[error("malformed integer")]
     MalformedInteger,
-    /// The length of a string has a leading zero or something else than digits.
-    #[error("malformed length of a string")]
+    /// A string length has a leading zero or contains a non-digit.
+    #[error("malformed string length")]
     MalformedLength,
-    /// A string is longer than what is left.
-    #[error("a string goes beyond the end of the input")]
+    /// A string is longer than the remaining input.
+    #[error("string extends past the end of the input")]
     StringTooLong,
-    /// A key that is no string.
-    #[error("a key of a dictionary that is no string")]
+    /// A dictionary key is not a string.
+    #[error("dictionary key is not a string")]
     KeyNotString,
     /// A key has no value.
-    #[error("a key of a dictionary without a value")]
+    #[error("dictionary key has no value")]
     MissingValue,
-    /// More than [`DEPTH_LIMIT`] levels.
-    #[error("more than {DEPTH_LIMIT} levels")]
+    /// The input has more than [`DEPTH_LIMIT`] nesting levels.
+    #[error("more than {DEPTH_LIMIT} nesting levels")]
     TooDeep,
-    /// More than [`ELEMENT_LIMIT`] elements.
+    /// The input has more than [`ELEMENT_LIMIT`] elements.
     #[error("more than {ELEMENT_LIMIT} elements")]
     TooManyElements,
-    /// A list or dictionary goes beyond the first four gibibytes.
-    #[error("too long")]
+    /// A list or dictionary extends beyond the first 4 GiB.
+    #[error("input too long")]
     TooLong,
-    /// Something follows the value.
-    #[error("something follows the value")]
+    /// The value is followed by trailing bytes.
+    #[error("trailing bytes after the value")]
     TrailingBytes,
-    /// It is well-formed, and something else than was asked for.
-    #[error("it is no {0}")]
+    /// The value is well-formed but not of the expected type.
+    #[error("expected a {0}")]
     WrongType(&'static str),
 }
 
-/// An integer as it was written: well-formed, and of any size.
+/// A well-formed integer of any size, in its encoded form.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Integer<'a>(&'a [u8]);
 
 impl<'a> Integer<'a> {
-    /// Its digits, perhaps after a minus sign.
+    /// Returns the digits, including the minus sign if there is one.
     pub fn digits(self) -> &'a [u8] {
         self.0
     }
 
-    /// It as an `i64`, if it fits.
+    /// Returns the value as an `i64`, if it fits.
     pub fn to_i64(self) -> Option<i64> {
         let (digits, sign) = match self.0 {
             [b'-', digits @ ..] => (digits, -1),
             digits => (digits, 1),
         };
         digits.iter().try_fold(0_i64, |number, digit| {
-            // Counted with its sign, since the smallest number has no positive counterpart.
+            // Accumulate with the sign, since `i64::MIN` has no positive counterpart.
             number
                 .checked_mul(10)?
                 .checked_add(sign * i64::from(digit - b'0'))
@@ -106,7 +106,7 @@ impl fmt::Debug for Integer<'_> {
     }
 }
 
-/// One well-formed value with the very bytes that it was read from, which is what BEP 44 hashes and signs.
+/// A well-formed value with its exact original bytes, which BEP 44 hashes and signs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Raw<'a> {
     bytes: &'a [u8],
@@ -114,7 +114,7 @@ pub struct Raw<'a> {
 }
 
 impl<'a> Raw<'a> {
-    /// The one value that `bytes` are.
+    /// Parses `bytes` as exactly one value.
     pub fn parse(bytes: &'a [u8]) -> Result<Raw<'a>, Error> {
         let mut decoder = Decoder::new(bytes);
         let raw = decoder.raw()?;
@@ -122,17 +122,17 @@ impl<'a> Raw<'a> {
         Ok(raw)
     }
 
-    /// Its bytes.
+    /// Returns the encoded bytes.
     pub fn bytes(self) -> &'a [u8] {
         self.bytes
     }
 
-    /// Whether the keys of all its dictionaries are in strictly ascending order.
+    /// Returns whether the keys of every dictionary in the value are in strictly ascending order.
     pub fn is_canonical(self) -> bool {
         self.is_canonical
     }
 
-    /// A reader of it.
+    /// Returns a decoder for the value.
     pub fn decoder(self) -> Decoder<'a> {
         Decoder::new(self.bytes)
     }
@@ -144,12 +144,12 @@ impl fmt::Debug for Raw<'_> {
     }
 }
 
-/// One value: a scalar, or the bytes of a list or a dictionary.
+/// A decoded value: a scalar, or the raw bytes of a list or dictionary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
     /// An integer.
     Integer(Integer<'a>),
-    /// A string, which has bytes and not characters.
+    /// A byte string.
     Bytes(&'a [u8]),
     /// A list.
     List(Raw<'a>),
@@ -157,7 +157,7 @@ pub enum Value<'a> {
     Dictionary(Raw<'a>),
 }
 
-/// What an element begins with.
+/// A lexical token.
 enum Token<'a> {
     Integer(Integer<'a>),
     Bytes(&'a [u8]),
@@ -171,18 +171,19 @@ enum Container {
     Dictionary,
 }
 
-/// The lists and dictionaries that are open while a value is skipped. It is small, since it is set up for each of them.
+/// The stack of open lists and dictionaries while a value is skipped. It is kept small because it is initialized for
+/// every skipped container.
 struct Levels {
-    /// How many there are.
+    /// The stack depth.
     height: usize,
-    /// A bit for each that is a dictionary, the outermost being the lowest.
+    /// One bit per level, set for dictionaries. The lowest bit is the outermost level.
     dictionaries: u32,
-    /// Where the last key is, and how long, in each that is a dictionary. A key never stands at the start of the input,
-    /// so zero is none.
+    /// The offset and length of the last key at each dictionary level. A key cannot start at offset zero, so zero means
+    /// none.
     last: [(u32, u32); DEPTH_LIMIT],
 }
 
-const _: () = assert!(DEPTH_LIMIT <= u32::BITS as usize, "levels have a bit each");
+const _: () = assert!(DEPTH_LIMIT <= u32::BITS as usize, "each level needs one bit");
 
 impl Levels {
     fn open(&mut self, container: Container) {
@@ -200,10 +201,10 @@ impl Levels {
     }
 }
 
-/// Reads elements one after another.
+/// A pull decoder that reads elements in sequence.
 ///
-/// A dictionary is read by [`Decoder::dictionary`], then [`Decoder::key`] and a value for as long as there is a key; a
-/// list by [`Decoder::list`], then [`Decoder::element`].
+/// To read a dictionary, call [`Decoder::dictionary`], then alternate [`Decoder::key`] with reading a value until no
+/// key is left. To read a list, call [`Decoder::list`], then [`Decoder::element`].
 #[derive(Clone, Debug)]
 pub struct Decoder<'a> {
     input: &'a [u8],
@@ -214,7 +215,7 @@ pub struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    /// A reader of `input`, at its start.
+    /// Creates a decoder at the start of `input`.
     pub fn new(input: &'a [u8]) -> Decoder<'a> {
         Decoder {
             input,
@@ -225,27 +226,27 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// The same with a bug of the zoo in it.
+    /// Enables a planted bug in the decoder.
     pub(crate) fn with_planted(self, planted: Option<CodecMutant>) -> Decoder<'a> {
         Decoder { planted, ..self }
     }
 
-    /// How many bytes have been read.
+    /// Returns the number of bytes consumed.
     pub fn offset(&self) -> usize {
         self.at
     }
 
-    /// Enters a dictionary, which must be what comes next.
+    /// Enters a dictionary. Fails if the next value is of another type.
     pub fn dictionary(&mut self) -> Result<(), Error> {
         self.enter(Container::Dictionary, "dictionary")
     }
 
-    /// Enters a list, which must be what comes next.
+    /// Enters a list. Fails if the next value is of another type.
     pub fn list(&mut self) -> Result<(), Error> {
         self.enter(Container::List, "list")
     }
 
-    /// The next key of the dictionary that was entered; `None` leaves it.
+    /// Returns the next key of the current dictionary, or leaves the dictionary and returns `None` at its end.
     #[inline]
     pub fn key(&mut self) -> Result<Option<&'a [u8]>, Error> {
         if let Some(key) = self.short_string() {
@@ -259,7 +260,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// The value that comes next.
+    /// Returns the next value.
     #[inline]
     pub fn value(&mut self) -> Result<Value<'a>, Error> {
         if let Some(bytes) = self.short_string() {
@@ -270,7 +271,7 @@ impl<'a> Decoder<'a> {
         self.value_of(token, start)
     }
 
-    /// The next element of the list that was entered; `None` leaves it.
+    /// Returns the next element of the current list, or leaves the list and returns `None` at its end.
     #[inline]
     pub fn element(&mut self) -> Result<Option<Value<'a>>, Error> {
         if let Some(bytes) = self.short_string() {
@@ -283,7 +284,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// The bytes of the value that comes next.
+    /// Returns the raw bytes of the next value.
     pub fn raw(&mut self) -> Result<Raw<'a>, Error> {
         let start = self.at;
         let is_canonical = match self.value()? {
@@ -296,7 +297,7 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    /// Checks that nothing is left.
+    /// Checks that no input remains.
     pub fn finish(&self) -> Result<(), Error> {
         match self.at == self.input.len() {
             true => Ok(()),
@@ -316,7 +317,7 @@ impl<'a> Decoder<'a> {
         Ok(match token {
             Token::Integer(integer) => Value::Integer(integer),
             Token::Bytes(bytes) => Value::Bytes(bytes),
-            // The only place where a value can be missing is after a key: a list ends where it may.
+            // A value can only be missing after a key, since a list may end after any element.
             Token::Close => return Err(error(start, ErrorKind::MissingValue)),
             Token::Open(container) => {
                 let is_canonical = self.skip(container)?;
@@ -332,7 +333,8 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    /// Reads to the end of a list or dictionary that was just entered, and says whether what is in it is canonical.
+    /// Skips to the end of the list or dictionary that was just entered, and returns whether its contents are
+    /// canonical.
     fn skip(&mut self, container: Container) -> Result<bool, Error> {
         let mut levels = Levels {
             height: 0,
@@ -352,7 +354,7 @@ impl<'a> Decoder<'a> {
                 let (start, length) = (start as usize, length as usize);
                 let is_first = start == 0;
                 is_canonical &= is_first || self.input[start..start + length] < *key;
-                // The key ends where the reader is.
+                // The key ends at the current offset.
                 let Ok(end) = u32::try_from(self.at) else {
                     return Err(error(self.at, ErrorKind::TooLong));
                 };
@@ -365,7 +367,7 @@ impl<'a> Decoder<'a> {
             let start = self.at;
             match self.token()? {
                 Token::Integer(_) | Token::Bytes(_) => {}
-                // `token` refuses what is deeper than the limit, and that counts these levels too.
+                // `token` enforces the depth limit, which includes these levels.
                 Token::Open(container) => levels.open(container),
                 Token::Close if is_dictionary => {
                     return Err(error(start, ErrorKind::MissingValue));
@@ -376,8 +378,8 @@ impl<'a> Decoder<'a> {
         Ok(is_canonical)
     }
 
-    /// The string that comes next, if it is what nearly all are: well-formed and of less than a hundred bytes. What it
-    /// is otherwise, [`Decoder::token`] finds out.
+    /// Reads the next string on a fast path for the common case: well-formed and shorter than 100 bytes.
+    /// [`Decoder::token`] handles everything else.
     #[inline(always)]
     fn short_string(&mut self) -> Option<&'a [u8]> {
         let digit = |byte: u8| usize::from(byte.wrapping_sub(b'0'));
@@ -440,9 +442,9 @@ impl<'a> Decoder<'a> {
                 }
                 b'0'..=b'9' => {
                     let digit = usize::from(byte - b'0');
-                    // No more than ten times the input's length: nothing is lost, but with a planted bug.
+                    // The result is at most ten times the input length, so it wraps only with the planted bug.
                     length = length.wrapping_mul(10).wrapping_add(digit);
-                    // Here, and not only at the colon, so that no number of digits can overflow.
+                    // Check after every digit, not only at the colon, so that the length cannot overflow.
                     if length > rest.len() && !planted!(self.planted, CodecMutant::LengthWraps) {
                         return Err(error(start, ErrorKind::StringTooLong));
                     }

@@ -1,7 +1,7 @@
-//! The Bloom filters with which the peers of a torrent are counted across nodes (BEP 33, "DHT Scrapes").
+//! Bloom filters for counting a torrent's peers across nodes (BEP 33, "DHT Scrapes").
 //!
-//! Each node that knows peers sends the filter of their addresses; the union of the filters is the filter of all peers,
-//! however often each was announced.
+//! Each node that stores peers returns a filter of their addresses. The union of these filters covers all peers, and
+//! counts a peer once even if it was announced to several nodes.
 
 use crate::hex::Hex;
 use crate::krpc::FILTER_LEN;
@@ -9,60 +9,60 @@ use sha1::{Digest, Sha1};
 use std::fmt;
 use std::net::IpAddr;
 
-/// Bits in a filter.
+/// The number of bits in a filter.
 const BITS: u32 = 8 * FILTER_LEN as u32;
-/// Bits that an address sets at most.
+/// The number of hash functions, which is the maximum number of bits that one address sets.
 const HASHES: f64 = 2.0;
 
-/// How many addresses a node should let into a filter (BEP 33, "Changed announce accounting"): from about 8000 on it
-/// says nothing any more.
+/// The maximum number of addresses that a node should insert into a filter (BEP 33, "Changed announce accounting"). A
+/// filter saturates at about 8000.
 pub const ADDRESS_LIMIT: usize = 6_000;
 
-/// A set of IP addresses of which only the size can be told, roughly.
+/// A Bloom filter of IP addresses, used to estimate their number.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct BloomFilter([u8; FILTER_LEN]);
 
 impl BloomFilter {
-    /// The empty set.
+    /// Creates an empty filter.
     pub const fn new() -> BloomFilter {
         BloomFilter([0; FILTER_LEN])
     }
 
-    /// Its bytes, as they travel.
+    /// Returns the filter in its wire format.
     pub fn as_bytes(&self) -> &[u8; FILTER_LEN] {
         &self.0
     }
 
-    /// Puts an address in: four bytes or sixteen, without a port.
+    /// Inserts an IPv4 or IPv6 address, without a port.
     pub fn insert(&mut self, ip: IpAddr) {
         for bit in bits(ip) {
             self.0[bit / 8] |= 1 << (bit % 8);
         }
     }
 
-    /// Whether an address may be in it. `false` is certain.
+    /// Returns whether the filter may contain an address. There are no false negatives.
     pub fn may_contain(&self, ip: IpAddr) -> bool {
         bits(ip)
             .iter()
             .all(|bit| self.0[bit / 8] & 1 << (bit % 8) != 0)
     }
 
-    /// Makes it the union with `other`.
+    /// Merges `other` into this filter, forming their union.
     pub fn merge(&mut self, other: &BloomFilter) {
         let pairs = self.0.iter_mut().zip(&other.0);
         pairs.for_each(|(own, other)| *own |= other);
     }
 
-    /// How many of its bits are zero.
+    /// Returns the number of zero bits.
     pub fn count_zeros(&self) -> u32 {
         self.0.iter().map(|byte| byte.count_zeros()).sum()
     }
 
-    /// About how many addresses were put in (BEP 33, "Calculating the estimate"). A full filter has the estimate of one
-    /// with a single zero, about 7800, and says no more than that there are many. For an empty one the BEP's formula gives
-    /// a half; here nothing is nothing.
+    /// Estimates the number of inserted addresses (BEP 33, "Calculating the estimate"). A saturated filter is treated
+    /// as having one zero bit, which gives about 7800 and only indicates a large set. An empty filter returns 0,
+    /// whereas the BEP's formula gives 0.5.
     ///
-    /// The last digits are the platform's: no decision should hang on them.
+    /// The least significant digits are platform-dependent and should not affect any decision.
     pub fn estimate(&self) -> f64 {
         let zeros = self.count_zeros();
         if zeros == BITS {
@@ -99,7 +99,7 @@ impl FromIterator<IpAddr> for BloomFilter {
     }
 }
 
-/// The bits of an address: the first and the second two bytes of its SHA-1, little-endian.
+/// Returns the bit indexes for an address: the first two little-endian 16-bit words of its SHA-1.
 fn bits(ip: IpAddr) -> [usize; 2] {
     let hash = match ip {
         IpAddr::V4(ip) => Sha1::digest(ip.octets()),

@@ -1,14 +1,14 @@
-/// A bug of the zoo, planted in how datagrams are read. Readers of bencode and KRPC have had such. Has an effect only
-/// where debug assertions are on.
+/// A planted bug in datagram decoding, of a kind seen in real bencode and KRPC decoders. Takes effect only with debug
+/// assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CodecMutant {
-    /// Integers may begin with zeros, and zero may have a sign.
+    /// Integers with leading zeros and `-0` are accepted.
     LeadingZeros,
-    /// The length of a string is counted in a machine word, and what goes beyond it is lost.
+    /// A string length wraps around on overflow.
     LengthWraps,
-    /// Nobody counts how deep lists and dictionaries are in each other.
+    /// The nesting depth of lists and dictionaries is not limited.
     DepthUnchecked,
-    /// A peer may be announced at port 0: it is taken for the port that the datagram comes from.
+    /// An announce with port 0 is accepted and treated as the datagram's source port.
     PortZero,
 }
 

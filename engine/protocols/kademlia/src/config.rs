@@ -5,59 +5,62 @@ use crate::{
 use holdfast_planted::planted;
 use std::net::SocketAddr;
 
-/// Nanoseconds of a node's monotonic clock, from a moment of its own choice; not from 1970, since ages in the table are
-/// counted up to 2^60 of them, 36 years.
+/// Nanoseconds on a node's monotonic clock, from an arbitrary origin. Do not use the Unix epoch: the routing table
+/// stores times only up to 2^60 nanoseconds, or 36 years.
 pub type Nanos = u64;
 
 pub(crate) const MILLISECOND: Nanos = 1_000_000;
 pub(crate) const SECOND: Nanos = 1_000 * MILLISECOND;
 pub(crate) const MINUTE: Nanos = 60 * SECOND;
 
-/// How a node behaves.
+/// Node configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Contacts of a bucket, and how many nodes hold what is stored (BEP 5: 8).
+    /// The bucket size and replication factor (8 in BEP 5).
     pub k: usize,
-    /// Queries of one path of a lookup that are under way at a time, those that have waited too long not counted.
+    /// The number of concurrent queries per lookup path, not counting overdue ones.
     pub alpha: usize,
-    /// How many deviations beyond its mean a round trip may take before somebody else is asked beside. TCP, which sends
-    /// the same again, waits four (RFC 6298); here nothing is lost by asking too early but a datagram.
+    /// The number of deviations above the mean round-trip time after which another node is queried in parallel. TCP
+    /// retransmission uses four (RFC 6298); here, querying too early costs only one datagram.
     pub deviations: u32,
-    /// Paths of a lookup that share no node, at most [`MAX_PATHS`]: a liar on one leads only that one astray
-    /// (S/Kademlia, section 4.4).
+    /// The number of disjoint paths per lookup, at most [`MAX_PATHS`]. A malicious node can mislead only the path that
+    /// it is on (S/Kademlia, section 4.4).
     pub paths: usize,
-    /// Queries of one lookup at most, all paths together.
+    /// The maximum number of queries per lookup, across all paths.
     pub lookup_queries: usize,
-    /// Lookups at a time; more are refused.
+    /// The maximum number of concurrent lookups. Further ones are rejected.
     pub lookups: usize,
-    /// Whether the first buckets hold 16, 8, 4 and 2 times k contacts, not 2 and 2 times k: fewer hops, more memory.
+    /// Whether the first buckets hold 16, 8, 4 and 2 times k contacts instead of 2 and 2 times k. This trades memory
+    /// for fewer hops.
     pub wide_buckets: bool,
-    /// This node answers no queries and wants to be in no table (BEP 43).
+    /// Whether the node is read-only: it does not respond to queries, and signals that it should not be added to
+    /// routing tables (BEP 43).
     pub read_only: bool,
-    /// Whether nodes whose id is not that of their address (BEP 42) are kept out of the table.
+    /// Whether to exclude nodes whose id does not match their address (BEP 42) from the routing table.
     pub secure_ids: bool,
-    /// How many contacts of one network (IPv4: /24, IPv6: /64) a bucket holds. Loopback and private networks are
-    /// exempt.
+    /// The maximum number of contacts per bucket from one subnet (IPv4 /24, IPv6 /64). Loopback and private networks
+    /// are exempt.
     pub per_network: usize,
-    /// How many addresses that have answered are remembered. Their rate limit is higher than that of strangers.
+    /// The number of verified addresses to remember. They get a higher rate limit than unverified ones.
     pub proven: usize,
-    /// What is stored of torrents' peers.
+    /// The limits on stored torrent peers.
     pub peers: PeerLimits,
-    /// What is stored of items.
+    /// The limits on stored items.
     pub items: ItemLimits,
-    /// How much is answered.
+    /// The rate limits on responses.
     pub rates: RateLimits,
-    /// Limits the queries sent to each other node; `None`: no limit.
+    /// The rate limit on queries sent to each remote node, or `None` for no limit.
     pub pace: Option<Pace>,
-    /// Learns this node's external address from replies and reports it as [`Event::SeenAt`](crate::Event::SeenAt).
+    /// Whether to learn this node's external address from responses and report it as
+    /// [`Event::SeenAt`](crate::Event::SeenAt).
     pub learns_address: bool,
-    /// Name of the client in every message: two letters, two characters of a version (BEP 20).
+    /// The client identifier sent in every message: two letters and a two-character version (BEP 20).
     pub version: Option<[u8; 4]>,
-    /// A bug to plant; has an effect only where debug assertions are on.
+    /// The planted bug to enable, if any. Takes effect only with debug assertions enabled.
     pub mutant: Option<Mutant>,
 }
 
-/// Most paths of one lookup.
+/// The maximum number of disjoint paths per lookup.
 pub const MAX_PATHS: usize = 8;
 
 impl Default for Config {
@@ -86,8 +89,9 @@ impl Default for Config {
 }
 
 impl Config {
-    /// How many contacts a bucket holds at most whose contacts share exactly so many bits with the own id. Half of all
-    /// lookups begin in the first one, and a bit more that its contacts share with their target is a bit less to go.
+    /// Returns the capacity of the bucket whose contacts share exactly `depth` prefix bits with the local id. Half of
+    /// all lookups start in the first bucket, so larger first buckets provide closer starting contacts and shorten
+    /// lookups.
     pub fn room(&self, depth: usize) -> usize {
         match (self.wide_buckets, depth) {
             (true, 0..4) => self.k << (4 - depth),
@@ -97,59 +101,59 @@ impl Config {
     }
 }
 
-/// A bug of the zoo, planted in a node. Has an effect only where debug assertions are on.
+/// A planted bug in a node. Takes effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A lookup's list is cut to its closest entries, and those that were asked and have not answered go with the rest.
+    /// Truncating a lookup's shortlist to its closest entries also drops entries with queries in flight.
     ShortlistDropsAsked,
-    /// Distances are compared from the last byte on.
+    /// Distances are compared starting from the last byte.
     DistanceBackwards,
-    /// Contacts of other nodes' replies are entered into the table as they are.
+    /// Contacts returned by other nodes are added to the routing table without verification.
     UnverifiedContacts,
-    /// A bucket that was split may hold more than k.
+    /// A bucket may hold more than k contacts after a split.
     BucketOverfull,
-    /// A contact is taken for alive because it asks, not because it answers.
+    /// A contact is considered alive when it sends a query rather than a response.
     AliveByAsking,
-    /// A new contact takes the place of one that lives.
+    /// A new contact replaces a live one.
     LiveReplaced,
-    /// A reply is taken in wherever it comes from.
+    /// A response is accepted from any source address.
     ReplyFromAnywhere,
-    /// Only the bucket of the node's own id is refreshed.
+    /// Only the bucket that covers the node's own id is refreshed.
     OwnBucketRefreshed,
-    /// A table without live contacts asks nobody any more.
+    /// A node with no live contacts does not bootstrap again.
     NoSecondBootstrap,
-    /// The id under which a contact was named is not held against the one that answers.
+    /// A responder's id is not compared with the id under which it was advertised.
     IdNotCompared,
-    /// A lookup waits for as long as a datagram may take, whatever its peers took before.
+    /// A lookup always waits for the maximum timeout, ignoring measured round-trip times.
     FixedTimeout,
-    /// Addresses that never answered have no rate limit.
+    /// Unverified addresses are not rate-limited.
     Amplified,
-    /// A reply is as long as it comes, whatever a datagram can carry.
+    /// Responses are not trimmed to the datagram size limit.
     ReplyOverlong,
-    /// Who has only asked counts when it is seen how many of a network there are.
+    /// Unverified contacts count towards the per-subnet limit.
     UnverifiedCounted,
-    /// The checksum of BEP 42 is made over other bits of an address than those that count.
+    /// The BEP 42 checksum is computed over the wrong address bits.
     SecureIdOfOtherBits,
-    /// What a node says that it has of an item is taken for it, whatever it hashes to and whoever has signed it.
+    /// A returned item is accepted without verifying its hash or signature.
     ItemUnverified,
-    /// Of the versions of an item that nodes have, the last one to come is taken.
+    /// The last item version received wins instead of the newest.
     LastItemTold,
-    /// What is to be stored is stored at the closest node alone.
+    /// Data is stored only on the closest node.
     StoredAtOne,
-    /// What is to be stored is stored at the first k nodes that have answered, however far they are.
+    /// Data is stored on the first k nodes that respond, regardless of distance.
     StoredAtFirst,
-    /// A node that refuses to store something is counted among those that have stored it.
+    /// A rejected store is counted as successful.
     RefusalCounted,
-    /// A table that was saved is taken though its checksum does not match.
+    /// A saved routing table is loaded despite a checksum mismatch.
     TableUnchecked,
-    /// One of what a node stores.
+    /// A bug in the node's storage.
     Store(StoreMutant),
-    /// One of how datagrams are read.
+    /// A bug in datagram decoding.
     Codec(CodecMutant),
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this bug is the planted one.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }
@@ -169,7 +173,7 @@ impl Mutant {
     }
 }
 
-/// The network that an address is in, or `None` for one that is exempt: on this machine or in a private network.
+/// Returns the subnet of an address, or `None` for exempt loopback and private addresses.
 pub(crate) fn network_of(address: SocketAddr) -> Option<u64> {
     if crate::secure_id::is_exempt(address.ip()) {
         return None;
@@ -180,7 +184,7 @@ pub(crate) fn network_of(address: SocketAddr) -> Option<u64> {
     })
 }
 
-/// How close `id` is to `target`, as the planted bug has it or as it is.
+/// Returns the distance from `id` to `target`, applying the planted bug if enabled.
 pub(crate) fn distance(target: Id, id: Id, mutant: Option<Mutant>) -> crate::Distance {
     if planted!(mutant, DistanceBackwards) {
         let mut bytes = [0; Id::LEN];

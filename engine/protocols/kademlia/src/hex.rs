@@ -1,14 +1,14 @@
-//! Hexadecimal digits, as ids, keys and salts are written.
+//! Hexadecimal encoding of ids, keys and salts.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use std::fmt;
 
-/// The bytes that `text` writes, if it has exactly two digits of either case for each.
+/// Decodes `text` if it has exactly two hexadecimal digits, in either case, for each byte.
 pub(crate) fn decode<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
     HEXLOWER_PERMISSIVE.decode(text).ok()?.try_into().ok()
 }
 
-/// Shows bytes as lower-case digits.
+/// Displays bytes as lower-case hexadecimal.
 pub(crate) struct Hex<'a>(pub &'a [u8]);
 
 impl fmt::Display for Hex<'_> {

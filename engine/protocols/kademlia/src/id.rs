@@ -1,105 +1,104 @@
-//! Identifiers of nodes and of what is stored, and the distance between them.
+//! Node ids and storage keys, and the XOR distance between them.
 
 use rand::Rng;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr};
 use thiserror::Error;
 
-/// An identifier of 160 bits: of a node, a torrent or an item (BEP 5, "Overview"). The first byte is the most
-/// significant one, and ids are ordered as the numbers that they are.
+/// A 160-bit identifier of a node, torrent or item (BEP 5, "Overview"). Ids are ordered as big-endian numbers.
 ///
-/// It is shown, read and, in formats for people, serialized as 40 hexadecimal digits.
+/// It is displayed, parsed and, in human-readable formats, serialized as 40 hexadecimal digits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 #[repr(transparent)]
 pub struct Id([u8; Id::LEN]);
 
 impl Id {
-    /// Bytes in an id.
+    /// The length of an id in bytes.
     pub const LEN: usize = 20;
-    /// Bits in an id.
+    /// The length of an id in bits.
     pub const BITS: u32 = 160;
     /// The smallest id.
     pub const ZERO: Id = Id([0; Id::LEN]);
     /// The largest id.
     pub const MAX: Id = Id([0xff; Id::LEN]);
 
-    /// The id of these bytes.
+    /// Creates an id from its bytes.
     pub const fn new(bytes: [u8; Id::LEN]) -> Id {
         Id(bytes)
     }
 
-    /// The id that `bytes` are, if there are 20 of them.
+    /// Creates an id from a slice, or returns `None` unless it is 20 bytes long.
     pub fn from_slice(bytes: &[u8]) -> Option<Id> {
         bytes.try_into().ok().map(Id)
     }
 
-    /// Its bytes, most significant first.
+    /// Returns the bytes, most significant first.
     pub const fn as_bytes(&self) -> &[u8; Id::LEN] {
         &self.0
     }
 
-    /// An id of which every bit is drawn from `rng`.
+    /// Generates a uniformly random id.
     pub fn random(rng: &mut impl Rng) -> Id {
         let mut bytes = [0; Id::LEN];
         rng.fill_bytes(&mut bytes);
         Id(bytes)
     }
 
-    /// An id whose first `bits` bits are those of `self`; the rest is drawn from `rng`. From 160 on it is `self`.
+    /// Returns a random id that shares its first `bits` bits with `self`. Returns `self` if `bits` is 160 or more.
     ///
-    /// All ids of a bucket share such a prefix: this is how a bucket's refresh chooses its target (BEP 5, "Routing
+    /// All ids in a bucket share such a prefix, so a bucket refresh uses this to choose its target (BEP 5, "Routing
     /// Table").
     pub fn random_with_prefix(self, bits: u32, rng: &mut impl Rng) -> Id {
         let random = Id::random(rng);
         let mut bytes = self.0;
         for (i, byte) in bytes.iter_mut().enumerate() {
             let kept = bits.saturating_sub(i as u32 * 8).min(8);
-            // Of a byte the first `kept` bits; the shift by eight is none of `u8`'s.
+            // Mask the first `kept` bits of the byte. Use `u16`, because a shift by eight would overflow `u8`.
             let mask = (0xff00_u16 >> kept) as u8;
             *byte = (*byte & mask) | (random.0[i] & !mask);
         }
         Id(bytes)
     }
 
-    /// An id that shares exactly the first `bits` bits with `self` and differs in the next one; the rest is drawn from
-    /// `rng`. There is none from 160 bits on.
+    /// Returns a random id that shares exactly its first `bits` bits with `self` and differs in the next. Returns
+    /// `None` if `bits` is 160 or more.
     pub fn random_at_depth(self, bits: u32, rng: &mut impl Rng) -> Option<Id> {
         (bits < Id::BITS).then(|| self.with_flipped(bits).random_with_prefix(bits + 1, rng))
     }
 
-    /// Bit `index`, of which 0 is the most significant one.
+    /// Returns bit `index`, where 0 is the most significant.
     ///
     /// # Panics
     ///
-    /// If `index` is 160 or more.
+    /// Panics if `index` is 160 or more.
     pub fn bit(self, index: u32) -> bool {
-        assert!(index < Id::BITS, "an id has 160 bits");
+        assert!(index < Id::BITS, "bit index must be less than 160");
         self.0[index as usize / 8] & (0x80 >> (index % 8)) != 0
     }
 
-    /// The id that differs from `self` in bit `index` alone.
+    /// Returns this id with bit `index` flipped.
     ///
     /// # Panics
     ///
-    /// If `index` is 160 or more.
+    /// Panics if `index` is 160 or more.
     pub fn with_flipped(mut self, index: u32) -> Id {
-        assert!(index < Id::BITS, "an id has 160 bits");
+        assert!(index < Id::BITS, "bit index must be less than 160");
         self.0[index as usize / 8] ^= 0x80 >> (index % 8);
         self
     }
 
-    /// How far apart two ids are: their exclusive or, as a number (BEP 5, "Overview").
+    /// Returns the distance between two ids: their XOR, interpreted as a number (BEP 5, "Overview").
     pub fn distance(self, other: Id) -> Distance {
         let (a, b) = (self.words(), other.words());
         Distance(a.0 ^ b.0, a.1 ^ b.1, a.2 ^ b.2)
     }
 
-    /// How many of the first bits two ids have in common, 160 if they are the same.
+    /// Returns the length of the common prefix in bits, which is 160 for equal ids.
     pub fn shared_bits(self, other: Id) -> u32 {
         self.distance(other).leading_zeros()
     }
 
-    /// As three big-endian numbers, which compare and combine in a few instructions.
+    /// Returns the id as three big-endian words, which can be compared and combined in a few instructions.
     fn words(self) -> (u64, u64, u32) {
         let [a, b, c, d, e, f, g, h, rest @ ..] = self.0;
         let high = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
@@ -145,9 +144,9 @@ impl fmt::Debug for Id {
     }
 }
 
-/// A text is no id.
+/// The error returned when a string is not a valid id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("an id is 40 hexadecimal digits")]
+#[error("invalid id: expected 40 hexadecimal digits")]
 pub struct IdError;
 
 impl FromStr for Id {
@@ -178,17 +177,17 @@ impl<'de> Deserialize<'de> for Id {
     }
 }
 
-/// How far apart two ids are. Distances are ordered as numbers; smaller is closer.
+/// The XOR distance between two ids. Distances are ordered numerically; smaller is closer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Distance(u64, u64, u32);
 
 impl Distance {
-    /// That of an id to itself.
+    /// The distance from an id to itself.
     pub const ZERO: Distance = Distance(0, 0, 0);
-    /// The largest one.
+    /// The maximum distance.
     pub const MAX: Distance = Distance(u64::MAX, u64::MAX, u32::MAX);
 
-    /// How many of its first bits are zero: what two ids have in common, from 0 to 160.
+    /// Returns the number of leading zero bits, from 0 to 160, which is the length of the two ids' common prefix.
     pub fn leading_zeros(self) -> u32 {
         match self {
             Distance(0, 0, low) => 128 + low.leading_zeros(),
@@ -197,7 +196,7 @@ impl Distance {
         }
     }
 
-    /// The id that is this far from `id`.
+    /// Returns the id at this distance from `id`.
     pub fn from(self, id: Id) -> Id {
         let (high, middle, low) = id.words();
         let mut bytes = [0; Id::LEN];
@@ -207,10 +206,10 @@ impl Distance {
         Id(bytes)
     }
 
-    /// It as a fraction of the id space, from 0 to below 1, rounded to what an `f64` can hold. For estimates of how
-    /// many nodes there are.
+    /// Returns the distance as a fraction of the id space, at least 0 and below 1, with `f64` precision. Used to
+    /// estimate the network size.
     pub fn fraction(self) -> f64 {
-        // The first 53 bits are exact; what is below them cannot change the result.
+        // The top 53 bits convert exactly; the lower bits are ignored.
         (self.0 >> 11) as f64 / (1_u64 << 53) as f64
     }
 }

@@ -1,8 +1,6 @@
-//! Items of the DHT (BEP 44): values that are stored under their own hash, and values that the holder of a key may
-//! change.
+//! DHT items (BEP 44): immutable values stored under their hash, and mutable values that a key holder can update.
 //!
-//! What is hashed, signed and stored are the very bytes of a value as they were received, never a value that was read
-//! and written again.
+//! Hashing, signing and storage use a value's exact received bytes, never a re-encoded copy.
 
 use crate::Id;
 use crate::bencode::{self, Raw};
@@ -15,46 +13,46 @@ use sha2::Sha512;
 use std::fmt;
 use thiserror::Error;
 
-/// The longest value, in bytes of bencode.
+/// The maximum size of a bencoded value, in bytes.
 pub const VALUE_LIMIT_BYTES: usize = 1_000;
-/// The longest salt, in bytes.
+/// The maximum size of a salt, in bytes.
 pub const SALT_LIMIT_BYTES: usize = 64;
 
-/// What is wrong with an item.
+/// An error from validating an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ItemError {
     /// A value is longer than [`VALUE_LIMIT_BYTES`].
-    #[error("a value of {0} bytes, of {VALUE_LIMIT_BYTES} at most")]
+    #[error("value is {0} bytes long; the maximum is {VALUE_LIMIT_BYTES}")]
     ValueTooLong(usize),
     /// A salt is longer than [`SALT_LIMIT_BYTES`].
-    #[error("a salt of {0} bytes, of {SALT_LIMIT_BYTES} at most")]
+    #[error("salt is {0} bytes long; the maximum is {SALT_LIMIT_BYTES}")]
     SaltTooLong(usize),
-    /// A value is no canonical bencode.
+    /// A value is not canonical bencode.
     #[error("the value is not canonical bencode")]
     NotCanonical,
-    /// A sequence number is below zero.
-    #[error("a sequence number below zero")]
+    /// A sequence number is negative.
+    #[error("sequence number is negative")]
     NegativeSequence,
-    /// The value or the key does not belong to what was asked for.
-    #[error("it is not the item of that target")]
+    /// The value or key does not hash to the requested target.
+    #[error("item does not match the requested target")]
     WrongTarget,
-    /// A key is no point of the curve, or one that anybody could sign for.
-    #[error("unusable public key")]
+    /// The key is not a valid curve point, or is a weak key whose signatures can be forged.
+    #[error("invalid or weak public key")]
     UnusableKey,
-    /// The signature is not that of the key over this salt, sequence number and value.
-    #[error("the signature is wrong")]
+    /// The signature does not verify for this key, salt, sequence number and value.
+    #[error("invalid signature")]
     WrongSignature,
-    /// The node has none, or what it has is incomplete.
+    /// The response contains no item or an incomplete one.
     #[error("{0} is missing")]
     Missing(&'static str),
 }
 
-/// What an immutable item is stored under: the SHA-1 of its value.
+/// Returns the target of an immutable item: the SHA-1 of its value.
 pub fn immutable_target(value: Raw<'_>) -> Id {
     Id::new(Sha1::digest(value.bytes()).into())
 }
 
-/// What a mutable item is stored under: the SHA-1 of its key, followed by its salt.
+/// Returns the target of a mutable item: the SHA-1 of its key concatenated with its salt.
 pub fn mutable_target(key: &[u8; KEY_LEN], salt: &[u8]) -> Id {
     Id::new(
         Sha1::new()
@@ -65,8 +63,8 @@ pub fn mutable_target(key: &[u8; KEY_LEN], salt: &[u8]) -> Id {
     )
 }
 
-/// Appends what is signed of a mutable item: salt, if there is one, sequence number and value, as they stand in a
-/// dictionary, but without one (BEP 44, "Signature Verification").
+/// Appends the signed bytes of a mutable item: the salt if any, the sequence number and the value, encoded as
+/// dictionary entries without the enclosing dictionary (BEP 44, "Signature Verification").
 pub fn write_signed(out: &mut Vec<u8>, salt: &[u8], sequence: i64, value: Raw<'_>) {
     if !salt.is_empty() {
         bencode::write_bytes(out, b"salt");
@@ -78,7 +76,7 @@ pub fn write_signed(out: &mut Vec<u8>, salt: &[u8], sequence: i64, value: Raw<'_
     out.extend_from_slice(value.bytes());
 }
 
-/// A value that may be stored: canonical bencode of at most [`VALUE_LIMIT_BYTES`].
+/// Checks that a value is canonical bencode of at most [`VALUE_LIMIT_BYTES`].
 pub fn check_value(value: Raw<'_>) -> Result<(), ItemError> {
     match value.bytes().len() {
         length if length > VALUE_LIMIT_BYTES => Err(ItemError::ValueTooLong(length)),
@@ -90,20 +88,20 @@ pub fn check_value(value: Raw<'_>) -> Result<(), ItemError> {
 /// A mutable item.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct MutableItem<'a> {
-    /// The ed25519 key of whoever may change it.
+    /// The publisher's ed25519 public key.
     pub key: &'a [u8; KEY_LEN],
-    /// Tells items of one key apart; empty is the same as none.
+    /// The salt, which distinguishes items with the same key. An empty salt is equivalent to none.
     pub salt: &'a [u8],
-    /// It grows with every change.
+    /// The sequence number, which increases with every update.
     pub sequence: i64,
     /// The value.
     pub value: Raw<'a>,
-    /// The signature over all of them.
+    /// The signature over the salt, sequence number and value.
     pub signature: &'a [u8; SIGNATURE_LEN],
 }
 
 impl<'a> MutableItem<'a> {
-    /// The item that a `put` wants to store.
+    /// Returns the item carried by a `put` query.
     pub fn of_put(put: MutablePut<'a>, value: Raw<'a>) -> MutableItem<'a> {
         MutableItem {
             key: put.key,
@@ -114,15 +112,15 @@ impl<'a> MutableItem<'a> {
         }
     }
 
-    /// What it is stored under.
+    /// Returns the target under which the item is stored.
     pub fn target(&self) -> Id {
         mutable_target(self.key, self.salt)
     }
 
-    /// Checks everything that can be checked of an item alone: limits, form and signature.
+    /// Verifies the item's size limits, encoding and signature.
     ///
-    /// Verification is that of RFC 8032, section 5.1.7, without the cofactor, and refuses keys of small order: under
-    /// such a key there are signatures that hold for any value.
+    /// Verification follows RFC 8032, section 5.1.7, without the cofactor. It rejects small-order keys, for which some
+    /// signatures are valid for any value.
     pub fn verify(&self) -> Result<(), ItemError> {
         check_value(self.value)?;
         check_salt(self.salt)?;
@@ -153,7 +151,7 @@ impl fmt::Debug for MutableItem<'_> {
     }
 }
 
-/// What was found in reply to `get`, after it was checked against what was asked for.
+/// An item from a `get` response that was verified against the requested target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found<'a> {
     /// A value that hashes to the target.
@@ -163,8 +161,8 @@ pub enum Found<'a> {
 }
 
 impl<'a> Found<'a> {
-    /// Checks what a reply has of an item (BEP 44: whoever asks must verify hash, key and signature). `salt` is what the
-    /// asker knows, empty for none; no reply has it.
+    /// Verifies the item in a response (BEP 44 requires the requester to check the hash, key and signature). Responses
+    /// omit the salt, so the requester supplies `salt`, which is empty if there is none.
     pub fn verify(
         item: &crate::krpc::Item<'a>,
         target: Id,
@@ -190,7 +188,7 @@ impl<'a> Found<'a> {
             value,
             signature,
         };
-        // The target first: it costs a hundredth of a signature.
+        // Check the target first: it is about 100 times cheaper than verifying the signature.
         if item.target() != target {
             return Err(ItemError::WrongTarget);
         }
@@ -198,14 +196,14 @@ impl<'a> Found<'a> {
     }
 }
 
-/// The key of whoever may change mutable items. Its secret is wiped from memory when it is dropped, and never shown.
+/// The signing key for mutable items. The secret is zeroized on drop and never displayed.
 pub struct SecretKey {
     secret: ExpandedSecretKey,
     public: VerifyingKey,
 }
 
 impl SecretKey {
-    /// The key of a seed of 32 bytes (RFC 8032, section 5.1.5), which must be random and kept secret.
+    /// Derives a key from a 32-byte seed (RFC 8032, section 5.1.5), which must be random and kept secret.
     pub fn from_seed(seed: &[u8; 32]) -> SecretKey {
         let key = SigningKey::from_bytes(seed);
         SecretKey {
@@ -214,27 +212,26 @@ impl SecretKey {
         }
     }
 
-    /// The key of a seed as people keep it in a file: 64 hexadecimal digits.
+    /// Derives a key from a seed in key file format: 64 hexadecimal digits.
     pub fn from_seed_text(text: &[u8]) -> Option<SecretKey> {
         hex::decode(text.trim_ascii()).map(|seed| SecretKey::from_seed(&seed))
     }
 
-    /// The key of the 64 bytes that a seed is hashed to, the form in which clients of the DHT keep secret keys and in
-    /// which BEP 44 has its test vectors.
+    /// Creates a key from the 64-byte expanded form of a seed, which DHT clients store and the BEP 44 test vectors use.
     ///
-    /// The second half must be as secret and as random as the first one: it is what no other signature may be made with.
+    /// The second half must be as secret and as random as the first, because signature nonces are derived from it.
     pub fn from_expanded(bytes: &[u8; 64]) -> SecretKey {
         let secret = ExpandedSecretKey::from_bytes(bytes);
         let public = VerifyingKey::from(&secret);
         SecretKey { secret, public }
     }
 
-    /// The public key, as it travels.
+    /// Returns the public key in its wire format.
     pub fn public(&self) -> &[u8; KEY_LEN] {
         self.public.as_bytes()
     }
 
-    /// Signs a mutable item. The same input gives the same signature.
+    /// Signs a mutable item. Signing is deterministic.
     pub fn sign(
         &self,
         salt: &[u8],
@@ -258,7 +255,7 @@ impl fmt::Debug for SecretKey {
     }
 }
 
-/// What is signed at most: `4:salt64:` and the salt, `3:seqi`, 19 digits and `e`, `1:v` and the value.
+/// The maximum size of the signed bytes: `4:salt64:` and the salt, `3:seqi`, 19 digits and `e`, `1:v` and the value.
 const SIGNED_LIMIT_BYTES: usize = 9 + SALT_LIMIT_BYTES + 26 + 3 + VALUE_LIMIT_BYTES;
 
 pub(crate) fn check_salt(salt: &[u8]) -> Result<(), ItemError> {

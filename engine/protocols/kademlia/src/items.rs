@@ -1,4 +1,4 @@
-//! The items that others have put at a node (BEP 44).
+//! Storage for the items that other nodes put on this node (BEP 44).
 
 use crate::bencode::Raw;
 use crate::expiry::{SECOND, sweep_time};
@@ -10,17 +10,18 @@ use holdfast_planted::planted;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// What an [`ItemStore`] has room for.
+/// The limits of an [`ItemStore`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ItemLimits {
-    /// Items. Each has at most [`item::VALUE_LIMIT_BYTES`] bytes, and some 250 of overhead.
+    /// The maximum number of items. Each takes at most [`item::VALUE_LIMIT_BYTES`] bytes plus about 250 bytes of
+    /// overhead.
     pub items: usize,
-    /// How long an item is stored after it was put, in nanoseconds (BEP 44, "Expiration").
+    /// The lifetime of an item after a put, in nanoseconds (BEP 44, "Expiration").
     pub lifetime: Nanos,
 }
 
 impl Default for ItemLimits {
-    /// 1000 items, in 1.3 MB of memory at most; two hours.
+    /// Returns limits of 1000 items, which take at most 1.3 MB, and a lifetime of two hours.
     fn default() -> ItemLimits {
         ItemLimits {
             items: 1_000,
@@ -29,16 +30,16 @@ impl Default for ItemLimits {
     }
 }
 
-/// The items of a node.
+/// A node's item store.
 ///
-/// When there is no room for a new one: of whoever put most of the items first, that one goes which is farthest from
-/// the node's own id. The new one is refused if it is that one itself.
+/// When the store is full, it picks the source that created the most items and evicts that source's item farthest from
+/// the node's id. If that would be the new item, the put is rejected.
 #[derive(Clone, Debug)]
 pub struct ItemStore {
     items: BTreeMap<Id, Stored>,
-    /// Who put an item first.
+    /// The source that first stored each item.
     shares: Shares,
-    /// No item has to be dropped before.
+    /// The earliest time at which an item needs to be removed.
     sweep_at: Nanos,
 }
 
@@ -46,12 +47,12 @@ pub struct ItemStore {
 struct Stored {
     source: Source,
     expires: Nanos,
-    /// As it was received: bencode.
+    /// The bencoded value, exactly as received.
     value: Box<[u8]>,
     signed: Option<Box<Signed>>,
 }
 
-/// What a mutable item has besides. Its salt is nobody's business: who looks for it knows it.
+/// The additional fields of a mutable item. The salt is not stored, since requesters already know it.
 #[derive(Clone, Debug)]
 struct Signed {
     key: [u8; KEY_LEN],
@@ -59,13 +60,13 @@ struct Signed {
     signature: [u8; SIGNATURE_LEN],
 }
 
-/// What a put would do.
+/// The effect that a put would have.
 enum Effect {
-    /// The value is there already, and is kept for longer.
+    /// The value is already stored, and its lifetime is extended.
     Refresh,
-    /// It takes the place of an older one.
+    /// The item replaces an older version.
     Replace,
-    /// It is new, and this one goes for it.
+    /// The item is new, and evicts the given item, if any.
     Insert(Option<Id>),
 }
 
@@ -80,22 +81,22 @@ impl Default for ItemStore {
 }
 
 impl ItemStore {
-    /// Stores an item that `from` puts, at a node with the id `own`, once its token was found right. Says what it is
-    /// stored under.
+    /// Stores an item sent by `from` on the node with id `own`, and returns its target. The caller must have validated
+    /// the token.
     ///
-    /// It is refused, and what is stored stays as it is, with
+    /// The put is rejected, leaving the store unchanged, with:
     ///
-    /// - [`ErrorCode::ValueTooBig`] and [`ErrorCode::SaltTooBig`] over the limits of [`item`];
-    /// - [`ErrorCode::CasMismatch`] if there is an item of another sequence number than `cas`;
-    /// - [`ErrorCode::SequenceTooLow`] if there is an item of a higher sequence number, or of the same and with another
-    ///   value;
-    /// - [`ErrorCode::InvalidSignature`];
-    /// - [`ErrorCode::Protocol`] if the value is not canonical, the sequence number is below zero, or something else
-    ///   is stored there, which takes a collision of SHA-1;
-    /// - [`ErrorCode::Server`] if there is no room.
+    /// - [`ErrorCode::ValueTooBig`] or [`ErrorCode::SaltTooBig`] if it exceeds the limits in [`item`];
+    /// - [`ErrorCode::CasMismatch`] if the stored item's sequence number differs from `cas`;
+    /// - [`ErrorCode::SequenceTooLow`] if the stored item has a higher sequence number, or the same number and a
+    ///   different value;
+    /// - [`ErrorCode::InvalidSignature`] if the signature does not verify;
+    /// - [`ErrorCode::Protocol`] if the value is not canonical, the sequence number is negative, or a different item
+    ///   has the same target, which requires a SHA-1 collision;
+    /// - [`ErrorCode::Server`] if the store is full.
     ///
-    /// The signature is looked at last, since it costs more than all else; and not at all if the very item is stored
-    /// already, which is what a publisher sends every hour.
+    /// The signature is verified last because it is the most expensive check. Verification is skipped if the identical
+    /// item is already stored, as happens when a publisher republishes every hour.
     pub fn put(
         &mut self,
         now: Nanos,
@@ -108,7 +109,7 @@ impl ItemStore {
         check_form(put).map_err(code)?;
         let source = Source::of(from);
         let target = target(put, planted);
-        // What has expired is as good as gone.
+        // Treat an expired item as absent.
         self.expire_at(now, target);
         let effect = match self.items.get(&target) {
             Some(stored) => stored.effect(put, planted)?,
@@ -146,8 +147,8 @@ impl ItemStore {
         Ok(target)
     }
 
-    /// The item that is stored under `target`. Of a mutable one that is not newer than `sequence`, its sequence number
-    /// alone (BEP 44, "get message").
+    /// Returns the item stored under `target`. For a mutable item that is not newer than `sequence`, returns only its
+    /// sequence number (BEP 44, "get message").
     pub fn get(&self, now: Nanos, target: Id, sequence: Option<i64>) -> Option<Item<'_>> {
         let stored = self.items.get(&target)?;
         if stored.expires <= now {
@@ -162,7 +163,7 @@ impl ItemStore {
             });
         }
         Some(Item {
-            // It was read before.
+            // The value was validated when it was stored.
             value: Some(Raw::parse(&stored.value).ok()?),
             key: signed.map(|signed| &signed.key),
             sequence: signed.map(|signed| signed.sequence),
@@ -170,7 +171,7 @@ impl ItemStore {
         })
     }
 
-    /// Drops the items that have expired, if it is time for it. Cheap if it is not.
+    /// Removes expired items if a sweep is due. Cheap otherwise.
     pub fn expire(&mut self, now: Nanos) {
         if now < self.sweep_at {
             return;
@@ -187,22 +188,22 @@ impl ItemStore {
         self.sweep_at = sweep_time(earliest);
     }
 
-    /// When [`ItemStore::expire`] has something to do next; `None` if there are no items.
+    /// Returns the time at which [`ItemStore::expire`] next has work to do, or `None` if there are no items.
     pub fn next_expiry(&self) -> Option<Nanos> {
         (self.sweep_at != Nanos::MAX).then_some(self.sweep_at)
     }
 
-    /// How many items are stored. Some may have expired.
+    /// Returns the number of stored items, including expired ones that have not been swept.
     pub fn len(&self) -> usize {
         self.items.len()
     }
 
-    /// Whether no item is stored.
+    /// Returns whether the store is empty.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
-    /// Bytes on the heap, what the tree adds left out. It looks at every item.
+    /// Returns the heap usage in bytes, excluding B-tree overhead. Visits every item.
     pub fn heap_bytes(&self) -> usize {
         let items = self.items.values().map(|stored| {
             let signed = stored.signed.as_ref().map_or(0, |_| size_of::<Signed>());
@@ -211,12 +212,12 @@ impl ItemStore {
         items.sum::<usize>() + self.shares.heap_bytes()
     }
 
-    /// Bytes of all values.
+    /// Returns the total size of all values in bytes.
     pub fn value_bytes(&self) -> usize {
         self.items.values().map(|stored| stored.value.len()).sum()
     }
 
-    /// What has to go for a new item, if anything has to.
+    /// Returns the item to evict for a new one, if the store is full.
     fn room(
         &mut self,
         now: Nanos,
@@ -251,8 +252,8 @@ impl ItemStore {
         }
     }
 
-    /// Whether the very signature of `put` is stored, for the same key, sequence number and value. It was found right
-    /// then, so it is right now.
+    /// Returns whether the signature of `put` is already stored with the same key, sequence number and value, and
+    /// therefore already verified.
     fn has_signature(&self, target: Id, put: &Put<'_>) -> bool {
         let stored = self.items.get(&target);
         let signed = stored.and_then(|stored| Some((&stored.value, stored.signed.as_ref()?)));
@@ -286,7 +287,7 @@ impl Stored {
         }
     }
 
-    /// What a put does to an item that is there (BEP 44, "put message" and "CAS").
+    /// Returns the effect of a put on this existing item (BEP 44, "put message" and "CAS").
     fn effect(&self, put: &Put<'_>, planted: Option<StoreMutant>) -> Result<Effect, ErrorCode> {
         let is_same_value = *self.value == *put.value.bytes();
         let (signed, put) = match (&self.signed, put.mutable) {
@@ -301,7 +302,7 @@ impl Stored {
                 signed.sequence == cas
             }
         };
-        // First what must be answered with this very error: who swaps has to learn that he read something old.
+        // Check `cas` first: a compare-and-swap client needs this specific error to learn that its read was stale.
         if !put.cas.is_none_or(is_expected) {
             return Err(ErrorCode::CasMismatch);
         }
@@ -309,14 +310,14 @@ impl Stored {
             _ if planted!(planted, StoreMutant::LastPutWins) => Ok(Effect::Replace),
             std::cmp::Ordering::Greater => Ok(Effect::Replace),
             std::cmp::Ordering::Equal if is_same_value => Ok(Effect::Refresh),
-            // Two values of one number: whichever was first stays, or it would depend on who asks whom last.
+            // For two values with the same sequence number, the first wins. Otherwise the result would depend on
+            // message order.
             _ => Err(ErrorCode::SequenceTooLow),
         }
     }
 }
 
-/// What can be said of a put without a look at what is stored, short of its signature. Whoever read it from a datagram
-/// has said so already.
+/// Runs the stateless checks on a put, except for the signature. The datagram decoder has already run the same checks.
 fn check_form(put: &Put<'_>) -> Result<(), ItemError> {
     item::check_value(put.value)?;
     let Some(mutable) = put.mutable else {
@@ -329,7 +330,7 @@ fn check_form(put: &Put<'_>) -> Result<(), ItemError> {
     }
 }
 
-/// What a put is refused with.
+/// Maps an item error to the KRPC error code that rejects the put.
 fn code(error: ItemError) -> ErrorCode {
     match error {
         ItemError::ValueTooLong(_) => ErrorCode::ValueTooBig,
@@ -352,7 +353,7 @@ fn target(put: &Put<'_>, planted: Option<StoreMutant>) -> Id {
     }
 }
 
-/// A value through the eyes of a program whose integers have 64 bits: the mutant [`StoreMutant::ValueReencoded`].
+/// Re-encodes a value with 64-bit integers, for the planted bug [`StoreMutant::ValueReencoded`].
 fn reencoded(value: Raw<'_>) -> Vec<u8> {
     let mut decoder = value.decoder();
     match decoder.value() {

@@ -1,18 +1,18 @@
-//! KRPC (BEP 5, "KRPC Protocol"): the datagrams that nodes of the DHT exchange, with the extensions of BEPs 32, 33, 42,
-//! 43, 44 and 51.
+//! KRPC (BEP 5, "KRPC Protocol"): the datagrams that DHT nodes exchange, with the extensions of BEPs 32, 33, 42, 43, 44
+//! and 51.
 //!
-//! [`Message::decode`] borrows everything from the datagram, and allocates nothing. [`Message::encode`] appends to a
-//! buffer that can be used again; what it writes is canonical bencode.
+//! [`Message::decode`] borrows from the datagram and does not allocate. [`Message::encode`] appends canonical bencode
+//! to a reusable buffer.
 //!
-//! What strangers send is read leniently where that is harmless, and refused with a [`Malformed`] where it is not:
+//! Untrusted input is decoded leniently where that is harmless, and rejected with a [`Malformed`] error otherwise:
 //!
 //! - unknown keys and malformed optional values are ignored, and keys may come in any order; duplicate known keys and
-//!   malformed required values are refused;
-//! - an unknown query that has a target is [`Call::Unknown`], to be answered like `find_node`;
-//! - addresses to which nothing can be sent, of port 0 for example, are passed over in lists of contacts and peers, and
-//!   refused where a node announces one;
-//! - [`Malformed::answer`] is the error to send back. There is one for queries alone, so that no answer is ever
-//!   answered, and for those alone whose transaction could be read.
+//!   malformed required values are rejected;
+//! - an unknown query that has a target decodes as [`Call::Unknown`] and is handled like `find_node`;
+//! - uncontactable addresses, such as those with port 0, are skipped in contact and peer lists and rejected in
+//!   announces;
+//! - [`Malformed::answer`] returns the error to send back. It exists only for queries with a readable transaction id,
+//!   so a response never triggers another response.
 
 mod compact;
 mod error;
@@ -30,60 +30,60 @@ use crate::CodecMutant;
 use crate::bencode::{self, Decoder, Dictionary, Raw, Value};
 use std::net::SocketAddr;
 
-/// The longest datagram that is read, in bytes. BEP 32 asks for 1024 at least and larger ones for robustness; a
-/// `put` of BEP 44 needs about 1300, and an Ethernet frame carries 1472.
+/// The maximum size of an accepted datagram, in bytes. BEP 32 requires at least 1024 and recommends more for
+/// robustness; a BEP 44 `put` needs about 1300, and an Ethernet frame carries 1472.
 pub const DATAGRAM_LIMIT_BYTES: usize = 2_048;
-/// The longest reply that is sent, in bytes (BEP 32, "Maximum packet size"). Only a value of BEP 44 may make it longer,
-/// which has no other way to travel: see [`ITEM_REPLY_LIMIT_BYTES`].
+/// The maximum size of an outgoing response, in bytes (BEP 32, "Maximum packet size"). Only a response with a BEP 44
+/// value, which cannot be sent any other way, may be larger: see [`ITEM_REPLY_LIMIT_BYTES`].
 pub const REPLY_LIMIT_BYTES: usize = 1_024;
-/// The longest reply with a value of BEP 44, in bytes: what an Ethernet frame carries over IPv6.
+/// The maximum size of a response with a BEP 44 value, in bytes: the UDP payload of an Ethernet frame over IPv6.
 pub const ITEM_REPLY_LIMIT_BYTES: usize = 1_452;
-/// Bytes of a key that pads a message, `1:z`, and of the length of what it has, `0:`.
+/// The minimum size of a padding entry: the key `1:z` and the length prefix `0:`.
 const PADDING_OVERHEAD: usize = 3 + 2;
-/// The longest transaction id, in bytes. Nodes in use have two to twenty.
+/// The maximum size of a transaction id, in bytes. Deployed nodes use 2 to 20.
 pub const TRANSACTION_LIMIT_BYTES: usize = 32;
-/// The longest write token, in bytes. Nodes in use have four to twenty.
+/// The maximum size of a write token, in bytes. Deployed nodes use 4 to 20.
 pub const TOKEN_LIMIT_BYTES: usize = 64;
-/// The longest name of a client that is kept, in bytes; BEP 5 has four. A longer one is passed over.
+/// The maximum size of a client version string, in bytes; BEP 5 specifies four. A longer string is ignored.
 pub const VERSION_LIMIT_BYTES: usize = 32;
 
-/// One datagram.
+/// A KRPC message, which occupies one datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// What ties a reply to its query: chosen by who asks, repeated exactly by who answers.
+    /// The transaction id, chosen by the querying node and echoed in the response.
     pub transaction: &'a [u8],
-    /// The sender's client and version (BEP 5: two characters each by BEP 20).
+    /// The sender's client identifier and version, two characters each (BEP 5, BEP 20).
     pub version: Option<&'a [u8]>,
-    /// Where the query came from, as its receiver saw it: in replies and errors, from nodes that support BEP 42.
-    /// Anything else than an address and a port is passed over.
+    /// The query's source address as seen by the responder. Nodes that support BEP 42 include it in responses and
+    /// errors. A value that is not a valid address and port is ignored.
     pub requester: Option<SocketAddr>,
-    /// What it says.
+    /// The message body.
     pub body: Body<'a>,
 }
 
-/// What a [`Message`] says.
+/// The body of a [`Message`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Body<'a> {
-    /// Somebody asks.
+    /// A query.
     Query(Query<'a>),
-    /// The answer to a query.
+    /// A successful response to a query.
     Reply(Reply<'a>),
-    /// A query was not fulfilled.
+    /// An error response to a query.
     Error(ErrorReply<'a>),
 }
 
 impl<'a> Message<'a> {
-    /// A query.
+    /// Creates a query.
     pub fn query(transaction: &'a [u8], query: Query<'a>) -> Message<'a> {
         Message::new(transaction, Body::Query(query))
     }
 
-    /// The reply to the query of that transaction.
+    /// Creates the response to the query with this transaction id.
     pub fn reply(transaction: &'a [u8], reply: Reply<'a>) -> Message<'a> {
         Message::new(transaction, Body::Reply(reply))
     }
 
-    /// The error that answers the query of that transaction.
+    /// Creates the error response to the query with this transaction id.
     pub fn error(transaction: &'a [u8], error: ErrorReply<'a>) -> Message<'a> {
         Message::new(transaction, Body::Error(error))
     }
@@ -97,24 +97,24 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// The same with the name of the client that sends it.
+    /// Sets the sender's client version.
     pub fn with_version(self, version: &'a [u8]) -> Message<'a> {
         let version = Some(version);
         Message { version, ..self }
     }
 
-    /// The same with where the query came from (BEP 42).
+    /// Sets the query's source address (BEP 42).
     pub fn with_requester(self, requester: SocketAddr) -> Message<'a> {
         let requester = Some(requester);
         Message { requester, ..self }
     }
 
-    /// Reads a datagram.
+    /// Decodes a datagram.
     pub fn decode(datagram: &'a [u8]) -> Result<Message<'a>, Malformed<'a>> {
         Message::decode_planted(datagram, None)
     }
 
-    /// The same with a bug of the zoo in it.
+    /// Decodes a datagram with a planted bug enabled.
     pub(crate) fn decode_planted(
         datagram: &'a [u8],
         planted: Option<CodecMutant>,
@@ -123,7 +123,7 @@ impl<'a> Message<'a> {
             return Err(Malformed::silent(Problem::TooLarge));
         }
         let envelope = Envelope::read(datagram, planted).map_err(Malformed::silent)?;
-        // From here on it is known what to call the query that is refused.
+        // From here on the transaction id is known, so a rejected query can get an error response.
         let Envelope {
             transaction, kind, ..
         } = envelope;
@@ -149,9 +149,9 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Appends the datagram to `out`.
+    /// Appends the encoded datagram to `out`.
     ///
-    /// It writes what it is given: what is longer than the limits of this module is refused by who reads it.
+    /// Field sizes are not checked: the receiver rejects fields that exceed this module's limits.
     pub fn encode(&self, out: &mut Vec<u8>) {
         bencode::write_dictionary(out, |top| {
             match &self.body {
@@ -186,8 +186,9 @@ impl<'a> Message<'a> {
         });
     }
 
-    /// Appends the datagram to `out`, in at most `limit` bytes: of a reply that would be longer, peers are left out
-    /// from the end, as many as must be, and nothing else. If that does not do, `out` is left as it was.
+    /// Appends the encoded datagram to `out`, using at most `limit` bytes. An oversized response is shortened by
+    /// dropping as few trailing peers as possible, and nothing else. If that is not enough, fails and leaves `out`
+    /// unchanged.
     pub fn encode_within(&self, limit: usize, out: &mut Vec<u8>) -> Result<(), TooLong> {
         let start = out.len();
         self.encode(out);
@@ -203,15 +204,15 @@ impl<'a> Message<'a> {
         let peers = reply.peers.without_last(length - limit).ok_or(too_long)?;
         let body = Body::Reply(Reply { peers, ..reply });
         Message { body, ..*self }.encode(out);
-        assert!(out.len() - start <= limit, "peers were left out");
+        assert!(out.len() - start <= limit, "message exceeds the limit after dropping peers");
         Ok(())
     }
 
-    /// Appends a query to `out` that is `length` bytes long, or longer if it is so anyway: made so with a key that
-    /// means nothing, which is passed over by who reads it. An answer to somebody unknown is no longer than his question.
+    /// Appends a query to `out`, padded to at least `length` bytes with a key that receivers ignore. Some nodes limit a
+    /// response to an unverified address to the size of the query.
     ///
-    /// Not every length can be made: the shortest padding takes five bytes, and where the padding's own length gets
-    /// another digit, one length is left out. Then it is a little longer.
+    /// The result may be slightly longer than `length`: the minimum padding is five bytes, and one size is unreachable
+    /// wherever the padding's length prefix gains a digit.
     pub fn encode_padded(&self, length: usize, out: &mut Vec<u8>) {
         let start = out.len();
         self.encode(out);
@@ -220,9 +221,9 @@ impl<'a> Message<'a> {
             return;
         }
         let end = out.pop();
-        assert_eq!(end, Some(b'e'), "a message is a dictionary");
+        assert_eq!(end, Some(b'e'), "encoded message is not a dictionary");
         bencode::write_bytes(out, b"z");
-        // Of the padding itself and the digits of its length, which are four at most.
+        // The combined size of the padding and its length prefix, which has at most four digits.
         let wanted = missing.saturating_sub(PADDING_OVERHEAD - 1);
         let digits = |padding: usize| padding.checked_ilog10().unwrap_or(0) as usize + 1;
         let mut padding = wanted.saturating_sub(4);
@@ -231,16 +232,17 @@ impl<'a> Message<'a> {
         }
         bencode::write_bytes(out, &[0; DATAGRAM_LIMIT_BYTES][..padding]);
         out.push(b'e');
-        debug_assert!(out.len() - start >= length, "it is long enough");
+        debug_assert!(out.len() - start >= length, "padded message is too short");
     }
 
-    /// The same reply with `excess` bytes of contacts less, or more, the last ones first; `None` when it has not so many.
+    /// Returns this response with at least `excess` bytes of trailing contacts removed, or `None` if it has too few
+    /// contacts.
     pub fn without_contacts(&self, excess: usize) -> Option<Message<'a>> {
         let Body::Reply(reply) = self.body else {
             return None;
         };
         let mut shorter = reply;
-        // Of the shorter list of bytes the length that stands before it may become shorter, too: that is more, not less.
+        // The length prefix may shrink too, which only saves additional bytes.
         if let Some(nodes) = reply.nodes.filter(|nodes| nodes.byte_len() >= excess) {
             shorter.nodes = Some(nodes.without_last(excess.div_ceil(ContactV4::LEN)));
         } else if let Some(nodes) = reply.nodes6.filter(|nodes| nodes.byte_len() >= excess) {
@@ -263,7 +265,7 @@ impl<'a> Message<'a> {
     }
 }
 
-/// What is at the top of a message. What `a`, `r` and `e` hold is not yet understood.
+/// The top-level dictionary of a message. The values of `a`, `r` and `e` are not yet decoded.
 struct Envelope<'a> {
     transaction: &'a [u8],
     kind: &'a [u8],
@@ -277,7 +279,8 @@ struct Envelope<'a> {
 }
 
 impl<'a> Envelope<'a> {
-    /// What fails here cannot be answered: it is not known for certain that it is a query, and which.
+    /// Decodes the envelope. A failure here gets no error response, because the message type and transaction id are not
+    /// reliably known.
     fn read(datagram: &'a [u8], planted: Option<CodecMutant>) -> Result<Envelope<'a>, Problem> {
         let mut decoder = Decoder::new(datagram).with_planted(planted);
         decoder.dictionary()?;
@@ -335,7 +338,7 @@ impl<'a> Envelope<'a> {
     }
 }
 
-/// What a dictionary has under `keys`, in their order; any other key is passed over.
+/// Returns a dictionary's values for `keys`, in the order of `keys`. Other keys are ignored.
 fn select<'a, const N: usize>(
     value: Option<Value<'a>>,
     name: &'static str,
@@ -349,7 +352,7 @@ fn select<'a, const N: usize>(
     let mut values = [None; N];
     let mut decoder = dictionary.decoder();
     decoder.dictionary()?;
-    // Most senders sort their keys, so the next key is most often found at once.
+    // Most senders sort their keys, so the first comparison usually matches.
     let mut next = 0;
     while let Some(key) = decoder.key()? {
         let value = decoder.value()?;
@@ -365,7 +368,7 @@ fn select<'a, const N: usize>(
     Ok(values)
 }
 
-/// The bytes of a value that [`select`] found in the same dictionary.
+/// Returns the raw bytes of a value that [`select`] found in the same dictionary.
 fn raw<'a>(dictionary: Option<Value<'a>>, key: &'static str) -> Result<Option<Raw<'a>>, Problem> {
     let Some(Value::Dictionary(dictionary)) = dictionary else {
         return Ok(None);
@@ -396,7 +399,7 @@ fn optional_bytes<'a>(
     }
 }
 
-/// A string of exactly `N` bytes.
+/// Decodes a string of exactly `N` bytes.
 fn array<'a, const N: usize>(
     value: Option<Value<'a>>,
     name: &'static str,
@@ -428,7 +431,7 @@ fn integer(value: Option<Value<'_>>, name: &'static str) -> Result<Option<i64>, 
     }
 }
 
-/// A flag: an integer that is not zero, of whatever size.
+/// Decodes a flag, which is set by any non-zero integer, regardless of size.
 fn flag(value: Option<Value<'_>>) -> bool {
     matches!(value, Some(Value::Integer(integer)) if integer.digits() != b"0")
 }

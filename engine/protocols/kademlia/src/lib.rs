@@ -1,14 +1,13 @@
-//! The BitTorrent DHT, a Kademlia: what travels between its nodes, and what is stored in it.
+//! The BitTorrent DHT, a Kademlia network: its wire protocol and its storage.
 //!
-//! Nothing here has a socket, a clock or chance of its own: bytes, times and generators of random numbers are handed
-//! in. What comes from the network is never trusted: every answer is bounded, malformed input gives a typed problem,
-//! and nothing panics.
+//! This crate performs no I/O: the caller supplies bytes, time and random number generators. Network input is never
+//! trusted: every response is bounded, malformed input yields a typed error, and nothing panics.
 //!
-//! The two types that matter are [`Id`], and [`Message`] of [`krpc`], which is read from a datagram without allocating,
-//! and written into a buffer that is used again. [`bencode`] is the form of both messages and stored values. What is
-//! stored: peers, which [`bloom`] counts across nodes (BEP 33), and items ([`item`], BEP 44), some of which point to
-//! torrents ([`magnet`], BEP 46). What a node keeps for others is in [`peers`] and [`items`], behind a [`limiter`] and
-//! the [`token`]s that say who may write. [`secure_id`] ties ids to addresses (BEP 42).
+//! The central types are [`Id`] and the [`Message`] of [`krpc`], which is decoded from a datagram without allocating
+//! and encoded into a reusable buffer. [`bencode`] is the encoding of both messages and stored values. The DHT stores
+//! peers, which [`bloom`] counts across nodes (BEP 33), and items ([`item`], BEP 44), some of which point to torrents
+//! ([`magnet`], BEP 46). A node's storage is in [`peers`] and [`items`], protected by a rate [`limiter`] and by write
+//! [`token`]s. [`secure_id`] binds node ids to addresses (BEP 42).
 
 pub mod bencode;
 pub mod bloom;

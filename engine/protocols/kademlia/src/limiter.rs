@@ -1,37 +1,36 @@
-//! How much a node lets others ask, and how much it sends.
+//! Rate limits on incoming queries and on the bytes sent in response.
 //!
-//! All rates are kept as *virtual scheduling* (the generic cell rate algorithm, ITU-T I.371): of a bucket only the time
-//! is stored at which it is full again, and nothing has to be done while nothing happens.
+//! All limits use *virtual scheduling* (the generic cell rate algorithm, ITU-T I.371): a bucket stores only the time at
+//! which it will be full again, so an idle bucket needs no updates.
 
 use crate::Nanos;
 use crate::expiry::SECOND;
 use crate::source::Source;
 use std::net::IpAddr;
 
-/// What a [`Limiter`] allows.
+/// The limits that a [`Limiter`] enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RateLimits {
-    /// Queries a second that a source may send for ever. A source is an IPv4 address, or the network of an IPv6
-    /// address (64 bits).
+    /// The sustained query rate per source, per second. A source is an IPv4 address or an IPv6 /64 prefix.
     pub queries_per_second: u32,
-    /// Queries that a source may send at once after a silence.
+    /// The query burst size per source.
     pub query_burst: u32,
-    /// How long a source over its limit is blocked, in nanoseconds; 0: only the excess queries are dropped. Further
-    /// queries do not extend the block.
+    /// The time for which a source over its limit is blocked, in nanoseconds. If 0, only the excess queries are
+    /// dropped. Further queries do not extend the block.
     pub block: Nanos,
-    /// How many sources are remembered. None is forgotten that has sent lately or is blocked; newcomers that find no
-    /// place share `others_per_second`.
+    /// The maximum number of tracked sources. Recently active and blocked sources are never evicted; new sources that
+    /// do not fit share `others_per_second`.
     pub sources: usize,
-    /// Queries a second, and as many at once, of all sources together that are not remembered.
+    /// The combined query rate per second, and the burst size, for all untracked sources.
     pub others_per_second: u32,
-    /// Bytes a second that are sent in answer to queries, headers of lower layers aside.
+    /// The sustained response rate in bytes per second, excluding lower-layer headers.
     pub bytes_per_second: u32,
-    /// Bytes that may be sent at once after a silence.
+    /// The response burst size in bytes.
     pub byte_burst: u32,
 }
 
 impl RateLimits {
-    /// Everything is allowed. For a network of nodes at one address.
+    /// No limits. Intended for a network whose nodes share one address.
     pub const NONE: RateLimits = RateLimits {
         queries_per_second: u32::MAX,
         query_burst: u32::MAX,
@@ -42,8 +41,8 @@ impl RateLimits {
         byte_burst: u32::MAX,
     };
 
-    /// The higher limits for an address that has answered. It is not forged, and neighbours in a small network send
-    /// many queries.
+    /// Returns the higher limits for a verified address. Such an address is not spoofed, and neighbours in a small
+    /// network send many queries.
     pub(crate) fn for_proven(self) -> RateLimits {
         RateLimits {
             queries_per_second: self.queries_per_second.saturating_mul(PROVEN),
@@ -54,8 +53,8 @@ impl RateLimits {
 }
 
 impl Default for RateLimits {
-    /// Five queries a second over ten seconds, as in libtorrent, but without its block of five minutes; four thousand
-    /// sources, in 100 kB of memory at most; eight megabits a second.
+    /// Returns the defaults: five queries per second averaged over ten seconds, as in libtorrent but without its
+    /// five-minute block; about 4,000 sources, which take at most 100 kB; and 8 Mbit/s.
     fn default() -> RateLimits {
         RateLimits {
             queries_per_second: 5,
@@ -69,47 +68,47 @@ impl Default for RateLimits {
     }
 }
 
-/// Factor of the limits for an address that has answered.
+/// The limit multiplier for a verified address.
 const PROVEN: u32 = 10;
-/// How many sources are remembered before it is looked whether some can be forgotten.
+/// The minimum number of tracked sources that triggers a sweep of idle ones.
 const SWEEP_FLOOR: u32 = 16;
-/// Sources for which room is made at a time.
+/// The minimum capacity increment of the source table.
 const GROWS_BY: usize = 8;
-/// How often a full memory is looked through, in nanoseconds.
+/// The minimum interval between sweeps of a full source table, in nanoseconds.
 const SWEEP_INTERVAL: Nanos = SECOND / 10;
 
-/// Keeps the rates of queries that come in, by source, and of the bytes of answers.
+/// A rate limiter for incoming queries, per source, and for response bytes.
 ///
-/// It is asked about queries only: replies are those that the node asked for. On UDP a source can be forged, so
-/// somebody may get another one blocked; it takes him a whole burst for each node at which he does it.
+/// Only queries are limited, since the node itself solicited any responses. UDP source addresses can be spoofed, so an
+/// attacker can get another address blocked, at the cost of a full burst per node.
 ///
-/// A source whose bucket is full again is like one that was never seen, and is forgotten. So those of the last seconds
-/// are remembered, and those that are blocked.
+/// A source whose bucket is full again is equivalent to an unseen one and is evicted. Only recently active and blocked
+/// sources are therefore tracked.
 #[derive(Clone, Debug, Default)]
 pub struct Limiter {
-    /// Sorted, sixteen bytes each. Some dozens in a node that is not attacked; in one that is, a newcomer moves 64 kB at
-    /// most.
+    /// The tracked sources, sorted, 16 bytes each. There are normally a few dozen; under attack, an insertion moves at
+    /// most 64 kB.
     sources: Vec<(Source, Seen)>,
-    /// How many sources there may be before the next sweep; 0 is [`SWEEP_FLOOR`].
+    /// The source count that triggers the next sweep; 0 means [`SWEEP_FLOOR`].
     sweep_above: u32,
-    /// When a full memory may be looked through again.
+    /// The earliest time for the next sweep of a full table.
     sweep_at: Nanos,
     others: Bucket,
     sent: Bucket,
 }
 
-/// What is remembered of a source, in one word: the time of its bucket, or until when it is not listened to, which has
-/// the highest bit set.
+/// The state of a source in one word: the time at which its bucket is full or, if the highest bit is set, the time at
+/// which its block ends.
 #[derive(Clone, Copy, Debug)]
 struct Seen(u64);
 
-/// A token bucket: the time at which it is full again.
+/// A token bucket, stored as the time at which it will be full again.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bucket(Nanos);
 
 impl Bucket {
-    /// Takes `count` of something of which there are `rate` a second and at most `burst`, if there is enough. From a
-    /// full bucket anything can be taken once, or what is larger than the bucket could never be sent.
+    /// Consumes `count` tokens, if available, from a bucket with capacity `burst` that refills at `rate` per second. A
+    /// full bucket grants any count, since a request larger than the capacity could otherwise never succeed.
     fn take(&mut self, now: Nanos, count: u32, rate: u32, burst: u32) -> bool {
         let span = |count: u32| u64::from(count) * SECOND / u64::from(rate.max(1));
         let missing = self.0.saturating_sub(now);
@@ -123,20 +122,20 @@ impl Bucket {
 }
 
 impl Seen {
-    /// No clock of nanoseconds gets there.
+    /// The blocked flag. No nanosecond clock reaches this bit.
     const BLOCKED: u64 = 1 << 63;
 
-    /// What it has sent is paid for.
+    /// Returns the state of an unblocked source with this bucket.
     fn admitted(bucket: Bucket) -> Seen {
         Seen(bucket.0.min(Seen::BLOCKED - 1))
     }
 
-    /// It is not listened to until then.
+    /// Returns the state of a source that is blocked until `until`.
     fn blocked(until: Nanos) -> Seen {
         Seen(until | Seen::BLOCKED)
     }
 
-    /// Its bucket; `None` while it is not listened to.
+    /// Returns the source's bucket, or `None` while it is blocked.
     fn bucket(self, now: Nanos) -> Option<Bucket> {
         let until = self.0 & !Seen::BLOCKED;
         match self.0 & Seen::BLOCKED {
@@ -145,14 +144,14 @@ impl Seen {
         }
     }
 
-    /// Whether it says no more than that there was nothing.
+    /// Returns whether the state has expired and is equivalent to that of an unseen source.
     fn is_over(self, now: Nanos) -> bool {
         self.0 & !Seen::BLOCKED <= now
     }
 }
 
 impl Limiter {
-    /// Whether a query from `ip` is to be answered. One that is not is to be dropped without an answer.
+    /// Returns whether to serve a query from `ip`. If not, the caller drops it silently.
     pub fn admit(&mut self, now: Nanos, ip: IpAddr, limits: &RateLimits) -> bool {
         let (rate, burst) = (limits.queries_per_second, limits.query_burst);
         let source = Source::of(ip);
@@ -176,9 +175,9 @@ impl Limiter {
         }
         let mut bucket = Bucket::default();
         let is_admitted = bucket.take(now, 1, rate, burst);
-        debug_assert!(is_admitted, "the bucket was full");
+        debug_assert!(is_admitted, "a full bucket rejected a query");
         if self.sources.len() == self.sources.capacity() {
-            // Little by little while they are few, as they are in most nodes.
+            // Grow in small steps while the table is small, as it is on most nodes.
             let more = (self.sources.len() / 2).max(GROWS_BY);
             self.sources.reserve_exact(more);
         }
@@ -187,26 +186,26 @@ impl Limiter {
         is_admitted
     }
 
-    /// Whether an answer of `bytes` may be sent now. One that may not is to be dropped: an answer that is late is worth
-    /// nothing.
+    /// Returns whether a response of `bytes` may be sent now. If not, the caller drops it, since a delayed response is
+    /// useless.
     pub fn admit_answer(&mut self, now: Nanos, bytes: usize, limits: &RateLimits) -> bool {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         let (rate, burst) = (limits.bytes_per_second, limits.byte_burst);
         self.sent.take(now, bytes, rate, burst)
     }
 
-    /// How many sources are remembered.
+    /// Returns the number of tracked sources.
     pub fn source_count(&self) -> usize {
         self.sources.len()
     }
 
-    /// Bytes on the heap.
+    /// Returns the heap usage in bytes.
     pub fn heap_bytes(&self) -> usize {
         self.sources.capacity() * size_of::<(Source, Seen)>()
     }
 
-    /// Whether another source can be remembered, after those were forgotten that can be. A sweep is paid for by as many
-    /// newcomers as it leaves sources, or by time.
+    /// Returns whether another source can be tracked, evicting idle ones first if a sweep is due. Sweeps are amortized:
+    /// the next runs when the table has doubled or, if it is full, after an interval.
     fn has_place(&mut self, now: Nanos, limit: usize) -> bool {
         let is_full = self.sources.len() >= limit;
         let is_due = match is_full {

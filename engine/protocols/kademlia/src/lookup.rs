@@ -1,11 +1,11 @@
-//! One iterative lookup (Maymounkov and Mazières 2002, section 2.3): asks the closest nodes that it knows of for closer
-//! ones, until the closest have answered.
+//! An iterative lookup (Maymounkov and Mazières 2002, section 2.3): queries the closest known nodes for closer ones
+//! until the closest have responded.
 //!
-//! A peer that has not answered within the time that it and its like took before loses its slot, not its say: somebody
-//! else is asked beside it, and if it answers after all, the answer counts. A lookup does not end before those among the
-//! closest had twice that time; who is closer than all that have answered is asked once more then, for a datagram may be
-//! lost. An entry that was asked is never dropped from the list. With several paths, each has a list of its own, and no
-//! node is asked on two of them.
+//! A node that exceeds its soft timeout, derived from earlier round-trip times, gives up its concurrency slot: another
+//! node is queried in parallel, but a late response still counts. A lookup does not finish until the closest nodes have
+//! had twice that time. At that point, a silent node that is closer than all responders is retried once, in case a
+//! datagram was lost. A queried entry is never dropped from the shortlist. With disjoint paths, each path has its own
+//! shortlist and no node is queried on two of them.
 
 use crate::{
     Distance, Id,
@@ -18,17 +18,18 @@ use crate::{
 };
 use holdfast_planted::planted;
 
-/// Most candidates that a path keeps which were not asked yet, in multiples of k: as many as liars may name closer ones
-/// that are not there, before the honest ones are forgotten for them.
+/// The maximum number of unqueried candidates per path, in multiples of k. Malicious nodes must advertise this many
+/// closer fake contacts to displace the honest ones.
 const KEPT: usize = 16;
-/// How many of the own table's contacts a path begins with, in multiples of k.
+/// The number of routing table contacts that seed a path, in multiples of k.
 pub(crate) const BEGUN_WITH: usize = 4;
-/// Of so many that have answered one may be silent by bad luck; where more are, they are taken for dead.
+/// Up to one silent node per this many responders is attributed to packet loss. Beyond that, silent nodes are presumed
+/// dead.
 const UNLUCKY: usize = 3;
-/// Bytes of a token that are kept in place; longer ones are boxed.
+/// The maximum size of a token stored inline. Longer tokens are boxed.
 const SHORT_TOKEN: usize = 22;
 
-/// What nodes gave out to be shown again.
+/// A write token received from another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Token {
     None,
@@ -60,22 +61,22 @@ impl Token {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// Was not asked yet.
+    /// Not yet queried.
     Fresh,
-    /// Was asked.
+    /// Queried, and within the soft timeout.
     Asked,
-    /// Was asked, and has taken longer than it should.
+    /// Queried, and past the soft timeout.
     Slow,
-    /// Was asked, and has taken so long that nothing waits for it.
+    /// Queried, and so overdue that the lookup no longer waits for it.
     Late,
-    /// Has answered.
+    /// Responded.
     Answered,
-    /// Will not answer.
+    /// No response is expected.
     Failed,
 }
 
 impl State {
-    /// It was asked, and has not answered in time.
+    /// Returns whether the node was queried and did not respond in time.
     fn is_overdue(self) -> bool {
         matches!(self, State::Slow | State::Late | State::Failed)
     }
@@ -86,25 +87,25 @@ pub(crate) struct Candidate<A> {
     pub contact: Contact<A>,
     pub distance: Distance,
     pub state: State,
-    /// The step in which it was asked last.
+    /// The step that last queried this node.
     pub step: Option<u16>,
-    /// It was asked twice.
+    /// Whether the query was retried.
     pub is_asked_again: bool,
-    /// The step whose answer named it.
+    /// The step whose response returned this node.
     pub named_by: Option<u16>,
-    /// It has said itself who it is, when somebody else was looked for at its address.
+    /// Whether the node reported this id itself, in response to a query for another id at its address.
     pub has_shown: bool,
     pub token: Token,
 }
 
 impl<A> Candidate<A> {
-    /// Whether it answered without a token, so that nothing can be stored there.
+    /// Returns whether the node responded without a token, so that nothing can be stored on it.
     fn takes_nothing(&self) -> bool {
         self.state == State::Answered && self.token.bytes().is_none()
     }
 }
 
-/// The version of an item that a node has while a newer one is put.
+/// The version of a mutable item that a node already holds during a put.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Version<A> {
     pub at: A,
@@ -113,12 +114,12 @@ pub(crate) struct Version<A> {
     is_same: bool,
 }
 
-/// How far a lookup is.
+/// The phase of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// It looks for nodes.
+    /// Searching for the closest nodes.
     Finding,
-    /// It has found them, and waits for so many to say that they have stored something.
+    /// Waiting for the closest nodes to acknowledge the store requests.
     Storing,
 }
 
@@ -137,17 +138,17 @@ pub(crate) struct Lookup<A> {
     pub refusals: Vec<(i64, u32)>,
     pub steps: Vec<Step<A>>,
     pub is_cut_short: bool,
-    /// The best version that was told, of a mutable item.
+    /// The highest sequence number reported for a mutable item.
     pub version: Option<i64>,
-    /// An item was told.
+    /// Whether an item has been reported.
     pub is_told: bool,
-    /// It has what it looked for.
+    /// Whether the lookup has found its value and can stop.
     pub is_satisfied: bool,
-    /// Peers that were told.
+    /// The peers reported so far.
     pub told: Vec<std::net::SocketAddr>,
-    /// When a mutable item is put: the versions that nodes already have.
+    /// For a mutable put, the versions that nodes already hold.
     pub versions: Vec<Version<A>>,
-    /// One list a path, closest first.
+    /// One shortlist per path, closest first.
     pub paths: Vec<Vec<Candidate<A>>>,
 }
 
@@ -175,7 +176,7 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Bytes on the heap; long tokens and what is to be stored left out.
+    /// Returns the heap usage in bytes, excluding boxed tokens and the value to store.
     pub fn heap_bytes(&self) -> usize {
         let candidates: usize = self.paths.iter().map(Vec::capacity).sum();
         self.paths.capacity() * size_of::<Vec<Candidate<A>>>()
@@ -186,7 +187,7 @@ impl<A: Endpoint> Lookup<A> {
             + self.versions.capacity() * size_of::<Version<A>>()
     }
 
-    /// Deals the nodes to begin with to the paths, closest first.
+    /// Distributes the initial contacts round-robin across the paths, closest first.
     pub fn begin_with(&mut self, contacts: &[Contact<A>], config: &Config) {
         let paths = self.paths.len();
         for (place, contact) in contacts.iter().enumerate() {
@@ -194,7 +195,7 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Adds a path that begins with these nodes, and takes them off the other paths.
+    /// Adds a path that starts with these contacts, and removes them from the other paths.
     pub fn begin_apart(&mut self, contacts: &[Contact<A>], config: &Config) {
         for path in &mut self.paths {
             path.retain(|known| !contacts.contains(&known.contact));
@@ -206,8 +207,8 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Whether somebody has named it before, or another has answered at its address. One that was only named there may be
-    /// gone, or never have been.
+    /// Returns whether this id is already a candidate, or another node has responded from its address. An address that
+    /// was only advertised does not count, since that contact may be stale or fake.
     pub fn is_known(&self, contact: &Contact<A>) -> bool {
         self.paths.iter().flatten().any(|known| {
             let is_there = known.contact.address == contact.address;
@@ -215,14 +216,14 @@ impl<A: Endpoint> Lookup<A> {
         })
     }
 
-    /// Whether somebody was asked at this address already.
+    /// Returns whether this address has already been queried.
     fn is_asked(&self, address: A) -> bool {
         let mut all = self.paths.iter().flatten();
         all.any(|known| known.contact.address == address && known.state != State::Fresh)
     }
 
-    /// Where `meant` was asked there is another, who has said so. It is believed once an address: whoever says something else
-    /// each time is not asked for ever.
+    /// Adds `contact`, which responded from the address at which `meant` was queried. This is accepted once per
+    /// address, so a node that keeps changing its id is not queried forever.
     pub fn shown(&mut self, meant: &Contact<A>, contact: Contact<A>, config: &Config) {
         let Some((path, place)) = self.find(meant) else {
             return;
@@ -237,13 +238,14 @@ impl<A: Endpoint> Lookup<A> {
             let candidate = &mut self.paths[path][place];
             candidate.has_shown = true;
             if candidate.step.is_none() {
-                // Others may have named it before, and it was passed over because its address had been asked.
+                // The contact may have been advertised earlier and skipped because its address had already been
+                // queried.
                 candidate.state = State::Fresh;
             }
         }
     }
 
-    /// Somebody has named a node.
+    /// Adds a candidate to a path's shortlist.
     pub fn offer(
         &mut self,
         path: usize,
@@ -253,7 +255,7 @@ impl<A: Endpoint> Lookup<A> {
     ) {
         let distance = distance(self.target, contact.id, config.mutant);
         let list = &self.paths[path];
-        // Most that is named is known, or farther than what is kept.
+        // Most returned contacts are already known, or farther than all retained ones.
         let kept = config.k * KEPT;
         let fresh = list.iter().filter(|c| c.state == State::Fresh);
         if fresh.count() >= kept && list.last().is_some_and(|last| last.distance < distance) {
@@ -281,7 +283,7 @@ impl<A: Endpoint> Lookup<A> {
             list.truncate(config.k * 2);
             return;
         }
-        // The farthest that was not asked goes; what was asked stays, whatever comes.
+        // Drop the farthest unqueried candidate. Queried candidates are never dropped.
         let fresh = list.iter().filter(|c| c.state == State::Fresh).count();
         if fresh > kept
             && let Some(last) = list.iter().rposition(|c| c.state == State::Fresh)
@@ -290,7 +292,7 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Where a candidate is.
+    /// Returns a candidate's path and its index in that shortlist.
     pub fn find(&self, contact: &Contact<A>) -> Option<(usize, usize)> {
         self.paths.iter().enumerate().find_map(|(path, list)| {
             let place = list.iter().position(|known| known.contact == *contact)?;
@@ -298,7 +300,7 @@ impl<A: Endpoint> Lookup<A> {
         })
     }
 
-    /// Whom to ask next, if a path has a slot for it.
+    /// Returns the next node to query, if a path has a free concurrency slot.
     pub fn next(&mut self, now: Nanos, config: &Config) -> Option<Contact<A>> {
         if self.stage != Stage::Finding || self.is_satisfied {
             return None;
@@ -311,15 +313,15 @@ impl<A: Endpoint> Lookup<A> {
             let list = &self.paths[path];
             let holds_up =
                 |c: &&Candidate<A>| !(c.state.is_overdue() || stores && c.takes_nothing());
-            // Of those that were asked the closest count; who was asked before closer ones were named takes one slot more
-            // at most.
+            // Only in-flight queries to the closest nodes count towards alpha. Queries sent before closer nodes were
+            // learned may use at most one extra slot.
             let is_asked = |c: &&Candidate<A>| c.state == State::Asked;
             let alive = list.iter().filter(holds_up).take(config.k);
             let closest = alive.filter(is_asked).count();
             if closest >= config.alpha || list.iter().filter(is_asked).count() > config.alpha {
                 continue;
             }
-            // Who is among the k closest that may still answer.
+            // Pick an unqueried node among the k closest that may still respond.
             let mut counted = 0;
             let next = list.iter().position(|candidate| {
                 counted += usize::from(holds_up(&candidate));
@@ -335,7 +337,7 @@ impl<A: Endpoint> Lookup<A> {
             let candidate = &self.paths[path][next];
             let is_named = candidate.state == State::Fresh && !candidate.has_shown;
             if is_named && self.is_asked(candidate.contact.address) {
-                // One address is asked once, however many are said to be there.
+                // Query each address once, however many ids are advertised for it.
                 self.paths[path][next].state = State::Failed;
                 return self.next(now, config);
             }
@@ -360,13 +362,13 @@ impl<A: Endpoint> Lookup<A> {
         None
     }
 
-    /// Whether the request stores something.
+    /// Returns whether the request is an announce or a put.
     fn stores(&self) -> bool {
         matches!(self.request, Request::Announce { .. } | Request::Put(_))
     }
 
-    /// Whether the k closest nodes have answered, without late and failed ones, or no candidates are left. For a
-    /// request that stores something, only nodes that gave a token count.
+    /// Returns whether the k closest nodes, ignoring late and failed ones, have responded, or no candidates remain. For
+    /// a store request, only nodes that returned a token count.
     fn is_path_done(&self, path: usize, config: &Config) -> bool {
         let stores = self.stores();
         let list = &self.paths[path];
@@ -387,8 +389,8 @@ impl<A: Endpoint> Lookup<A> {
         true
     }
 
-    /// How many of the closest are asked again when they are late: those closer than all that have answered, unless so
-    /// many are silent that they are dead rather than unlucky.
+    /// Returns how many of the closest candidates are retried when late: those closer than every responder, or none if
+    /// so many are silent that packet loss is an unlikely cause.
     fn asked_twice(list: &[Candidate<A>], config: &Config) -> usize {
         let count = |is: fn(&State) -> bool| list.iter().filter(|c| is(&c.state)).count();
         let silent = count(|state| matches!(state, State::Late | State::Failed));
@@ -400,7 +402,7 @@ impl<A: Endpoint> Lookup<A> {
         nearest.unwrap_or(config.k.min(list.len()))
     }
 
-    /// Somebody who was asked at `sent` has answered; the step in which he was.
+    /// Records the response to the query sent at `sent`, and returns that query's step.
     pub fn answered(&mut self, path: usize, place: usize, sent: Nanos, now: Nanos) -> Option<u16> {
         let candidate = &mut self.paths[path][place];
         candidate.state = State::Answered;
@@ -411,7 +413,7 @@ impl<A: Endpoint> Lookup<A> {
         let last = candidate.step?;
         let step = match is_of(&self.steps[usize::from(last)]) {
             true => last,
-            // It is the first of two questions that was answered.
+            // The response is to the original query, not to the retry.
             false => self.steps.iter().position(is_of)? as u16,
         };
         candidate.step = Some(step);
@@ -419,8 +421,7 @@ impl<A: Endpoint> Lookup<A> {
         Some(step)
     }
 
-    /// Somebody who was asked at `sent` takes longer than he should, or will not answer. That he is slow counts only of
-    /// the last question.
+    /// Marks the node queried at `sent` as slow, late or failed. Slow and late apply only to its most recent query.
     pub fn worsen(&mut self, path: usize, place: usize, sent: Nanos, state: State) {
         let candidate = &mut self.paths[path][place];
         let Some(step) = candidate.step else { return };
@@ -430,7 +431,7 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Whether all nodes are found that will be.
+    /// Returns whether the search phase is complete.
     pub fn has_found(&self, config: &Config) -> bool {
         if self.is_satisfied {
             return true;
@@ -441,7 +442,7 @@ impl<A: Endpoint> Lookup<A> {
         }
         let mut paths = 0..self.paths.len();
         let is_done = paths.all(|path| self.is_path_done(path, config));
-        // Nobody has answered: whoever is only slow is waited for.
+        // If no node has responded yet, keep waiting for the slow ones.
         let has_slow = || {
             let mut all = self.paths.iter().flatten();
             all.any(|c| matches!(c.state, State::Slow | State::Late))
@@ -449,7 +450,7 @@ impl<A: Endpoint> Lookup<A> {
         is_done && !(self.replies == 0 && has_slow())
     }
 
-    /// The closest nodes that have answered.
+    /// Returns the k closest nodes that responded.
     pub fn closest(&self, config: &Config) -> Vec<&Candidate<A>> {
         let mut answered = self.answered_by_distance();
         answered.truncate(config.k);
@@ -478,8 +479,8 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// Nodes with an older version than `cas`, if another node has the version `cas`, or this one, whose version is `own`.
-    /// They missed an update and would refuse every later one.
+    /// Returns the nodes that hold a version older than `cas`, provided that another node or the local node (whose
+    /// version is `own`) holds version `cas`. These nodes missed an update and would reject every later one.
     pub fn missed(&self, own: Option<i64>) -> Vec<(A, i64)> {
         let Request::Put(put) = &self.request else {
             return Vec::new();
@@ -500,13 +501,13 @@ impl<A: Endpoint> Lookup<A> {
             .collect()
     }
 
-    /// Whether a node already has the item being put.
+    /// Returns whether a node already holds the item being put.
     pub fn has_it(&self, at: A) -> bool {
         let mut versions = self.versions.iter();
         versions.any(|version| version.at == at && version.is_same)
     }
 
-    /// The nodes that have answered first.
+    /// Returns the first k nodes that responded.
     fn first(&self, config: &Config) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
         let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Answered).collect();
@@ -516,7 +517,7 @@ impl<A: Endpoint> Lookup<A> {
         answered
     }
 
-    /// Somebody has refused to store something, and gave this number.
+    /// Counts a store request that was rejected with this error code.
     pub fn refused(&mut self, number: i64) {
         match self.refusals.iter_mut().find(|(known, _)| *known == number) {
             Some((_, count)) => *count += 1,
@@ -524,7 +525,7 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// How it ended.
+    /// Returns the result of the lookup.
     pub fn finished(&self, now: Nanos, config: &Config) -> Finished<A> {
         let closest = self.closest(config);
         let nearest = closest.first().and_then(|closest| closest.step);
@@ -547,8 +548,8 @@ impl<A: Endpoint> Lookup<A> {
         }
     }
 
-    /// The closest nodes that gave a token, with their tokens. Nodes whose ids do not match their addresses are
-    /// skipped (BEP 42), unless most nodes that answered are such.
+    /// Returns the closest nodes that issued a token, with their tokens. Skips nodes whose ids do not match their
+    /// addresses (BEP 42), unless they are the majority of responders.
     pub fn holders(&self, config: &Config) -> Vec<(Contact<A>, Token)> {
         let most = if planted!(config.mutant, StoredAtOne) {
             1
@@ -570,7 +571,7 @@ impl<A: Endpoint> Lookup<A> {
         closest.map(|c| (c.contact, c.token.clone())).collect()
     }
 
-    /// The way to a step: how many nodes are on it, and how long they took to answer, one after another.
+    /// Returns the hop count and the total round-trip time of the referral chain that led to a step.
     pub fn way_to(&self, step: Option<u16>) -> (u32, Nanos) {
         let (mut hops, mut took) = (0, 0);
         let mut at = step;
@@ -586,7 +587,7 @@ impl<A: Endpoint> Lookup<A> {
     }
 }
 
-/// What a reply has of an item, if it is what was asked for.
+/// Returns the item in a response if it verifies against the target.
 fn found<'a>(
     item: &Item<'a>,
     target: Id,
@@ -610,11 +611,11 @@ fn found<'a>(
     })
 }
 
-/// Most peers that one lookup tells.
+/// The maximum number of peers that one lookup reports.
 pub const MAX_PEERS: usize = 2_000;
 
 impl<A: Endpoint> Lookup<A> {
-    /// Tells what a reply has of what is looked for.
+    /// Emits events for the peers, item or samples in a response.
     pub fn take_values(
         &mut self,
         from: Contact<A>,
@@ -658,7 +659,7 @@ impl<A: Endpoint> Lookup<A> {
                 }
                 self.is_told = true;
                 self.version = sequence;
-                // Of what cannot change the first one will do.
+                // For an immutable item, the first copy is sufficient.
                 self.is_satisfied = !is_mutable && version.is_none();
                 out.events.push(Event::Item {
                     lookup,

@@ -1,5 +1,5 @@
-//! Torrents that are updated through mutable items (BEP 46): the magnet link that names such an item, and the value
-//! that points to a torrent.
+//! Updatable torrents via mutable items (BEP 46): the magnet link that identifies such an item, and the value that
+//! points to a torrent.
 
 use crate::Id;
 use crate::bencode::{self, Decoder, Raw, Value};
@@ -10,37 +10,37 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use std::{fmt, str::FromStr};
 use thiserror::Error;
 
-/// The longest link that is read, in bytes.
+/// The maximum length of a link, in bytes.
 pub const MAGNET_LIMIT_BYTES: usize = 8_192;
 
 const SCHEME: &str = "magnet:?";
 const URN: &str = "urn:btpk:";
 
-/// Why a text is no magnet link of BEP 46.
+/// An error from parsing a BEP 46 magnet link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum MagnetError {
-    /// It is longer than [`MAGNET_LIMIT_BYTES`].
-    #[error("longer than {MAGNET_LIMIT_BYTES} bytes")]
+    /// The link is longer than [`MAGNET_LIMIT_BYTES`].
+    #[error("link is longer than {MAGNET_LIMIT_BYTES} bytes")]
     TooLong,
-    /// It does not begin with `magnet:?`.
-    #[error("no magnet link")]
+    /// The link does not start with `magnet:?`.
+    #[error("not a magnet link")]
     NotMagnet,
-    /// It has no `xs=urn:btpk:`.
-    #[error("no public key (xs=urn:btpk:)")]
+    /// The link has no `xs=urn:btpk:` parameter.
+    #[error("missing public key (xs=urn:btpk:)")]
     NoKey,
-    /// More than one public key, or more than one salt.
-    #[error("{0} occurs twice")]
+    /// The link has more than one public key or salt.
+    #[error("duplicate parameter {0}")]
     Duplicate(&'static str),
     /// The public key is not 64 hexadecimal digits.
-    #[error("the public key is not 64 hexadecimal digits")]
+    #[error("invalid public key: expected 64 hexadecimal digits")]
     MalformedKey,
-    /// The salt is not pairs of hexadecimal digits.
-    #[error("the salt is not pairs of hexadecimal digits")]
+    /// The salt is not an even number of hexadecimal digits.
+    #[error("invalid salt: expected an even number of hexadecimal digits")]
     MalformedSalt,
     /// The salt is longer than [`SALT_LIMIT_BYTES`].
     #[error("the salt is longer than {SALT_LIMIT_BYTES} bytes")]
     SaltTooLong,
-    /// A percent sign without two hexadecimal digits behind it.
+    /// A percent sign is not followed by two hexadecimal digits.
     #[error("malformed percent-encoding")]
     MalformedEscape,
 }
@@ -53,7 +53,7 @@ pub struct Magnet {
 }
 
 impl Magnet {
-    /// The link to the item of this key and salt; empty is no salt.
+    /// Creates the link for a key and salt. An empty salt means none.
     pub fn new(key: [u8; KEY_LEN], salt: &[u8]) -> Result<Magnet, MagnetError> {
         match salt.len() <= SALT_LIMIT_BYTES {
             true => Ok(Magnet {
@@ -64,17 +64,17 @@ impl Magnet {
         }
     }
 
-    /// The public key of the item.
+    /// Returns the item's public key.
     pub fn key(&self) -> &[u8; KEY_LEN] {
         &self.key
     }
 
-    /// Its salt; empty if there is none.
+    /// Returns the salt, which is empty if there is none.
     pub fn salt(&self) -> &[u8] {
         &self.salt
     }
 
-    /// What the item is stored under.
+    /// Returns the target under which the item is stored.
     pub fn target(&self) -> Id {
         mutable_target(&self.key, &self.salt)
     }
@@ -99,7 +99,7 @@ impl fmt::Debug for Magnet {
 impl FromStr for Magnet {
     type Err = MagnetError;
 
-    /// Reads a link. Other parameters, such as `dn`, are passed over, and so are other sources (`xs`).
+    /// Parses a link, ignoring other parameters, such as `dn`, and other sources (`xs`).
     fn from_str(text: &str) -> Result<Magnet, MagnetError> {
         if text.len() > MAGNET_LIMIT_BYTES {
             return Err(MagnetError::TooLong);
@@ -138,7 +138,7 @@ impl FromStr for Magnet {
     }
 }
 
-/// What follows `prefix`, which is in letters of either case.
+/// Strips `prefix`, ignoring ASCII case.
 fn strip_prefix<'a>(text: &'a [u8], prefix: &str) -> Option<&'a [u8]> {
     let (start, rest) = text.split_at_checked(prefix.len())?;
     start
@@ -166,12 +166,12 @@ fn unescape(text: &[u8]) -> Result<Vec<u8>, MagnetError> {
     Ok(bytes)
 }
 
-/// Appends the value that points to a torrent: a dictionary with its info-hash under `ih`.
+/// Appends a value that points to a torrent: a dictionary with the infohash under `ih`.
 pub fn write_pointer(out: &mut Vec<u8>, info_hash: Id) {
     bencode::write_dictionary(out, |value| value.bytes(b"ih", info_hash.as_bytes()));
 }
 
-/// The torrent that a value points to: that of `ih`, if there is exactly one and it is an info-hash.
+/// Returns the infohash that a value points to, if it has exactly one valid `ih` entry.
 pub fn read_pointer(value: Raw<'_>) -> Option<Id> {
     let mut decoder: Decoder<'_> = value.decoder();
     decoder.dictionary().ok()?;

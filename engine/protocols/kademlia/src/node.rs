@@ -1,4 +1,4 @@
-//! A node of the DHT in one address family: asks, answers, and keeps its table.
+//! A DHT node for one address family: sends and serves queries, and maintains the routing table.
 
 mod steps;
 mod upkeep;
@@ -31,43 +31,43 @@ use rand::RngCore;
 use std::{num::NonZeroU16, sync::Arc};
 use thiserror::Error;
 
-/// Most addresses of nodes to begin with that are remembered.
+/// The maximum number of bootstrap addresses retained.
 pub const MAX_SEEDS: usize = 32;
-/// Queries are padded to this length, bytes. Some nodes, such as earlier versions of this program, send a stranger no
-/// more bytes than they received. A reply with 8 IPv4 contacts and a token fits.
+/// The size in bytes to which queries are padded. Some nodes, including earlier versions of this program, send an
+/// unverified address no more bytes than they received. A response with 8 IPv4 contacts and a token fits.
 pub(crate) const QUERY_BYTES: usize = 320;
-/// The same where peers are hoped for: some fifty of IPv4.
+/// The padded size of `get_peers` queries, which leaves room for about fifty IPv4 peers.
 pub(crate) const PEERS_QUERY_BYTES: usize = 720;
-/// Most pings under way that ask whether somebody is where he says.
+/// The number of in-flight queries at which the node stops sending pings to verify querying nodes.
 const MAX_PROBES: usize = 16;
 
-/// Why a node does not begin a lookup.
+/// An error from starting a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Refused {
-    /// As many as it may have are under way.
-    #[error("too many lookups are under way")]
+    /// The limit on concurrent lookups has been reached.
+    #[error("too many concurrent lookups")]
     Busy,
-    /// It would never be accepted anywhere.
+    /// The item is invalid, so no node would accept it.
     #[error("{0}")]
     Invalid(crate::item::ItemError),
 }
 
-/// Why a lookup was begun.
+/// The reason why a lookup was started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Why {
-    /// Somebody wants it.
+    /// Requested by the caller.
     Asked,
-    /// To become known to the closest nodes.
+    /// A self-lookup, which announces the node to its closest neighbours.
     Join,
-    /// To keep a bucket fresh.
+    /// A bucket refresh.
     Refresh,
 }
 
-/// A node of the DHT in one address family. `Clone` copies all of it.
+/// A DHT node for one address family. `Clone` copies its entire state.
 ///
-/// It has no clock, no socket and no chance of its own. Whoever runs it hands in datagrams
-/// ([`receive`](Node::receive)) and wakes it in time ([`wake`](Node::wake), [`wake_at`](Node::wake_at)), and sends what
-/// the [`Outbox`] holds. A node in both families is two of these with one id (BEP 32).
+/// It has no clock, socket or random number generator of its own. The driver delivers datagrams
+/// ([`receive`](Node::receive)), wakes it on schedule ([`wake`](Node::wake), [`wake_at`](Node::wake_at)), and sends the
+/// contents of the [`Outbox`]. A dual-stack node consists of two instances with the same id (BEP 32).
 #[derive(Clone, Debug)]
 pub struct Node<A> {
     pub(crate) id: Id,
@@ -81,23 +81,23 @@ pub struct Node<A> {
     pub(crate) rpcs: Rpcs<A>,
     pacer: Pacer<A>,
     sightings: Sightings,
-    /// The port that it listens on, if known.
+    /// The local listen port, if known.
     port: Option<NonZeroU16>,
     lookups: Vec<(Why, Lookup<A>)>,
     next_lookup: u64,
     seeds: Vec<A>,
-    /// Buckets that are still to be filled after a start, the next one first.
+    /// The next bucket to fill after joining, if any.
     joining: Option<u32>,
     rejoin_at: Nanos,
     rejoin_pause: Nanos,
-    /// When it looks itself up.
+    /// The time of the next self-lookup.
     own_at: Nanos,
-    /// It has joined once.
+    /// Whether the node has just joined and its second self-lookup is still pending.
     is_new: bool,
 }
 
 impl<A: Endpoint> Node<A> {
-    /// A node with an empty table.
+    /// Creates a node with an empty routing table.
     pub fn new(id: Id, config: Arc<Config>, now: Nanos, rng: &mut dyn RngCore) -> Self {
         let mut rng = rng;
         Node {
@@ -124,18 +124,17 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// Its id.
+    /// Returns the node id.
     pub fn id(&self) -> Id {
         self.id
     }
 
-    /// Sets the port that it listens on. Announcements include it even with `implied_port`, since some nodes require
-    /// it.
+    /// Sets the local listen port. Announces include it even with `implied_port`, since some nodes require it.
     pub fn listens_at(&mut self, port: u16) {
         self.port = NonZeroU16::new(port);
     }
 
-    /// Changes its id and rebuilds the table from the known contacts.
+    /// Changes the node id and rebuilds the routing table from the known contacts.
     pub fn rename(&mut self, now: Nanos, id: Id, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let contacts: Vec<Contact<A>> = self.table.contacts().collect();
         self.id = id;
@@ -147,49 +146,49 @@ impl<A: Endpoint> Node<A> {
         self.look_up_own(now, rng, out);
     }
 
-    /// Its table.
+    /// Returns the routing table.
     pub fn table(&self) -> &Table<A> {
         &self.table
     }
 
-    /// How its table is.
+    /// Returns routing table statistics.
     pub fn health(&self, now: Nanos) -> Health {
         self.table.health(now)
     }
 
-    /// The items that it stores for others.
+    /// Returns the items stored for other nodes.
     pub fn items(&self) -> &ItemStore {
         &self.items
     }
 
-    /// The peers that have announced themselves to it.
+    /// Returns the peers announced to this node.
     pub fn peers(&self) -> &PeerStore<A> {
         &self.peers
     }
 
-    /// How it behaves.
+    /// Returns the configuration.
     pub fn config(&self) -> &Config {
         &self.config
     }
 
-    /// Lookups under way, those for its own table included.
+    /// Returns the number of running lookups, including those for routing table maintenance.
     pub fn lookups(&self) -> usize {
         self.lookups.len()
     }
 
-    /// Queries under way.
+    /// Returns the number of in-flight queries.
     pub fn queries(&self) -> usize {
         self.rpcs.len()
     }
 
-    /// Enters a contact that answered at `answered`, as this node or one before it saw: from a table that was saved, or
-    /// from somebody who knows all.
+    /// Adds a contact that last responded at `answered`, without verifying it. The contact must come from a saved table
+    /// or another trusted source.
     pub fn adopt(&mut self, answered: Nanos, contact: Contact<A>) {
         let config = self.config.clone();
         self.table.heard(answered, contact, None, &config);
     }
 
-    /// Tells it of nodes to begin with, and begins.
+    /// Adds bootstrap addresses and starts joining the network.
     pub fn join(&mut self, now: Nanos, seeds: &[A], rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         for seed in seeds.iter().take(MAX_SEEDS) {
             if !self.seeds.contains(seed) && self.seeds.len() < MAX_SEEDS {
@@ -200,7 +199,7 @@ impl<A: Endpoint> Node<A> {
         self.rejoin(now, rng, out);
     }
 
-    /// Begins a lookup; how it goes is told by events that have its name.
+    /// Starts a lookup. Its progress is reported by events that carry the returned id.
     pub fn start(
         &mut self,
         now: Nanos,
@@ -211,9 +210,9 @@ impl<A: Endpoint> Node<A> {
         self.start_with(now, request, &[], rng, out)
     }
 
-    /// The same, with contacts that somebody else knows, beside those of the own table: rumours like all that is named,
-    /// until they answer. So a lookup of one address of a host is where that of another was (BEP 45, "Multi addresses
-    /// announce_peer").
+    /// Starts a lookup seeded with `named` in addition to the routing table. Like any returned contact, these are
+    /// unverified until they respond. This lets a lookup from one address of a host reuse the results from another (BEP
+    /// 45, "Multi addresses announce_peer").
     pub fn start_with(
         &mut self,
         now: Nanos,
@@ -249,12 +248,12 @@ impl<A: Endpoint> Node<A> {
         let mut lookup = Lookup::new(id, target, request, now, paths);
         let mut contacts = std::mem::take(&mut out.contacts);
         contacts.clear();
-        // More than are asked at once: where many are dead, those that are named later may be the same ones.
+        // Take more contacts than are queried at once: if many are dead, responses may return the same dead ones.
         let count = config.k * crate::lookup::BEGUN_WITH * paths;
         self.table
             .closest(target, count, false, &config, &mut contacts);
         if contacts.is_empty() {
-            // Nobody is known to live: they may live again.
+            // No contact is known to be alive, so try the bad ones, which may have recovered.
             self.table
                 .closest(target, count, true, &config, &mut contacts);
         }
@@ -267,7 +266,7 @@ impl<A: Endpoint> Node<A> {
             lookup.begin_apart(&self.some_distant(rng), &config);
         }
         if self.lookups.len() == self.lookups.capacity() {
-            // Most nodes have one at a time, and a lookup is large.
+            // Grow slowly: most nodes run one lookup at a time, and a lookup is large.
             let more = (self.lookups.len() / 2).max(1);
             self.lookups.reserve_exact(more);
         }
@@ -276,7 +275,7 @@ impl<A: Endpoint> Node<A> {
         id
     }
 
-    /// Gives up a lookup; whether it was under way.
+    /// Cancels a lookup and returns whether it was running.
     pub fn cancel(&mut self, id: LookupId) -> bool {
         self.forget_waiting(id);
         let before = self.lookups.len();
@@ -293,11 +292,12 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// When it wants to be woken, at the latest.
+    /// Returns the deadline for the next call to `wake`.
     pub fn wake_at(&self) -> Nanos {
         let due = self.rpcs.due().unwrap_or(Nanos::MAX);
         let expiry = |at: Option<Nanos>| at.unwrap_or(Nanos::MAX);
-        // Until one of many lookups has ended, which is when an answer has come or is overdue, no bucket is refreshed.
+        // At the refresh limit, no bucket is refreshed until a lookup ends, which only a response or a timeout can
+        // cause.
         let stale_at = match self.is_refreshing_enough() {
             true => Nanos::MAX,
             false => self.table.stale_at(),
@@ -310,7 +310,7 @@ impl<A: Endpoint> Node<A> {
             .min(expiry(self.items.next_expiry()))
     }
 
-    /// The time has come, or any other.
+    /// Runs the timers that are due. May be called at any time.
     pub fn wake(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         while let Some(query) = self.pacer.take_due(now) {
             out.send(query.to, |bytes| bytes.extend_from_slice(&query.datagram));
@@ -339,7 +339,7 @@ impl<A: Endpoint> Node<A> {
         self.items.expire(now);
     }
 
-    /// A datagram has come.
+    /// Processes an incoming datagram.
     pub fn receive(
         &mut self,
         now: Nanos,
@@ -379,7 +379,7 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// Somebody has asked. He may be worth knowing: that he is where he says he has to show first.
+    /// Considers the sender of a query as a contact. Its address must first be verified with a ping.
     fn meet(
         &mut self,
         now: Nanos,
@@ -401,7 +401,7 @@ impl<A: Endpoint> Node<A> {
             self.table.keep_unverified(contact, &config);
         }
         if query.is_read_only {
-            // It would not answer.
+            // A read-only node would not respond.
             return;
         }
         let is_wanted = self.table.has_room_for(query.id, &self.config);
@@ -422,7 +422,7 @@ impl<A: Endpoint> Node<A> {
         self.ask(now, to, Purpose::Ping, Call::Ping, rng, out);
     }
 
-    /// Sends a query; false: as many as may be are under way.
+    /// Sends a query. Returns false if the limit on in-flight queries has been reached.
     fn ask(
         &mut self,
         now: Nanos,
@@ -512,7 +512,7 @@ impl<A: Endpoint> Node<A> {
         };
         let is_who = rpc.id.is_none_or(|id| id == reply.id);
         if !is_who && !planted!(mutant, IdNotCompared) {
-            // Somebody else lives there. Whoever was meant does not.
+            // A different node responded, so the expected one is not at this address.
             if let (Purpose::Step(lookup), Some(id)) = (rpc.purpose, rpc.id)
                 && reply.id != self.id
             {
@@ -552,7 +552,7 @@ impl<A: Endpoint> Node<A> {
         match rpc.purpose {
             Purpose::Store(lookup) => {
                 let is_counted = planted!(mutant, RefusalCounted);
-                // Some refuse what they have already.
+                // Some nodes reject an item that they already hold.
                 let has_it = error.code == ErrorCode::SequenceTooLow
                     && self.lookup(lookup).is_some_and(|l| l.has_it(from));
                 let number = (!is_counted && !has_it).then(|| error.code.number());
@@ -562,7 +562,7 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// A contact has answered.
+    /// Records a response from a contact.
     fn heard(
         &mut self,
         now: Nanos,
@@ -605,7 +605,7 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// No answer will come, or not from who was asked.
+    /// Handles a failed query: a timeout, an error, or a response from the wrong node.
     fn lost(&mut self, now: Nanos, rpc: Rpc<A>, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         if let Some(id) = rpc.id {
             let contact = Contact {
@@ -618,7 +618,7 @@ impl<A: Endpoint> Node<A> {
         }
         match rpc.purpose {
             Purpose::Step(lookup) => {
-                // Unless it is being asked once more.
+                // Do not mark the node as failed while a retry is in flight.
                 if !self.rpcs.asks_again(&rpc) {
                     self.mark(lookup, &rpc, State::Failed);
                 }
@@ -630,7 +630,7 @@ impl<A: Endpoint> Node<A> {
         self.become_known(now);
     }
 
-    /// Whether a lookup wants an item, not only who may store it.
+    /// Returns whether a lookup needs the item itself, not only the nodes to store it on.
     fn wants_item(&self, id: LookupId) -> bool {
         let mut lookups = self.lookups.iter();
         lookups.any(|(_, lookup)| lookup.id == id && matches!(lookup.request, Request::Get { .. }))
@@ -656,29 +656,29 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// What must hold whatever happens.
+    /// Checks the node's invariants.
     ///
     /// # Panics
-    /// When it does not.
+    /// Panics if an invariant is violated.
     pub fn check(&self) {
         self.table.check(&self.config);
         assert!(
             self.rpcs.len() <= crate::rpc::MAX_UNDER_WAY,
-            "queries are bounded"
+            "too many in-flight queries"
         );
         let own = self.lookups.iter().filter(|(why, _)| *why != Why::Asked);
-        // And one to become known.
-        assert!(own.count() <= MAX_REFRESHES + 1, "refreshes are bounded");
+        // Allow one more for the join lookup.
+        assert!(own.count() <= MAX_REFRESHES + 1, "too many concurrent refreshes");
         for (_, lookup) in &self.lookups {
             assert!(
                 lookup.steps.len() <= self.config.lookup_queries,
-                "a lookup has a budget"
+                "a lookup exceeded its query budget"
             );
         }
     }
 
-    /// Bytes that it takes, its own and on the heap. Not counted are the configuration, which many share, and what trees
-    /// and the allocator add.
+    /// Returns the node's inline and heap memory usage in bytes, excluding the shared configuration and B-tree and
+    /// allocator overhead.
     pub fn bytes(&self) -> usize {
         let lookups: usize = self.lookups.iter().map(|(_, l)| l.heap_bytes()).sum();
         size_of::<Self>()

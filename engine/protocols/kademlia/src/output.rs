@@ -1,4 +1,4 @@
-//! What a node wants of the world: datagrams to send, and what it has to say to whoever runs it.
+//! A node's output: datagrams to send, and events for its driver.
 
 use crate::{
     Id,
@@ -7,103 +7,103 @@ use crate::{
 };
 use std::ops::Range;
 
-/// Names a lookup of one node.
+/// The id of one of a node's lookups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LookupId(pub u64);
 
-/// What a node has to say.
+/// An event that a node reports to its driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event<A> {
-    /// A lookup has found peers that it had not told before.
+    /// A lookup found peers that it had not reported before.
     Peers {
-        /// Which lookup.
+        /// The lookup.
         lookup: LookupId,
-        /// Where they are, in either family.
+        /// The peers' addresses, of either family.
         peers: Vec<std::net::SocketAddr>,
     },
-    /// A lookup has found an item that is new or newer than what it told before. It was checked.
+    /// A lookup found and verified an item, or a newer version than it reported before.
     Item {
-        /// Which lookup.
+        /// The lookup.
         lookup: LookupId,
         /// The value, bencoded.
         value: Vec<u8>,
-        /// Of a mutable one: sequence number and signature.
+        /// The sequence number and signature, for a mutable item.
         version: Option<(i64, [u8; crate::krpc::SIGNATURE_LEN])>,
     },
-    /// A lookup has found ids of torrents (BEP 51).
+    /// A lookup received a sample of infohashes (BEP 51).
     Samples {
-        /// Which lookup.
+        /// The lookup.
         lookup: LookupId,
-        /// Who has them.
+        /// The node that returned the sample.
         from: Contact<A>,
-        /// The ids.
+        /// The sampled infohashes.
         ids: Vec<Id>,
-        /// How many it has in all.
+        /// The total number of infohashes that the node stores.
         total: u64,
-        /// How long they stay the same, seconds.
+        /// The time until the sample is refreshed, in seconds.
         interval: u32,
     },
-    /// A lookup has ended.
+    /// A lookup finished.
     Finished(Box<Finished<A>>),
-    /// Other nodes see this one at this address (BEP 42).
+    /// This node's external address, as observed by other nodes (BEP 42).
     SeenAt(std::net::SocketAddr),
 }
 
-/// How a lookup ended.
+/// The result of a lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finished<A> {
-    /// Which.
+    /// The lookup.
     pub lookup: LookupId,
-    /// What was looked for.
+    /// The target id.
     pub target: Id,
-    /// The closest nodes that answered, closest first, at most k.
+    /// Up to k of the closest nodes that responded, closest first.
     pub closest: Vec<Contact<A>>,
-    /// Who was asked, in the order in which they were.
+    /// The queries, in the order in which they were sent.
     pub steps: Vec<Step<A>>,
-    /// Answers that came.
+    /// The number of responses received.
     pub replies: u32,
-    /// How long it took, what was stored included.
+    /// The total duration, including the store phase.
     pub took: Nanos,
-    /// How long it took to find the closest nodes.
+    /// The time taken to find the closest nodes.
     pub found_after: Nanos,
-    /// How long it took until the closest of them had answered.
+    /// The time until the closest node responded.
     pub nearest_after: Nanos,
-    /// The sum of the round trips on the way to the closest node: what a walk would have taken that asks only the right
-    /// ones, one after another.
+    /// The total round-trip time along the referral chain to the closest node: the duration of an ideal sequential
+    /// lookup.
     pub path: Nanos,
-    /// Nodes on that way.
+    /// The number of nodes in that chain.
     pub hops: u32,
-    /// Nodes that say they have stored it; of those that were asked to.
+    /// The number of nodes that acknowledged the store request.
     pub stored: u32,
-    /// Nodes that said no, and how often they gave which number (BEP 5, BEP 44).
+    /// The rejected store requests, as pairs of error code and count (BEP 5, BEP 44).
     pub refusals: Vec<(i64, u32)>,
-    /// The budget was spent before the end.
+    /// Whether the query budget ran out before the lookup converged.
     pub is_cut_short: bool,
 }
 
 /// One query of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step<A> {
-    /// Who was asked.
+    /// The queried node.
     pub contact: Contact<A>,
-    /// Who named it: a step before this one; `None`: the own table.
+    /// The earlier step that returned this node, or `None` if it came from the routing table.
     pub named_by: Option<u16>,
-    /// On which path.
+    /// The index of the lookup path.
     pub path: u8,
-    /// When, after the lookup's begin.
+    /// The time of the query, relative to the start of the lookup.
     pub asked_after: Nanos,
-    /// When the answer came, after the lookup's begin; `None`: it has not.
+    /// The time of the response, relative to the start of the lookup, or `None` if there was none.
     pub answered_after: Option<Nanos>,
 }
 
-/// Where a node leaves what it wants to be sent and said; its owner empties it and uses it again.
+/// A reusable buffer for a node's outgoing datagrams and events, which the driver drains.
 #[derive(Clone, Debug)]
 pub struct Outbox<A> {
     pub(crate) bytes: Vec<u8>,
     datagrams: Vec<(A, Range<u32>)>,
-    /// Room for whoever writes an answer.
+    /// Scratch space for building responses.
     pub(crate) contacts: Vec<Contact<A>>,
-    /// What the node said, in order.
+    /// The events, in order.
     pub events: Vec<Event<A>>,
 }
 
@@ -119,31 +119,31 @@ impl<A> Default for Outbox<A> {
 }
 
 impl<A: Endpoint> Outbox<A> {
-    /// An empty one.
+    /// Creates an empty outbox.
     pub fn new() -> Self {
         Outbox::default()
     }
 
-    /// The datagrams to send, in order, and where to.
+    /// Returns the outgoing datagrams in order, each with its destination.
     pub fn datagrams(&self) -> impl Iterator<Item = (A, &[u8])> {
         self.datagrams
             .iter()
             .map(|(to, range)| (*to, &self.bytes[range.start as usize..range.end as usize]))
     }
 
-    /// How many datagrams there are to send.
+    /// Returns the number of outgoing datagrams.
     pub fn count(&self) -> usize {
         self.datagrams.len()
     }
 
-    /// Forgets everything.
+    /// Removes all datagrams and events.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.datagrams.clear();
         self.events.clear();
     }
 
-    /// Takes back the last datagram, which begins at `start`, if there is one.
+    /// Removes the last datagram, which starts at offset `start`, if there is one.
     pub(crate) fn take_back(&mut self, start: usize) {
         if self.bytes.len() > start {
             self.bytes.truncate(start);
@@ -151,7 +151,7 @@ impl<A: Endpoint> Outbox<A> {
         }
     }
 
-    /// Sends what `write` appends.
+    /// Queues the bytes that `write` appends as one datagram.
     pub(crate) fn send(&mut self, to: A, write: impl FnOnce(&mut Vec<u8>)) {
         let start = self.bytes.len() as u32;
         write(&mut self.bytes);

@@ -1,4 +1,4 @@
-//! Limits the queries sent to each node. Libtorrent blocks a sender for minutes after fifty queries in ten seconds, so
+//! Paces the queries sent to each node. libtorrent blocks a sender for minutes after fifty queries in ten seconds, so
 //! queries over the limit are delayed.
 
 use crate::{
@@ -8,17 +8,17 @@ use crate::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The rate of queries to one node.
+/// The rate limit on queries to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pace {
-    /// Sustained queries a second.
+    /// The sustained rate, in queries per second.
     pub per_second: u32,
-    /// Queries at once after a pause.
+    /// The burst size, in queries.
     pub burst: u32,
 }
 
 impl Default for Pace {
-    /// Slightly below libtorrent's limit.
+    /// Returns a rate slightly below libtorrent's limit.
     fn default() -> Pace {
         Pace {
             per_second: 4,
@@ -27,22 +27,22 @@ impl Default for Pace {
     }
 }
 
-/// Factor of the rate to nodes of the same program and version, whose limits are higher.
+/// The rate multiplier for nodes that run the same client and version, which have higher limits.
 const OF_OUR_KIND: u32 = 10;
-/// Most such nodes that are remembered.
+/// The maximum number of such nodes tracked.
 const MAX_KNOWN: usize = 1_024;
-/// Number of remembered nodes above which idle ones are removed.
+/// The number of tracked destinations above which idle ones are evicted.
 const SWEEP_ABOVE: usize = 64;
 
 /// Tracks recent queries by destination, and holds delayed ones.
 #[derive(Clone, Debug)]
 pub(crate) struct Pacer<A> {
-    /// When each destination's token bucket is full again (see [`crate::limiter`]).
+    /// The time at which each destination's token bucket is full again (see [`crate::limiter`]).
     asked: BTreeMap<A, Nanos>,
     sweep_above: usize,
-    /// Nodes of the same program and version.
+    /// The nodes that run the same client and version.
     kin: BTreeSet<A>,
-    /// Delayed queries, by the time to send them.
+    /// The delayed queries, ordered by send time.
     waiting: BTreeMap<(Nanos, u64), Waiting<A>>,
     next: u64,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Waiting<A> {
     pub to: A,
     pub datagram: Vec<u8>,
     pub transaction: u32,
-    /// The lookup that it belongs to.
+    /// The lookup that the query belongs to.
     pub lookup: Option<LookupId>,
 }
 
@@ -79,12 +79,12 @@ impl<A: Endpoint> Pacer<A> {
         let span = self.span(to, pace);
         let full_at = self.asked.entry(to).or_default();
         *full_at = now.max(*full_at) + span;
-        // For both kinds a burst takes as long to be over.
+        // The burst window has the same duration at both rates.
         let burst = SECOND / u64::from(pace.per_second.max(1)) * u64::from(pace.burst.max(1));
         full_at.saturating_sub(now + burst)
     }
 
-    /// The time that the bucket of `to` needs to refill one query.
+    /// Returns the time that the bucket of `to` needs to refill one token.
     fn span(&self, to: A, pace: Pace) -> Nanos {
         let factor = if self.kin.contains(&to) {
             OF_OUR_KIND
@@ -94,7 +94,7 @@ impl<A: Endpoint> Pacer<A> {
         SECOND / u64::from(pace.per_second.saturating_mul(factor).max(1))
     }
 
-    /// Records whether `from` runs the same program and version.
+    /// Records whether `from` runs the same client and version.
     pub fn meet(&mut self, from: A, is_kin: bool) {
         match is_kin {
             true if self.kin.len() < MAX_KNOWN => drop(self.kin.insert(from)),
@@ -109,7 +109,7 @@ impl<A: Endpoint> Pacer<A> {
         self.next += 1;
     }
 
-    /// Drops the delayed queries of a lookup and refunds them. Returns their transactions.
+    /// Drops the delayed queries of a lookup and refunds their tokens. Returns their transaction ids.
     pub fn forget(&mut self, lookup: LookupId, pace: Pace) -> Vec<u32> {
         let all = self
             .waiting
@@ -128,7 +128,7 @@ impl<A: Endpoint> Pacer<A> {
             .collect()
     }
 
-    /// When the first delayed query is due.
+    /// Returns the time at which the first delayed query is due.
     pub fn due(&self) -> Option<Nanos> {
         self.waiting.first_key_value().map(|((at, _), _)| *at)
     }
@@ -139,7 +139,7 @@ impl<A: Endpoint> Pacer<A> {
         (first.key().0 <= now).then(|| first.remove())
     }
 
-    /// Bytes on the heap, without the overhead of the trees.
+    /// Returns the heap usage in bytes, excluding B-tree overhead.
     pub fn heap_bytes(&self) -> usize {
         let waiting = self.waiting.values().map(|query| query.datagram.len());
         let each = size_of::<((Nanos, u64), Waiting<A>)>();

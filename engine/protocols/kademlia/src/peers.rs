@@ -1,4 +1,4 @@
-//! The peers that others have announced at a node (BEP 5, "announce_peer"; BEPs 33 and 51).
+//! Storage for the peers announced to this node (BEP 5, "announce_peer"; BEPs 33 and 51).
 
 use crate::bloom::BloomFilter;
 use crate::expiry::{SECOND, sweep_time};
@@ -10,24 +10,24 @@ use rand::Rng;
 use rand::seq::{IteratorRandom, SliceRandom};
 use std::collections::BTreeMap;
 
-/// What a [`PeerStore`] has room for.
+/// The limits of a [`PeerStore`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerLimits {
-    /// Torrents of which peers are stored.
+    /// The maximum number of torrents.
     pub torrents: usize,
-    /// Peers of one torrent. BEP 33 wants less than [`crate::bloom::ADDRESS_LIMIT`].
+    /// The maximum number of peers per torrent. BEP 33 recommends fewer than [`crate::bloom::ADDRESS_LIMIT`].
     pub peers_per_torrent: usize,
-    /// Peers of one torrent at one IPv4 address, or in one IPv6 network (64 bits).
+    /// The maximum number of peers per torrent from one IPv4 address or IPv6 /64 prefix.
     pub peers_per_network: usize,
-    /// How long a peer is stored after it was announced, in nanoseconds.
+    /// The lifetime of a peer after an announce, in nanoseconds.
     pub lifetime: Nanos,
-    /// How long the same sample of torrents is given, in nanoseconds; at most six hours (BEP 51).
+    /// The time for which the same infohash sample is returned, in nanoseconds; at most six hours (BEP 51).
     pub sample_interval: Nanos,
 }
 
 impl Default for PeerLimits {
-    /// 2000 torrents and 500 peers of each, as libtorrent has it: 16 MB of memory at most in IPv4, 40 MB in IPv6. Half
-    /// an hour for peers, who announce themselves every quarter of an hour or so, and for samples.
+    /// Returns limits of 2000 torrents with 500 peers each, as in libtorrent, which take at most 16 MB for IPv4 and 40
+    /// MB for IPv6. Samples and peers last 30 minutes; peers re-announce about every 15.
     fn default() -> PeerLimits {
         PeerLimits {
             torrents: 2_000,
@@ -39,40 +39,39 @@ impl Default for PeerLimits {
     }
 }
 
-/// Most ids in a sample: as many as fit into a reply with contacts of both families.
+/// The maximum number of infohashes in a sample: as many as fit in a response with contacts of both families.
 pub const SAMPLE_LIMIT: usize = 20;
 
-/// A peer that announces itself (BEP 5, "announce_peer"), once its token was found right.
+/// An announce (BEP 5, "announce_peer") whose token has been validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement<A> {
-    /// The torrent.
+    /// The torrent's infohash.
     pub info_hash: Id,
-    /// Where the query came from.
+    /// The query's source address.
     pub source: A,
-    /// Where it is a peer.
+    /// The peer's port.
     pub port: AnnouncedPort,
-    /// It has all of the torrent (BEP 33).
+    /// Whether the peer is a seed (BEP 33).
     pub is_seed: bool,
 }
 
-/// The peers of torrents, of one family of addresses.
+/// The announced peers of each torrent, for one address family.
 ///
-/// A peer is an address with a port, since two clients may share a host. Another announcement extends its lifetime and
-/// updates its state. Scrapes count addresses (BEP 33, "Changed announce accounting").
+/// A peer is identified by address and port, since two clients may share a host. A repeated announce extends its
+/// lifetime and updates its state. Scrapes count IP addresses (BEP 33, "Changed announce accounting").
 ///
-/// When there is no room,
+/// When a limit is reached, the store evicts as follows:
 ///
-/// - for a torrent: of whoever first announced most of the torrents, that one goes which is farthest from the node's
-///   own id; the new one is refused if it is that one itself;
-/// - for a peer of a torrent: another one of it goes, at random, so that who announces often has no more of it than who
-///   announces rarely;
-/// - for a peer at an IPv4 address or in an IPv6 network: that of the same one which would expire first.
+/// - for a new torrent, it picks the source that created the most torrents and evicts that source's torrent farthest
+///   from the node's id; if that would be the new torrent, the announce is rejected;
+/// - for a new peer of a full torrent, it evicts a random peer, so that announcing often gives no advantage;
+/// - for a new peer from an IPv4 address or IPv6 prefix at its limit, it evicts that source's peer that expires first.
 #[derive(Clone, Debug)]
 pub struct PeerStore<A> {
     torrents: BTreeMap<Id, Torrent<A>>,
-    /// Who announced a torrent first.
+    /// The source that first announced each torrent.
     shares: Shares,
-    /// No peer has to be dropped before.
+    /// The earliest time at which a peer needs to be removed.
     sweep_at: Nanos,
     sample: Option<Box<Sample>>,
 }
@@ -80,9 +79,9 @@ pub struct PeerStore<A> {
 #[derive(Clone, Debug)]
 struct Torrent<A> {
     source: Source,
-    /// No peer expires before.
+    /// A lower bound on the peers' expiry times.
     earliest: Nanos,
-    /// By address.
+    /// The peers, sorted by address.
     peers: Vec<Peer<A>>,
 }
 
@@ -93,12 +92,12 @@ struct Peer<A> {
     expires: Nanos,
 }
 
-// A torrent has hundreds.
+// Keep peers small, since a torrent has hundreds.
 const _: () = assert!(size_of::<Peer<std::net::SocketAddrV4>>() == 16);
 
 #[derive(Clone, Debug, Default)]
 struct Sample {
-    /// In random order, so that any first of them are a sample as well.
+    /// The infohashes in random order, so that any prefix is also a random sample.
     ids: Vec<Id>,
     until: Nanos,
 }
@@ -115,10 +114,10 @@ impl<A> Default for PeerStore<A> {
 }
 
 impl<A: Endpoint> PeerStore<A> {
-    /// Stores a peer, at a node with the id `own`.
+    /// Stores a peer on the node with id `own`.
     ///
-    /// It is refused with [`ErrorCode::Protocol`] if nothing can be sent to it, and with [`ErrorCode::Server`] if there
-    /// is no room.
+    /// Fails with [`ErrorCode::Protocol`] if the peer is uncontactable, and with [`ErrorCode::Server`] if the store is
+    /// full.
     pub fn announce(
         &mut self,
         now: Nanos,
@@ -174,8 +173,8 @@ impl<A: Endpoint> PeerStore<A> {
         Ok(())
     }
 
-    /// Replaces `out` by at most `limit` peers of a torrent, a random choice in random order; with `no_seeds` of those
-    /// alone that are no seeds (BEP 33).
+    /// Replaces the contents of `out` with at most `limit` random peers of a torrent, in random order. Excludes seeds
+    /// if `no_seeds` is set (BEP 33).
     pub fn peers(
         &self,
         now: Nanos,
@@ -191,11 +190,11 @@ impl<A: Endpoint> PeerStore<A> {
         out.extend(wanted.map(|peer| peer.address));
         let (chosen, _) = out.partial_shuffle(rng, limit);
         let chosen = chosen.len();
-        // They are at the end.
+        // The chosen peers are at the end.
         out.drain(..out.len() - chosen);
     }
 
-    /// The filters of the addresses of all seeds and of all other peers of a torrent, in this order; `None` if there is
+    /// Returns the Bloom filters of a torrent's seeds and of its other peers, in that order, or `None` if it has
     /// neither (BEP 33, "New GET_PEERS semantics").
     pub fn scrape(&self, now: Nanos, info_hash: Id) -> Option<[BloomFilter; 2]> {
         let mut live = self.live(now, info_hash).peekable();
@@ -207,9 +206,9 @@ impl<A: Endpoint> PeerStore<A> {
         Some(filters)
     }
 
-    /// At most `limit` torrents of which there are peers (BEP 51); [`SAMPLE_LIMIT`] fit into an answer. If there are more, it
-    /// is a random choice, and the same for a while, since who asks again and again is not to learn more; the interval
-    /// says how much of that while is left.
+    /// Returns at most `limit` stored infohashes (BEP 51); [`SAMPLE_LIMIT`] fit in a response. If there are more, a
+    /// random sample is cached for a while, so that repeated queries reveal nothing new. The returned interval is the
+    /// sample's remaining lifetime.
     pub fn sample(
         &mut self,
         now: Nanos,
@@ -251,7 +250,7 @@ impl<A: Endpoint> PeerStore<A> {
         }
     }
 
-    /// Drops the peers that have expired, if it is time for it. Cheap if it is not.
+    /// Removes expired peers if a sweep is due. Cheap otherwise.
     pub fn expire(&mut self, now: Nanos) {
         if now < self.sweep_at {
             return;
@@ -270,17 +269,17 @@ impl<A: Endpoint> PeerStore<A> {
         self.sweep_at = sweep_time(earliest);
     }
 
-    /// When [`PeerStore::expire`] has something to do next; `None` if there are no peers.
+    /// Returns the time at which [`PeerStore::expire`] next has work to do, or `None` if there are no peers.
     pub fn next_expiry(&self) -> Option<Nanos> {
         (self.sweep_at != Nanos::MAX).then_some(self.sweep_at)
     }
 
-    /// How many torrents are stored. Some may have expired.
+    /// Returns the number of stored torrents, including expired ones that have not been swept.
     pub fn torrent_count(&self) -> usize {
         self.torrents.len()
     }
 
-    /// Bytes on the heap, what the tree adds left out. It looks at every torrent.
+    /// Returns the heap usage in bytes, excluding B-tree overhead. Visits every torrent.
     pub fn heap_bytes(&self) -> usize {
         let peers = self.torrents.values().map(|torrent| {
             size_of::<(Id, Torrent<A>)>() + torrent.peers.capacity() * size_of::<Peer<A>>()
@@ -291,7 +290,7 @@ impl<A: Endpoint> PeerStore<A> {
         peers.sum::<usize>() + sample + self.shares.heap_bytes()
     }
 
-    /// How many peers of a torrent are stored. Some may have expired.
+    /// Returns the number of stored peers of a torrent, including expired ones that have not been swept.
     pub fn peer_count(&self, info_hash: Id) -> usize {
         let torrent = self.torrents.get(&info_hash);
         torrent.map_or(0, |torrent| torrent.peers.len())
@@ -303,7 +302,7 @@ impl<A: Endpoint> PeerStore<A> {
         peers.filter(move |peer| now < peer.expires)
     }
 
-    /// Drops a torrent if there is no room for the new one that `source` announces.
+    /// Evicts a torrent, if necessary, to make room for a new one announced by `source`.
     fn make_room(
         &mut self,
         now: Nanos,
@@ -344,9 +343,9 @@ impl<A: Endpoint> Torrent<A> {
         self.peers.insert(at, peer);
     }
 
-    /// Which peer makes way for a new one from `source`, if one has to.
+    /// Returns the index of the peer to evict for a new one from `source`, if any.
     fn victim(&self, source: Source, rng: &mut impl Rng, limits: &PeerLimits) -> Option<usize> {
-        // Peers of a source stand together.
+        // Peers from the same source are contiguous.
         let source_of = |peer: &Peer<A>| Source::of(peer.address.ip_address());
         let first = self.peers.partition_point(|p| source_of(p) < source);
         let same = self.peers[first..]

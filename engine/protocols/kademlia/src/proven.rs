@@ -1,22 +1,23 @@
-//! Addresses whose nodes have shown that they are there: they have answered what was sent to them.
+//! Verified addresses: those that have responded to a datagram sent to them.
 
 use crate::{
     config::{MINUTE, Nanos},
     krpc::Endpoint,
 };
 
-/// How long an answer counts at least, and half of how long it does at most: an address may be another's by then.
+/// The minimum time for which a response verifies an address. The maximum is twice this, since the address may be
+/// reassigned.
 const PERIOD: Nanos = 10 * MINUTE;
-/// Addresses for which room is made at a time.
+/// The capacity increment of the address list.
 const GROWS_BY: usize = 16;
 
-/// The last addresses that have answered, bounded. Nothing is kept of them but in which of two periods they did.
+/// A bounded set of recently verified addresses. It records only which of the last two periods each was verified in.
 #[derive(Clone, Debug)]
 pub(crate) struct Proven<A> {
-    /// Sorted: those of this period, and those of the one before that have not answered in this one.
+    /// Two sorted lists: the addresses verified in this period, and those verified only in the previous one.
     current: Vec<A>,
     before: Vec<A>,
-    /// Which period this is.
+    /// The index of the current period.
     period: u32,
 }
 
@@ -53,7 +54,7 @@ impl<A: Endpoint> Proven<A> {
         }
         self.current.insert(place, address);
         if self.current.len() + self.before.len() > most {
-            // Of those of one period none is older than another: chance decides, in the shape of the newcomer's address.
+            // Entries within a period have no age order, so pick a pseudo-random victim based on the new address.
             match self.before.is_empty() {
                 false => drop(self.before.remove(place % self.before.len())),
                 true => drop(self.current.remove(match place {
@@ -64,7 +65,7 @@ impl<A: Endpoint> Proven<A> {
         }
     }
 
-    /// Forgets what is too old.
+    /// Advances the period and drops expired addresses.
     fn turn(&mut self, now: Nanos) {
         let period = period(now);
         match period - self.period {

@@ -1,4 +1,4 @@
-//! Requests that lookups carry out, and the queries that they send.
+//! Lookup requests and the queries that they send.
 
 use crate::{
     Id,
@@ -8,44 +8,44 @@ use crate::{
 };
 use std::num::NonZeroU16;
 
-/// A request that a lookup carries out.
+/// The operation that a lookup performs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Finds the closest nodes.
     FindNode {
-        /// The id that they are close to.
+        /// The target id.
         target: Id,
     },
     /// Finds the peers of a torrent.
     GetPeers {
-        /// The torrent.
+        /// The torrent's infohash.
         info_hash: Id,
-        /// Only those that are still downloading (BEP 33).
+        /// Whether to request only peers that are not seeds (BEP 33).
         no_seeds: bool,
     },
     /// Announces this node's host as a peer of a torrent.
     Announce {
-        /// The torrent.
+        /// The torrent's infohash.
         info_hash: Id,
-        /// The peer's port; `None`: the port of this node's datagrams.
+        /// The peer's port, or `None` to use the source port of this node's datagrams.
         port: Option<NonZeroU16>,
-        /// Whether the peer has the whole torrent (BEP 33).
+        /// Whether the peer is a seed (BEP 33).
         is_seed: bool,
     },
     /// Finds an item (BEP 44).
     Get {
-        /// The item's id.
+        /// The item's target.
         target: Id,
-        /// The salt of a mutable one.
+        /// The salt, for a mutable item.
         salt: Vec<u8>,
-        /// Whether it is mutable, so that the newest version is looked for.
+        /// Whether the item is mutable, in which case the lookup searches for the newest version.
         is_mutable: bool,
     },
     /// Stores an item (BEP 44).
     Put(PutRequest),
-    /// Samples the torrents that nodes know of (BEP 51).
+    /// Samples the infohashes that nodes store (BEP 51).
     Sample {
-        /// The id whose closest nodes are asked.
+        /// The id whose closest nodes are queried.
         target: Id,
     },
 }
@@ -53,13 +53,13 @@ pub enum Request {
 /// An item to store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutRequest {
-    /// The value, bencoded, 1,000 bytes at most.
+    /// The bencoded value, at most 1,000 bytes.
     pub value: Vec<u8>,
-    /// Key and signature, if it is mutable.
+    /// The key and signature, for a mutable item.
     pub mutable: Option<SignedPut>,
 }
 
-/// Key, version and signature of a mutable item.
+/// The key, sequence number and signature of a mutable item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedPut {
     /// The public key.
@@ -70,12 +70,12 @@ pub struct SignedPut {
     pub sequence: i64,
     /// The signature over salt, sequence number and value.
     pub signature: [u8; crate::krpc::SIGNATURE_LEN],
-    /// Replace only a version with this sequence number.
+    /// The sequence number that the stored item must have (compare-and-swap).
     pub cas: Option<i64>,
 }
 
 impl Request {
-    /// The id to look up. Refuses items that no node would accept.
+    /// Returns the id to look up. Fails for an item that no node would accept.
     pub fn target(&self) -> Result<Id, ItemError> {
         match self {
             Request::FindNode { target }
@@ -101,7 +101,7 @@ impl Request {
         }
     }
 
-    /// The query for each step of the lookup.
+    /// Returns the query sent at each step of the lookup.
     pub(crate) fn step_call(&self, target: Id) -> Call<'static> {
         match self {
             Request::FindNode { .. } => Call::FindNode { target, want: None },
@@ -122,7 +122,7 @@ impl Request {
                 sequence: None,
                 want: None,
             },
-            // Of what is older its number will do.
+            // A put needs only the sequence number of an older version, not its value.
             Request::Put(put) => Call::Get {
                 target,
                 sequence: put
@@ -136,8 +136,8 @@ impl Request {
         }
     }
 
-    /// The query that stores something at a node, with the token that the node gave. `own`: this node's port;
-    /// `missed`: the older version at a node that missed an update.
+    /// Returns the store query for a node, using the token that it issued. `own` is the local port, and `missed` is the
+    /// older sequence number held by a node that missed an update.
     pub(crate) fn store_call<'a>(
         &'a self,
         token: Option<&'a [u8]>,

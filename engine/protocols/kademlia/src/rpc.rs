@@ -1,4 +1,4 @@
-//! Queries under way.
+//! In-flight queries and their timeouts.
 
 use crate::{
     Id,
@@ -9,31 +9,31 @@ use crate::{
 };
 use holdfast_planted::planted;
 
-/// Most queries of a node under way at a time.
+/// The maximum number of in-flight queries per node.
 pub const MAX_UNDER_WAY: usize = 4_096;
-/// How long to wait before somebody else is asked, as long as no answer was ever seen.
+/// The soft timeout used until a round trip has been measured.
 const FIRST_PATIENCE: Nanos = SECOND;
-/// How much longer than a peer should take a lookup is held up by it at its end.
+/// The multiple of the soft timeout for which a slow node can delay the end of a lookup.
 const GRACE: Nanos = 2;
-/// How much longer than a peer should take an answer still counts, and the bounds of that.
+/// The multiple of the soft timeout within which a response is still accepted, and the bounds on that time.
 const LATE: Nanos = 4;
 const LATE_BOUNDS: (Nanos, Nanos) = (1_500 * MILLISECOND, 8 * SECOND);
 
-/// What a query is for.
+/// The purpose of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// To see whether somebody lives, or is where he says.
+    /// Checks that a node is alive, or verifies its address.
     Ping,
-    /// To begin with somebody of whom only the address is known.
+    /// Contacts a bootstrap node, whose id is not yet known.
     Seed,
     /// A step of a lookup.
     Step(LookupId),
-    /// To have something stored.
+    /// Stores a peer or an item.
     Store(LookupId),
 }
 
 impl Purpose {
-    /// The lookup that the query belongs to.
+    /// Returns the lookup that the query belongs to.
     pub fn lookup(self) -> Option<LookupId> {
         match self {
             Purpose::Step(lookup) | Purpose::Store(lookup) => Some(lookup),
@@ -42,41 +42,41 @@ impl Purpose {
     }
 }
 
-/// One query.
+/// An in-flight query.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rpc<A> {
     pub transaction: u32,
     pub to: A,
-    /// Who is expected to answer, if that is known.
+    /// The id of the expected responder, if known.
     pub id: Option<Id>,
     pub purpose: Purpose,
-    /// When it was created.
+    /// The time at which the query was created.
     pub sent: Nanos,
-    /// How long its datagram is delayed after that.
+    /// The pacing delay between creation and sending.
     pub delay: Nanos,
-    /// What has come of waiting so far.
+    /// The timeout stage reached so far.
     overdue: Option<Overdue>,
-    /// When something is to be done about it.
+    /// The deadline of the next timeout stage.
     due: Nanos,
     patience: Nanos,
 }
 
-/// What has come of waiting.
+/// The timeout stages of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Overdue {
-    /// It takes longer than it should: somebody else is asked beside.
+    /// The soft timeout expired, so another node is queried in parallel.
     Slow,
-    /// It takes much longer than it should: nobody waits for it.
+    /// The grace period expired, so the lookup stops waiting.
     Late,
-    /// No answer is expected any more.
+    /// The hard timeout expired, so the query has failed.
     Lost,
 }
 
-/// All queries under way.
+/// All in-flight queries.
 #[derive(Clone, Debug)]
 pub(crate) struct Rpcs<A> {
     rpcs: Vec<Rpc<A>>,
-    /// Of all peers together.
+    /// The round-trip estimate across all nodes.
     trips: RoundTrips,
 }
 
@@ -96,19 +96,18 @@ impl<A: Endpoint> Rpcs<A> {
         self.rpcs.len()
     }
 
-    /// Whether an address is being asked anything.
+    /// Returns whether any query to an address is in flight.
     pub fn asks(&self, address: A) -> bool {
         self.rpcs.iter().any(|rpc| rpc.to == address)
     }
 
-    /// Whether the same is being asked for the same purpose as in a query that is over. Another one at its address is not
-    /// the same.
+    /// Returns whether a retry of the finished query `over` is in flight: one with the same address, id and purpose.
     pub fn asks_again(&self, over: &Rpc<A>) -> bool {
         let same = |rpc: &Rpc<A>| (rpc.to, rpc.id, rpc.purpose) == (over.to, over.id, over.purpose);
         self.rpcs.iter().any(same)
     }
 
-    /// Adds a query that is sent after `delay`. `known`: earlier round trips of this peer.
+    /// Adds a query that is sent after `delay`. `known` is the round-trip estimate for its destination.
     pub fn begin(
         &mut self,
         (now, delay): (Nanos, Nanos),
@@ -139,7 +138,7 @@ impl<A: Endpoint> Rpcs<A> {
         });
     }
 
-    /// The query that a reply of `from` answers.
+    /// Removes and returns the query that matches a response from `from`.
     pub fn answered(
         &mut self,
         from: A,
@@ -160,14 +159,14 @@ impl<A: Endpoint> Rpcs<A> {
         self.rpcs.retain(|rpc| rpc.transaction != transaction);
     }
 
-    /// A round trip was measured.
+    /// Records a round-trip time sample.
     pub fn measured(&mut self, took: Nanos) {
         self.trips.measured(took);
     }
 
-    /// The next one that is overdue.
+    /// Returns the next query whose deadline has passed, with its new timeout stage.
     pub fn overdue(&mut self, now: Nanos) -> Option<(Rpc<A>, Overdue)> {
-        // In the order in which they are due, whatever order they are kept in.
+        // Process queries in deadline order, independent of storage order.
         let places = 0..self.rpcs.len();
         let place = places.min_by_key(|place| {
             let rpc = &self.rpcs[*place];
@@ -190,12 +189,12 @@ impl<A: Endpoint> Rpcs<A> {
         Some((*rpc, overdue))
     }
 
-    /// When the next one is due.
+    /// Returns the earliest deadline.
     pub fn due(&self) -> Option<Nanos> {
         self.rpcs.iter().map(|rpc| rpc.due).min()
     }
 
-    /// Gives back what many queries at once have taken, when few are left.
+    /// Frees the buffer when no queries are in flight.
     pub fn shrink(&mut self) {
         if self.rpcs.is_empty() && self.rpcs.capacity() > 0 {
             self.rpcs = Vec::new();

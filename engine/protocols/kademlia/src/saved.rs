@@ -1,5 +1,5 @@
-//! A node's table as it is kept on a disk: bencode behind a checksum. What was torn is refused as a whole; a node then
-//! begins as one that is new, with an id and a table of its own making.
+//! The on-disk format of a routing table: a checksum followed by bencode. A corrupt file is rejected entirely, and the
+//! node then starts with a new id and an empty table.
 
 use crate::{
     Id, Mutant,
@@ -9,43 +9,43 @@ use crate::{
 use holdfast_planted::planted;
 use thiserror::Error;
 
-/// What a file begins with: name, version of the form, end of line.
+/// The file prefix: name, format version and a newline.
 const MAGIC: &[u8; 8] = b"hfdht 1\n";
-/// Bytes before the bencode: the magic, then a CRC-32C of what follows, big-endian.
+/// The size of the header before the bencode: the magic, then a big-endian CRC-32C of the rest.
 const HEAD: usize = MAGIC.len() + 4;
-/// Longest file that is read, bytes: some thousand contacts.
+/// The maximum file size in bytes, enough for several thousand contacts.
 pub const SAVED_LIMIT_BYTES: usize = 256 << 10;
 
-/// What a node knows of itself and others, to begin with the next time.
+/// The state that a node persists across restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Saved {
-    /// Its id.
+    /// The node id.
     pub id: Id,
-    /// Nodes of the IPv4 DHT that answered.
+    /// The verified IPv4 contacts.
     pub v4: Vec<ContactV4>,
-    /// Nodes of the IPv6 DHT that answered.
+    /// The verified IPv6 contacts.
     pub v6: Vec<ContactV6>,
 }
 
-/// A file is not what was saved.
+/// An error from decoding a saved routing table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum SavedError {
-    /// It does not begin as one.
+    /// The file does not start with a valid header.
     #[error("not a saved DHT table")]
     NotOne,
-    /// It is longer than any that is written.
+    /// The file exceeds the size limit.
     #[error("longer than {SAVED_LIMIT_BYTES} bytes")]
     TooLong,
-    /// Its checksum is another: a write was torn, or a disk has lied.
+    /// The checksum does not match, due to a torn write or disk corruption.
     #[error("the checksum does not match")]
     Damaged,
-    /// The checksum matches, and it says something else than a table.
+    /// The checksum matches, but the contents are not a valid table.
     #[error("{0} is missing or malformed")]
     Malformed(&'static str),
 }
 
 impl Saved {
-    /// The bytes of the file.
+    /// Encodes the file contents.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = MAGIC.to_vec();
         out.extend_from_slice(&[0; 4]);
@@ -63,12 +63,12 @@ impl Saved {
         out
     }
 
-    /// Reads a file's bytes.
+    /// Decodes the file contents.
     pub fn decode(bytes: &[u8]) -> Result<Saved, SavedError> {
         Saved::decode_planted(bytes, None)
     }
 
-    /// The same, as a planted bug has it.
+    /// Decodes the file contents with a planted bug enabled.
     pub fn decode_planted(bytes: &[u8], mutant: Option<Mutant>) -> Result<Saved, SavedError> {
         if bytes.len() > SAVED_LIMIT_BYTES {
             return Err(SavedError::TooLong);

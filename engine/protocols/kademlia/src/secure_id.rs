@@ -1,24 +1,24 @@
-//! Node ids that are tied to an address (BEP 42, "DHT Security extension"), so that nobody can choose where in the id
-//! space he is.
+//! Node ids derived from IP addresses (BEP 42, "DHT Security extension"), so that an attacker cannot choose a position
+//! in the id space.
 //!
-//! The first 21 bits are a CRC-32C over some bits of the address and three bits of chance, which are the last three of
-//! the id. An address has eight such prefixes, and a whole network few more.
+//! The first 21 bits are a CRC-32C of some address bits and three random bits, which are also the last three bits of
+//! the id. An address has eight possible prefixes, and a whole subnet has few more.
 
 use crate::{Id, Mutant};
 use holdfast_planted::planted;
 use rand::Rng;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The bits of an IPv4 address that count: fewer of what an owner of networks can choose freely.
+/// The IPv4 address bits that are hashed. The mask limits how many prefixes the owner of an address block can obtain.
 const MASK_V4: u32 = 0x030f_3fff;
-/// The bits of the upper half of an IPv6 address that count.
+/// The bits of the upper half of an IPv6 address that are hashed.
 const MASK_V6: u64 = 0x0103_070f_1f3f_7fff;
-/// The chance in an id.
+/// The mask of the random bits in an id's last byte.
 const CHANCE: u8 = 0b111;
-/// The first bits of an id that the address decides.
+/// The mask of the leading id bits that the address determines.
 const PREFIX: u32 = 0xffff_f800;
 
-/// An id that is right for a node at `ip`.
+/// Generates a valid id for a node at `ip`.
 pub fn generate(ip: IpAddr, rng: &mut impl Rng) -> Id {
     let mut bytes = *Id::random(rng).as_bytes();
     let prefix = prefix(ip, bytes[19] & CHANCE) & PREFIX;
@@ -29,16 +29,16 @@ pub fn generate(ip: IpAddr, rng: &mut impl Rng) -> Id {
     Id::new(bytes)
 }
 
-/// Whether `id` is one that a node at `ip` may have: it matches, or the address is exempt.
+/// Returns whether `id` is valid for a node at `ip`: either it matches, or the address is exempt.
 pub fn is_valid(id: Id, ip: IpAddr) -> bool {
     is_exempt(ip) || matches(id, ip)
 }
 
-/// The same with a bug of the zoo in it.
+/// Validates an id with a planted bug enabled.
 pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> bool {
     match ip {
         IpAddr::V4(v4) if planted!(planted, SecureIdOfOtherBits) && !is_exempt(ip) => {
-            // The first bytes of an address are masked like its last ones.
+            // Apply the mask in the wrong byte order.
             let masked = u32::from(v4) & MASK_V4.swap_bytes();
             let last = id.as_bytes()[Id::LEN - 1];
             let seeded = masked | u32::from(last & CHANCE) << 29;
@@ -50,17 +50,17 @@ pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> b
     }
 }
 
-/// Whether `id` matches `ip`, exempt or not.
+/// Returns whether `id` matches `ip`, ignoring exemptions.
 pub fn matches(id: Id, ip: IpAddr) -> bool {
     let [high, middle, low, .., last] = *id.as_bytes();
     let first = u32::from_be_bytes([high, middle, low, 0]);
     (first ^ prefix(ip, last & CHANCE)) & PREFIX == 0
 }
 
-/// Whether ids at this address are not verified: it is local, and nobody outside knows it (BEP 42, "Enforcement").
+/// Returns whether an address is local, and therefore exempt from id verification (BEP 42, "Enforcement").
 ///
-/// The BEP lists blocks of IPv4. Their counterparts in IPv6 are taken the same way: loopback, link-local (RFC 4291) and
-/// unique local addresses (RFC 4193).
+/// The BEP lists only IPv4 ranges. Their IPv6 counterparts are exempt too: loopback, link-local (RFC 4291) and unique
+/// local addresses (RFC 4193).
 pub fn is_exempt(ip: IpAddr) -> bool {
     match canonical(ip) {
         IpAddr::V4(ip) => ip.is_private() || ip.is_link_local() || ip.is_loopback(),
@@ -68,7 +68,7 @@ pub fn is_exempt(ip: IpAddr) -> bool {
     }
 }
 
-/// The checksum that the first bits of an id must be, for three bits of chance.
+/// Returns the checksum that an id's prefix must match, given its three random bits.
 fn prefix(ip: IpAddr, chance: u8) -> u32 {
     match canonical(ip) {
         IpAddr::V4(ip) => prefix_v4(ip, chance),
@@ -87,7 +87,7 @@ fn prefix_v6(ip: Ipv6Addr, chance: u8) -> u32 {
     crc32c::crc32c(&masked.to_be_bytes())
 }
 
-/// An IPv4 address that a socket of both families shows as one of IPv6 is an IPv4 address.
+/// Converts an IPv4-mapped address, as reported by a dual-stack socket, to IPv4.
 fn canonical(ip: IpAddr) -> IpAddr {
     ip.to_canonical()
 }

@@ -1,7 +1,7 @@
-//! How a node answers.
+//! Handling of incoming queries.
 //!
-//! Every query gets a full answer, as far as it fits into a datagram. Answers to a forged address hit its owner, so an
-//! address that has never answered ([`crate::proven`]) gets at most five a second.
+//! Every query gets a full response, up to the datagram size limit. Responses to a spoofed address reach its real
+//! owner, so an unverified address ([`crate::proven`]) gets at most five per second.
 
 use crate::{
     Id, Node,
@@ -19,21 +19,21 @@ use holdfast_planted::planted;
 use rand::RngCore;
 use std::net::{SocketAddrV4, SocketAddrV6};
 
-/// Most peers of one answer that are looked for; what does not fit into it is left out.
+/// The maximum number of peers selected for one response. Those that do not fit are dropped.
 const MAX_PEERS_TOLD: usize = 128;
 
-/// The same node in the other address family, if it is in both (BEP 32).
+/// The node's instance in the other address family, if it is dual-stack (BEP 32).
 #[derive(Clone, Copy, Debug)]
 pub enum Sibling<'a> {
-    /// It is in one only.
+    /// The node is single-stack.
     None,
-    /// In IPv4.
+    /// The IPv4 instance.
     V4(&'a Node<SocketAddrV4>),
-    /// In IPv6.
+    /// The IPv6 instance.
     V6(&'a Node<SocketAddrV6>),
 }
 
-/// Who has asked, and how.
+/// The context of an incoming query.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asked<'a, A> {
     pub now: Nanos,
@@ -42,7 +42,8 @@ pub(crate) struct Asked<'a, A> {
 }
 
 impl<A: Endpoint> Node<A> {
-    /// Whether somebody is answered at all: not by a node that only asks, and not when he asks too much.
+    /// Returns whether to serve a query from `from`. Returns false if this node is read-only or the sender is over its
+    /// rate limit.
     pub(crate) fn admits(&mut self, now: Nanos, from: A) -> bool {
         let config = &self.config;
         let is_proven = self.proven.has(now, from);
@@ -54,7 +55,7 @@ impl<A: Endpoint> Node<A> {
         !config.read_only && (is_careless || self.limiter.admit(now, from.ip_address(), &rates))
     }
 
-    /// Sends an answer.
+    /// Sends a response.
     pub(crate) fn send(&mut self, now: Nanos, to: A, message: Message<'_>, out: &mut Outbox<A>) {
         let mut message = message.with_requester(to.into());
         message.version = self.config.version.as_ref().map(|v| &v[..]);
@@ -73,7 +74,7 @@ impl<A: Endpoint> Node<A> {
         };
         let start = out.bytes.len();
         out.send(to, |bytes| {
-            // What does not fit is left unsaid; nobody is owed an answer.
+            // A response that does not fit is dropped, since responses are best-effort.
             let _ = fit(message, most, bytes);
         });
         let length = out.bytes.len() - start;
@@ -87,7 +88,7 @@ impl<A: Endpoint> Node<A> {
         self.send(asked.now, asked.from, answer, out);
     }
 
-    /// Answers a query.
+    /// Handles a query.
     pub(crate) fn answer(
         &mut self,
         asked: &Asked<'_, A>,
@@ -190,7 +191,7 @@ impl<A: Endpoint> Node<A> {
             Call::Get { sequence, .. } => {
                 token = self.tokens.issue(now, ip, target);
                 reply.token = Some(&token);
-                // Out of the node for as long as it is told of it.
+                // Move the store out of the node while the response borrows from it.
                 let items = std::mem::take(&mut self.items);
                 reply.item = items.get(now, target, sequence).unwrap_or_default();
                 self.tell(asked, reply, out);
@@ -220,7 +221,7 @@ impl<A: Endpoint> Node<A> {
     fn stored(&mut self, asked: &Asked<'_, A>, stored: Result<(), ErrorCode>, out: &mut Outbox<A>) {
         match stored {
             Ok(()) => {
-                // The token shows that he is where he says.
+                // A valid token verifies the sender's address.
                 self.proven.add(asked.now, asked.from, self.config.proven);
                 self.tell(asked, Reply::new(self.id), out);
             }
@@ -229,7 +230,7 @@ impl<A: Endpoint> Node<A> {
     }
 }
 
-/// What is put, by its name.
+/// Returns the target of the item in a put.
 fn target_of(put: &Put<'_>) -> Id {
     let of_key = |mutable: MutablePut<'_>| item::mutable_target(mutable.key, mutable.salt);
     put.mutable
@@ -268,7 +269,7 @@ impl Others {
     }
 }
 
-/// Writes an answer in at most `limit` bytes. If it is too long, peers are left out first, then the farthest contacts.
+/// Encodes a response in at most `limit` bytes. If it is too long, drops peers first and then the farthest contacts.
 fn fit(message: Message<'_>, limit: usize, bytes: &mut Vec<u8>) -> Result<(), TooLong> {
     let Err(too_long) = message.encode_within(limit, bytes) else {
         return Ok(());

@@ -1,15 +1,15 @@
-//! Learns a node's external address from replies, which include the query's source (BEP 42, "Bootstrapping"). A
-//! majority of several sources must agree, since any of them may lie.
+//! Learns a node's external address from responses, which include the query's source address (BEP 42, "Bootstrapping").
+//! A majority of several sources must agree, since any of them may be malicious.
 
 use crate::{krpc::Endpoint, source::Source};
 use std::net::IpAddr;
 
-/// Number of latest sources that vote.
+/// The number of most recent sources that vote.
 const VOTERS: usize = 10;
-/// Votes that an address needs.
+/// The number of votes that an address needs to win.
 const MAJORITY: usize = 6;
 
-/// The latest votes, and the address that won before.
+/// The most recent votes, and the previous winner.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sightings {
     votes: Vec<(Source, IpAddr)>,
@@ -17,7 +17,7 @@ pub(crate) struct Sightings {
 }
 
 impl Sightings {
-    /// Counts the vote of `from` for `seen`. Returns the address when it wins and is new.
+    /// Counts the vote of `from` for `seen`. Returns the address if it becomes the new winner.
     pub fn add<A: Endpoint>(&mut self, from: A, seen: IpAddr) -> Option<IpAddr> {
         let source = Source::of(from.ip_address());
         self.votes.retain(|(voter, _)| *voter != source);
@@ -33,7 +33,7 @@ impl Sightings {
         })
     }
 
-    /// Bytes on the heap.
+    /// Returns the heap usage in bytes.
     pub fn heap_bytes(&self) -> usize {
         self.votes.capacity() * size_of::<(Source, IpAddr)>()
     }

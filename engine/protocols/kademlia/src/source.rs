@@ -1,12 +1,12 @@
-//! Where a datagram comes from, for fairness between those who send: an address that somebody has, not a port of it.
+//! Sender identity for fair sharing of resources, based on the IP address and ignoring the port.
 
 use crate::{Distance, Id};
 use std::net::IpAddr;
 
-/// Who is to be treated as one: an IPv4 address, or the 64 bits of an IPv6 address that its network is known by. The
-/// other 64 are whatever a host likes (RFC 4291, section 2.5.1), so that they tell nobody apart.
+/// A sender: an IPv4 address or an IPv6 /64 prefix. A host can choose the lower 64 bits freely (RFC 4291, section
+/// 2.5.1), so they do not distinguish senders.
 ///
-/// Sources are ordered as their addresses are, of one family.
+/// Within one family, sources are ordered like their addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Source(u64);
 
@@ -19,16 +19,16 @@ impl Source {
     }
 }
 
-/// What each source has in a store that is full sooner or later, and who gives way then: the source that has most. Of
-/// what it has, that goes which is farthest from the own id, since other nodes are closer to it and more likely to have
-/// it too.
+/// The entries that each source holds in a bounded store, used for fair eviction. The source with the most entries
+/// loses the one farthest from the node's id, which closer nodes are more likely to hold too.
 ///
-/// So a source may fill a store that nobody else wants, and loses it again, piece by piece, to whoever comes. To push
-/// out what a source has a single one of, an attacker needs about as many sources as the store has places: ids close to
-/// ours are cheap to find, addresses are not.
+/// A source may therefore fill an otherwise unused store, but gradually loses that space to other sources. To evict a
+/// source's only entry, an attacker needs about as many sources as the store has entries: ids close to ours are cheap
+/// to find, but addresses are not.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Shares {
-    /// In order. A few thousand at most, and gone through from end to end for each victim: so in one piece.
+    /// The entries, sorted. They are stored contiguously because there are at most a few thousand and each eviction
+    /// scans them all.
     held: Vec<(Source, Id)>,
 }
 
@@ -40,7 +40,7 @@ impl Shares {
 
     pub(crate) fn remove(&mut self, source: Source, id: Id) {
         let at = self.held.binary_search(&(source, id));
-        debug_assert!(at.is_ok(), "what is stored has a source");
+        debug_assert!(at.is_ok(), "stored entry has no source");
         if let Ok(at) = at {
             self.held.remove(at);
         }
@@ -49,16 +49,16 @@ impl Shares {
         }
     }
 
-    /// Bytes on the heap.
+    /// Returns the heap usage in bytes.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.held.capacity() * size_of::<(Source, Id)>()
     }
 
-    /// What has to go for `newcomer` to come in from `source`; `None` if it is the newcomer itself.
+    /// Returns the entry to evict in favour of `newcomer` from `source`, or `None` if that would be `newcomer` itself.
     ///
-    /// It looks at all that is held, once: some microseconds for two thousand.
+    /// Scans all entries once, which takes a few microseconds for two thousand.
     pub(crate) fn victim(&self, own: Id, source: Source, newcomer: Id) -> Option<Id> {
-        // Who has most, and the farthest of it.
+        // Find the source with the most entries, and its farthest entry.
         let newcomer_alone = (1, own.distance(newcomer));
         let mut worst = newcomer_alone;
         for run in self.held.chunk_by(|(a, _), (b, _)| a == b) {

@@ -1,21 +1,21 @@
-/// A bug of the zoo, planted in what a node stores and gives write tokens for. Clients of the DHT have had such. Has an
-/// effect only where debug assertions are on.
+/// A planted bug in a node's storage or write tokens, of a kind seen in real DHT clients. Takes effect only with debug
+/// assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StoreMutant {
-    /// The last value that is put is kept, whatever its sequence number.
+    /// The last put wins, regardless of its sequence number.
     LastPutWins,
-    /// A put is done over any sequence number that is not lower than its `cas`.
+    /// A put succeeds if the stored sequence number is at least `cas`, rather than equal to it.
     CasAtLeast,
-    /// The signature of a mutable item is not looked at.
+    /// The signature of a mutable item is not verified.
     SignatureUnchecked,
-    /// All items of a key are stored under the key alone.
+    /// The target of a mutable item omits the salt.
     SaltLeftOut,
-    /// A value is stored as it was understood: an integer of more than 64 bits loses some.
+    /// A value is re-encoded before it is stored, which corrupts integers larger than 64 bits.
     ValueReencoded,
-    /// A token is as good from any address as from the one that it was given to.
+    /// A token is accepted from any address.
     TokenOfAnyAddress,
-    /// Tokens of the period before are worth nothing.
+    /// Tokens from the previous period are rejected.
     OldTokenRefused,
-    /// `implied_port` is not understood: a peer is stored with the port in the message, with 0 if there is none.
+    /// `implied_port` is ignored: a peer is stored with the port in the message, or 0 if there is none.
     ImpliedPortIgnored,
 }

@@ -1,9 +1,9 @@
 //! The routing table (BEP 5, "Routing Table"; Maymounkov and Mazières 2002, section 2.4).
 //!
-//! A bucket holds the contacts that share exactly so many first bits with the node's own id, the last one those that
-//! share as many or more; only the last one is ever split. Nobody gets in but who has answered: what others say of
-//! third nodes are rumours, and a query proves no address. Who has been there long and lives stays; who comes later
-//! waits as a spare until somebody's place is free.
+//! Bucket i holds the contacts that share exactly i prefix bits with the node's id. The last bucket also holds those
+//! that share more, and is the only one that splits. Only nodes that have responded are added: contacts returned by
+//! other nodes are unverified, and a query does not prove its source address. Live, long-standing contacts are never
+//! evicted; newer ones wait in a replacement cache until a slot is free.
 
 use crate::{
     Id,
@@ -13,20 +13,20 @@ use crate::{
 };
 use holdfast_planted::planted;
 
-/// Who has not answered for so long is asked before it is believed to live (BEP 5: "questionable").
+/// The time without a response after which a contact is "questionable" and must be pinged (BEP 5).
 pub const QUESTIONABLE_AFTER: Nanos = 15 * MINUTE;
-/// A bucket in which nobody has answered for so long is refreshed (BEP 5).
+/// The time without a response from any of its contacts after which a bucket is refreshed (BEP 5).
 pub const REFRESH_AFTER: Nanos = 15 * MINUTE;
-/// So many unanswered queries in a row make a contact a bad one.
+/// The number of consecutive failed queries after which a contact is bad.
 pub const BAD_AFTER: u8 = 2;
-/// Entries for which room is made at a time.
+/// The capacity increment of the entry list.
 const GROWS_BY: usize = 8;
-/// Most spares of a table.
+/// The maximum size of a table's replacement cache.
 pub const MAX_SPARES: usize = 64;
-/// The shortest and longest time to wait for a contact's answer before somebody else is asked, nanoseconds.
+/// The minimum and maximum soft timeout, after which another node is queried, in nanoseconds.
 pub const PATIENCE: (Nanos, Nanos) = (50_000_000, 2 * SECOND);
 
-/// Coarse time, of a quarter of a second: what contacts keep of it.
+/// A compact timestamp for contacts, with a resolution of about a quarter of a second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Tick(u32);
 
@@ -42,17 +42,17 @@ impl Tick {
     }
 }
 
-/// Round trips as they were measured, smoothed (RFC 6298, section 2): milliseconds.
+/// A smoothed round-trip time estimate (RFC 6298, section 2), from samples in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RoundTrips {
-    /// Eighths of a millisecond; 0: nothing was measured.
+    /// The mean, in eighths of a millisecond, or 0 if there are no samples.
     mean: u16,
-    /// Quarters of a millisecond.
+    /// The mean deviation, in quarters of a millisecond.
     deviation: u16,
 }
 
 impl RoundTrips {
-    /// Takes in one more.
+    /// Records a round-trip time sample.
     pub fn measured(&mut self, took: Nanos) {
         let millis = (took / 1_000_000).min(8_000) as i32;
         if self.mean == 0 {
@@ -66,7 +66,7 @@ impl RoundTrips {
         self.deviation = (deviation + error.abs() - deviation / 4).clamp(0, 64_000) as u16;
     }
 
-    /// How long an answer may take before somebody else is asked instead; `None` when nothing was measured.
+    /// Returns the soft timeout, after which another node is queried, or `None` if there are no samples.
     pub fn patience(&self, deviations: u32) -> Option<Nanos> {
         if self.mean == 0 {
             return None;
@@ -76,22 +76,22 @@ impl RoundTrips {
         Some((millis * 1_000_000).clamp(PATIENCE.0, PATIENCE.1))
     }
 
-    /// The mean, if there is one.
+    /// Returns the mean, or `None` if there are no samples.
     pub fn mean(&self) -> Option<Nanos> {
         (self.mean != 0).then_some(u64::from(self.mean) * 125_000)
     }
 }
 
-/// A contact that has answered.
+/// A verified contact.
 #[derive(Clone, Copy, Debug)]
 struct Entry<A> {
     contact: Contact<A>,
     trips: RoundTrips,
-    /// When it answered last.
+    /// The time of the last response.
     answered: Tick,
-    /// Queries since that it has not answered.
+    /// The number of failed queries since the last response.
     failures: u8,
-    /// It is being asked whether it lives.
+    /// Whether a liveness ping is in flight.
     is_checked: bool,
 }
 
@@ -103,52 +103,53 @@ impl<A> Entry<A> {
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    /// The end of its entries; they begin where those of the one before end.
+    /// The end index of the bucket's entries, which start where the previous bucket's end.
     end: u16,
-    /// When somebody in it answered last.
+    /// The time of the last response from any contact in the bucket.
     touched: Tick,
 }
 
-/// What became of a contact that has answered.
+/// The outcome of recording a response from a contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Heard<A> {
-    /// It is in the table, and was before.
+    /// The contact was already in the table.
     Known,
-    /// It has come into the table.
+    /// The contact was added to the table.
     Entered,
-    /// It is a spare. If somebody in its bucket has been silent for long, that one should be asked.
+    /// The contact was added to the replacement cache. Holds a questionable contact in the same bucket that should be
+    /// pinged, if any.
     Spare(Option<Contact<A>>),
-    /// It is kept out: its id is not of its address, or there are enough of its network.
+    /// The contact was rejected, for example because its id does not match its address or its subnet is at its limit.
     KeptOut,
 }
 
-/// How many contacts a table has, and what is known of them.
+/// Routing table statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
-    /// Answered within [`QUESTIONABLE_AFTER`].
+    /// The number of contacts that responded within [`QUESTIONABLE_AFTER`].
     pub good: usize,
-    /// Have been silent since.
+    /// The number of contacts that have been silent for longer.
     pub questionable: usize,
-    /// Do not answer.
+    /// The number of contacts that repeatedly failed to respond.
     pub bad: usize,
-    /// Wait for a place.
+    /// The number of contacts in the replacement cache.
     pub spares: usize,
-    /// Buckets.
+    /// The number of buckets.
     pub buckets: usize,
 }
 
-/// The contacts of a node in one address family.
+/// A node's routing table for one address family.
 #[derive(Clone, Debug)]
 pub struct Table<A> {
     own: Id,
     entries: Vec<Entry<A>>,
     buckets: Vec<Bucket>,
-    /// Those that have answered and found no place, the last one last.
+    /// The replacement cache: verified contacts that did not fit, newest last.
     spares: Vec<Contact<A>>,
 }
 
 impl<A: Endpoint> Table<A> {
-    /// An empty one.
+    /// Creates an empty table.
     pub fn new(own: Id, now: Nanos) -> Self {
         Table {
             own,
@@ -161,28 +162,28 @@ impl<A: Endpoint> Table<A> {
         }
     }
 
-    /// Contacts in it.
+    /// Returns the number of contacts.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether the table has no contacts.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// All contacts, bucket by bucket.
+    /// Iterates over all contacts, bucket by bucket.
     pub fn contacts(&self) -> impl Iterator<Item = Contact<A>> + '_ {
         self.entries.iter().map(|entry| entry.contact)
     }
 
-    /// Those that are taken for dead.
+    /// Iterates over the bad contacts.
     pub fn bad(&self) -> impl Iterator<Item = Contact<A>> + '_ {
         let bad = self.entries.iter().filter(|entry| entry.is_bad());
         bad.map(|entry| entry.contact)
     }
 
-    /// How it is.
+    /// Returns the table's statistics.
     pub fn health(&self, now: Nanos) -> Health {
         let mut health = Health {
             spares: self.spares.len(),
@@ -213,7 +214,8 @@ impl<A: Endpoint> Table<A> {
         usize::from(start)..usize::from(self.buckets[bucket].end)
     }
 
-    /// The last bucket is split before it holds more than k: until then nobody knows how many buckets there will be.
+    /// Returns a bucket's capacity. The last bucket is limited to k and splits beyond that, since the final number of
+    /// buckets is not yet known.
     fn capacity(&self, bucket: usize, config: &Config) -> usize {
         match bucket + 1 == self.buckets.len() {
             true => config.k,
@@ -228,7 +230,7 @@ impl<A: Endpoint> Table<A> {
         found.map(|place| start + place)
     }
 
-    /// What is known of how long a contact takes to answer.
+    /// Returns the round-trip estimate for a contact.
     pub fn round_trips(&self, contact: &Contact<A>) -> RoundTrips {
         self.position(contact.id)
             .map(|place| &self.entries[place])
@@ -236,8 +238,8 @@ impl<A: Endpoint> Table<A> {
             .map_or(RoundTrips::default(), |entry| entry.trips)
     }
 
-    /// Whether a node of this id, which has not proved its address yet, would be taken in: there is room for it, or it was
-    /// taken for dead.
+    /// Returns whether a node with this id would be added once its address is verified: either there is room for it, or
+    /// its existing entry is bad.
     pub fn has_room_for(&self, id: Id, config: &Config) -> bool {
         if id == self.own {
             return false;
@@ -252,7 +254,7 @@ impl<A: Endpoint> Table<A> {
             || self.entries[range].iter().any(Entry::is_bad)
     }
 
-    /// A contact has answered a query that was sent to its address, after `took`.
+    /// Records that a contact responded to a query sent to its address, with round-trip time `took`.
     pub fn heard(
         &mut self,
         now: Nanos,
@@ -276,13 +278,13 @@ impl<A: Endpoint> Table<A> {
                 self.buckets[bucket].touched = Tick::of(now);
                 return Heard::Known;
             }
-            // Somebody else has the id. While that one lives, it is its own.
+            // Another address has this id, and keeps it unless it has gone bad.
             if !entry.is_bad() {
                 return Heard::KeptOut;
             }
             self.remove(place);
         }
-        // One address is one node: who was there before is there no more.
+        // An address hosts only one node, so remove any previous contact at this address.
         if let Some(place) = self
             .entries
             .iter()
@@ -341,7 +343,7 @@ impl<A: Endpoint> Table<A> {
                 return Heard::Entered;
             }
             self.keep_spare(contact, config);
-            // The one that has been silent for longest, if any has been for too long.
+            // Pick the least recently seen contact, if it is questionable.
             let entries = self.entries[range].iter_mut();
             let silent = entries.min_by_key(|entry| entry.answered);
             let silent = silent
@@ -358,7 +360,7 @@ impl<A: Endpoint> Table<A> {
         self.spares
             .retain(|spare| spare.id != entry.contact.id && spare.address != entry.contact.address);
         if self.entries.len() == self.entries.capacity() {
-            // Little by little: a table stays at the size that it has, and twice the room would stay empty.
+            // Grow in small steps: a table's size is stable, so doubling would waste memory.
             self.entries.reserve_exact(GROWS_BY);
         }
         self.entries.insert(end, entry);
@@ -376,7 +378,7 @@ impl<A: Endpoint> Table<A> {
         }
     }
 
-    /// Splits the last bucket: those of its contacts that share no more bits than its number stay.
+    /// Splits the last bucket. Contacts whose shared prefix length equals its index stay in it.
     fn split(&mut self) {
         let last = self.buckets.len() - 1;
         let range = self.range(last);
@@ -389,7 +391,8 @@ impl<A: Endpoint> Table<A> {
         self.buckets.push(bucket);
     }
 
-    /// Whether there is room for another contact of this one's network in a bucket, and none of its address anywhere.
+    /// Returns whether the bucket has room for another contact from this subnet, and no contact in the table has the
+    /// same IP address.
     fn is_diverse(&self, bucket: usize, address: A, config: &Config) -> bool {
         let Some(network) = network_of(address.into()) else {
             return true;
@@ -413,15 +416,15 @@ impl<A: Endpoint> Table<A> {
         count < config.per_network
     }
 
-    /// Somebody has asked, and that is all that is known of him: the mutant [`Mutant::UnverifiedCounted`] keeps him
-    /// like a spare.
+    /// Adds the unverified sender of a query to the replacement cache, for the planted bug
+    /// [`Mutant::UnverifiedCounted`].
     pub(crate) fn keep_unverified(&mut self, contact: Contact<A>, config: &Config) {
         if contact.id != self.own && self.position(contact.id).is_none() {
             self.keep_spare(contact, config);
         }
     }
 
-    /// Remembers a contact that has no place, the last ones of a bucket first.
+    /// Adds a contact to the replacement cache, which keeps the newest contacts of each bucket.
     fn keep_spare(&mut self, contact: Contact<A>, config: &Config) {
         self.spares
             .retain(|spare| spare.id != contact.id && spare.address != contact.address);
@@ -438,7 +441,8 @@ impl<A: Endpoint> Table<A> {
         self.spares.push(contact);
     }
 
-    /// A contact has not answered. `Some`: a spare that may take its place, once it has answered again.
+    /// Records a failed query to a contact. May return a replacement candidate, which takes the slot once it responds
+    /// again.
     pub fn failed(&mut self, contact: &Contact<A>) -> Option<Contact<A>> {
         self.spares.retain(|spare| spare != contact);
         let place = self.position(contact.id)?;
@@ -459,8 +463,8 @@ impl<A: Endpoint> Table<A> {
         Some(self.spares.remove(last))
     }
 
-    /// The contacts closest to `target`, best first, at most `count`, appended to `out`: those that answer before those
-    /// that do not, which are not told at all unless `with_bad`.
+    /// Appends at most `count` of the contacts closest to `target` to `out`, closest first. Bad contacts are included
+    /// only if `with_bad` is set.
     pub fn closest(
         &self,
         target: Id,
@@ -471,8 +475,8 @@ impl<A: Endpoint> Table<A> {
     ) {
         let begin = out.len();
         let bucket = self.bucket_of(target);
-        // Closest are those of the target's own bucket; then all that share more bits with this node's id than the
-        // target does, equally many with the target; then bucket by bucket those that share fewer.
+        // The target's own bucket is closest. Next are all deeper buckets, whose contacts share equally many bits with
+        // the target, and then the shallower buckets in turn.
         let mut take = |range: std::ops::Range<usize>| {
             let entries = self.entries[range].iter();
             let wanted = entries.filter(|entry| with_bad || !entry.is_bad());
@@ -492,8 +496,7 @@ impl<A: Endpoint> Table<A> {
         out.truncate(begin + count);
     }
 
-    /// A bucket in which nobody has answered for [`REFRESH_AFTER`], by the bits that it shares with the own id: it counts
-    /// as touched from now on.
+    /// Returns the depth of a bucket that has had no response for [`REFRESH_AFTER`], and marks it as refreshed.
     pub fn take_stale(&mut self, now: Nanos, config: &Config) -> Option<u32> {
         let is_stale = |bucket: &Bucket| bucket.touched.age(now) >= REFRESH_AFTER;
         if planted!(config.mutant, OwnBucketRefreshed) {
@@ -508,46 +511,46 @@ impl<A: Endpoint> Table<A> {
         Some(stale as u32)
     }
 
-    /// When the next bucket will be stale.
+    /// Returns the time at which the next bucket becomes stale.
     pub fn stale_at(&self) -> Nanos {
         let touched = self.buckets.iter().map(|bucket| bucket.touched).min();
         let touched = touched.expect("there is a bucket");
-        // A tick is shorter than what it stands for by up to its length.
+        // A tick rounds the time down by up to its own length.
         (u64::from(touched.0) << Tick::BITS) + REFRESH_AFTER
     }
 
-    /// How many bits the last bucket's contacts share with the own id at least.
+    /// Returns the minimum prefix length that the last bucket's contacts share with the node's id.
     pub fn depth(&self) -> u32 {
         self.buckets.len() as u32 - 1
     }
 
-    /// Whether nobody in it answers.
+    /// Returns whether the table has no live contacts.
     pub fn is_deserted(&self) -> bool {
         self.entries.iter().all(Entry::is_bad)
     }
 
-    /// Whether fewer than `k` in it answer.
+    /// Returns whether the table has fewer than `k` live contacts.
     pub fn is_sparse(&self, k: usize) -> bool {
         let alive = self.entries.iter().filter(|entry| !entry.is_bad());
         alive.take(k).count() < k
     }
 
-    /// What must hold whatever happens.
+    /// Checks the table's invariants.
     ///
     /// # Panics
-    /// When it does not.
+    /// Panics if an invariant is violated.
     pub fn check(&self, config: &Config) {
         let mut before = 0;
         for bucket in 0..self.buckets.len() {
             let range = self.range(bucket);
             assert!(
                 range.start == before && range.end >= before,
-                "buckets follow each other"
+                "buckets are not contiguous"
             );
             before = range.end;
             assert!(
                 range.len() <= self.capacity(bucket, config),
-                "a bucket holds {} contacts",
+                "a bucket holds {} contacts, which exceeds its capacity",
                 range.len()
             );
             for entry in &self.entries[range] {
@@ -555,23 +558,23 @@ impl<A: Endpoint> Table<A> {
                 let is_last = bucket + 1 == self.buckets.len();
                 assert!(
                     shared == bucket || (is_last && shared > bucket),
-                    "in its bucket"
+                    "contact is in the wrong bucket"
                 );
-                assert!(entry.contact.id != self.own, "nobody is its own contact");
+                assert!(entry.contact.id != self.own, "table contains the node's own id");
             }
         }
-        assert_eq!(before, self.entries.len(), "buckets cover everything");
+        assert_eq!(before, self.entries.len(), "buckets do not cover all entries");
         for (place, entry) in self.entries.iter().enumerate() {
             let twin = self.entries[..place].iter().any(|other| {
                 other.contact.id == entry.contact.id
                     || other.contact.address == entry.contact.address
             });
-            assert!(!twin, "each contact once");
+            assert!(!twin, "duplicate contact");
         }
-        assert!(self.spares.len() <= MAX_SPARES, "spares are bounded");
+        assert!(self.spares.len() <= MAX_SPARES, "replacement cache exceeds its limit");
     }
 
-    /// Bytes on the heap.
+    /// Returns the heap usage in bytes.
     pub fn heap_bytes(&self) -> usize {
         self.entries.capacity() * size_of::<Entry<A>>()
             + self.buckets.capacity() * size_of::<Bucket>()

@@ -1,5 +1,5 @@
-//! Write tokens (BEP 5, "Queries"): who wants to announce or put something must have asked at the same address before,
-//! so that nobody can store under an address that he does not have.
+//! Write tokens (BEP 5, "Queries"): an announce or put requires a token from an earlier query from the same address,
+//! which prevents writes from spoofed addresses.
 
 use crate::{Id, Nanos, StoreMutant};
 use holdfast_planted::planted;
@@ -8,41 +8,43 @@ use sha2::{Digest, Sha256};
 use std::fmt;
 use std::net::IpAddr;
 
-/// Bytes in a token. To guess one takes 2^63 datagrams on average, of which ten minutes have room for few.
+/// The token size in bytes. Guessing a token takes 2^63 datagrams on average, far more than can be sent in its
+/// ten-minute lifetime.
 pub const TOKEN_LEN: usize = 8;
-/// How long the same tokens are given, in nanoseconds (BEP 5: five minutes). They are taken for as long again.
+/// The token rotation period, in nanoseconds (five minutes in BEP 5). Tokens remain valid for one further period.
 pub const TOKEN_PERIOD: Nanos = 300 * 1_000_000_000;
 
-/// Bytes in a secret.
+/// The secret size in bytes.
 const SECRET_LEN: usize = 16;
 
-/// Gives tokens, and knows them again.
+/// Issues and validates write tokens.
 ///
-/// BEP 5 tells of a secret that changes every five minutes. Here the secret stays, and the number of the period is
-/// hashed with it, which comes to the same, needs neither chance nor a timer, and leaves nothing to be kept.
+/// BEP 5 describes a secret that changes every five minutes. Here the secret is fixed and the period number is hashed
+/// with it, which is equivalent and needs no further randomness, timer or state.
 ///
-/// A token is good for one IP address, from any port, and for one id: that of the torrent or item that was asked for,
-/// which BEP 44 allows and libtorrent does. Whoever wants to fill a node with torrents has to ask for each.
+/// A token is valid for one IP address, on any port, and for one id: that of the queried torrent or item. BEP 44 allows
+/// this and libtorrent does the same. An attacker who wants to fill a node with torrents must therefore query for each
+/// one.
 #[derive(Clone)]
 pub struct Tokens {
     secret: [u8; SECRET_LEN],
 }
 
 impl Tokens {
-    /// With a secret from `rng`. Another secret knows none of the tokens.
+    /// Creates an issuer with a secret from `rng`. Tokens are not valid under any other secret.
     pub fn new(rng: &mut impl Rng) -> Tokens {
         let mut secret = [0; SECRET_LEN];
         rng.fill_bytes(&mut secret);
         Tokens { secret }
     }
 
-    /// The token for a node at `ip` that asked for `id`.
+    /// Returns the token for a node at `ip` that queried `id`.
     pub fn issue(&self, now: Nanos, ip: IpAddr, id: Id) -> [u8; TOKEN_LEN] {
         self.token(now / TOKEN_PERIOD, ip, id)
     }
 
-    /// Whether `token` was given to a node at `ip` for `id`, in this period or the one before. How long it takes says
-    /// nothing about how much of a wrong token is right.
+    /// Returns whether `token` was issued to `ip` for `id` in the current or previous period. The timing does not
+    /// reveal how much of an invalid token is correct.
     pub fn check(
         &self,
         now: Nanos,
@@ -65,13 +67,13 @@ impl Tokens {
         } else {
             period.checked_sub(1)
         };
-        // Eight bytes are compared in one instruction, so neither comparison ends early.
+        // Eight bytes are compared in one instruction, so neither comparison exits early.
         is_of(period) || before.is_some_and(is_of)
     }
 
     fn token(&self, period: u64, ip: IpAddr, id: Id) -> [u8; TOKEN_LEN] {
-        // Everything before the address has a fixed length, and each family has its own: no two inputs are the same.
-        // Nothing can be appended to a hash of which only a part is known.
+        // The input is unambiguous: all fields before the address have a fixed length, and the address length differs
+        // by family. Truncating the hash prevents length extension attacks.
         let hash = Sha256::new()
             .chain_update(self.secret)
             .chain_update(period.to_be_bytes())

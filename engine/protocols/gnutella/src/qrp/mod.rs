@@ -1,4 +1,4 @@
-//! Query routing: tables that tell which words a servent may have, and the messages that carry them.
+//! The Query Routing Protocol (QRP): tables of the keywords that a servent may match, and the messages that carry them.
 
 mod patch;
 mod table;

@@ -1,4 +1,4 @@
-//! The messages RESET and PATCH.
+//! The RESET and PATCH messages.
 
 use super::{MAX_BITS, MIN_BITS, Table, table::set};
 use crate::{Mutant, wire::Deflater};
@@ -7,17 +7,17 @@ use holdfast_planted::planted;
 
 const RESET: u8 = 0;
 const PATCH: u8 = 1;
-/// The value of a slot that is not set, in the tables that we send. A slot that is set has 1.
+/// The value of an unset slot in outgoing tables. A set slot has the value 1.
 const INFINITY: u8 = 2;
-/// The data in one message, unless that would take more than 255 messages.
+/// The data size per message, unless the patch would then need more than 255 messages.
 const PART_BYTES: usize = 4 << 10;
 
-/// The bits that a patch spends on each slot.
+/// The number of bits per slot in a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Width {
-    /// One bit, which flips the slot. Only for peers that offer `QRP1`.
+    /// One bit, which flips the slot. Only for peers that advertise `QRP1`.
     Flips = 1,
-    /// Four bits with a signed difference, which everybody reads.
+    /// A signed four-bit difference, which all servents support.
     Nibbles = 4,
 }
 
@@ -29,12 +29,12 @@ pub fn reset(bits: u8) -> Vec<u8> {
 /// Returns the payloads that turn `old`, or an empty table, into `new`.
 ///
 /// # Panics
-/// The tables differ in size.
+/// Panics if the tables differ in size.
 pub fn patch(old: Option<&Table>, new: &Table, width: Width) -> Vec<Vec<u8>> {
     let after = new.bitmap();
     let mut flips = after.to_vec();
     if let Some(old) = old {
-        assert_eq!(old.bits(), new.bits(), "another size needs a reset");
+        assert_eq!(old.bits(), new.bits(), "changing the table size requires a reset");
         flips
             .iter_mut()
             .zip(&*old.bitmap())
@@ -61,63 +61,64 @@ pub fn patch(old: Option<&Table>, new: &Table, width: Width) -> Vec<Vec<u8>> {
     (1..=count).zip(parts).map(part).collect()
 }
 
-/// The reason why a table cannot be followed.
+/// An error in a peer's QRP table update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
-    /// The message is neither of the two, or too short.
+    /// The message is too short, or is neither RESET nor PATCH.
     #[error("a malformed QRP message")]
     Malformed,
-    /// The size is not allowed.
+    /// The table size is not allowed.
     #[error("a QRP table of {0} slots; expected a power of two from 2^{MIN_BITS} to 2^{MAX_BITS}")]
     Size(u32),
-    /// Nothing could be present.
+    /// The infinity value is 0, so no slot could be set.
     #[error("a QRP table whose infinity is 0")]
     Infinity,
-    /// A patch came first.
+    /// A patch arrived before any reset.
     #[error("a QRP patch before a reset")]
     NoReset,
-    /// A part is missing, or does not fit the others.
+    /// A part is missing or inconsistent with the others.
     #[error("the parts of a QRP patch are out of order")]
     Sequence,
     /// The compressor or the width is unknown.
     #[error("a QRP patch with an unknown compressor or width")]
     Encoding,
-    /// The data are damaged, or for a table of another size.
+    /// The data is corrupt, or is for a table of a different size.
     #[error("a QRP patch that does not cover its table")]
     Coverage,
 }
 
-/// The parts of a patch that have come.
+/// The parts of a patch received so far.
 #[derive(Clone, Debug)]
 struct Partial {
     parts: u8,
-    /// The number of all parts, the compressor and the width.
+    /// The total number of parts, the compressor and the width.
     format: [u8; 3],
     data: Vec<u8>,
 }
 
-/// Follows the table of one peer.
+/// Tracks one peer's QRP table.
 #[derive(Clone, Debug, Default)]
 pub struct Receiver {
     table: Option<Table>,
     /// The size and the infinity of the last reset.
     announced: Option<(u8, u8)>,
-    /// No patch has followed the last reset yet.
+    /// Whether no patch has been applied since the last reset.
     is_reset: bool,
     partial: Option<Box<Partial>>,
 }
 
 impl Receiver {
-    /// The last whole table. It stays in use between a reset and its patch, so that no query is lost in that time.
+    /// Returns the last complete table. It stays in use between a reset and the following patch, so that no query is
+    /// lost in the meantime.
     #[inline]
     pub fn table(&self) -> Option<&Table> {
         self.table.as_ref()
     }
 
-    /// Takes a payload. Returns the bytes of the patch that it completed, if it did.
+    /// Processes a payload. If it completes a patch, returns the patch's uncompressed size in bytes.
     ///
     /// # Errors
-    /// The peer broke the protocol, and its table is unknown from here on.
+    /// Fails if the peer violated the protocol. Its table is unknown from then on.
     pub fn take(
         &mut self,
         payload: &[u8],
@@ -166,7 +167,7 @@ impl Receiver {
             return Err(TableError::Sequence);
         }
         let length = usize::from(width) << (bits - 3);
-        // Data that cannot be compressed grow a little.
+        // Incompressible data grows slightly when compressed.
         if partial.data.len() + data.len() > length + length / 8 + 64 {
             return Err(TableError::Coverage);
         }
@@ -208,8 +209,9 @@ fn inflate(data: &[u8], length: usize) -> Option<Vec<u8>> {
     (status == Status::StreamEnd).then_some(plain)
 }
 
-/// Applies a patch of four or eight bits a slot. Only presence is kept: a slot is cleared by a step from 1 to infinity. A
-/// smaller step leaves it set, which can cost a needless query but never loses one.
+/// Applies a patch with four or eight bits per slot. Only presence is stored: a slot is cleared by a difference that
+/// takes it from 1 to infinity. A smaller difference leaves it set, which can forward a query needlessly but never
+/// drops one.
 fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8, mutant: Option<Mutant>) {
     let has_nibbles = plain.len() == bitmap.len() * 4;
     let mut add = |slot: u32, difference: i8| match difference {

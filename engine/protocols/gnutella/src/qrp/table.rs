@@ -1,28 +1,29 @@
-//! A set of slots.
+//! The QRP table: a set of slots.
 
 use std::borrow::Cow;
 
-/// The smallest table has 2^this slots.
+/// The base-2 logarithm of the minimum slot count.
 pub const MIN_BITS: u8 = 3;
-/// The largest table has 2^this slots.
+/// The base-2 logarithm of the maximum slot count.
 pub const MAX_BITS: u8 = 21;
 
-/// A table of up to 2^this slots may be kept as a list.
+/// The base-2 logarithm of the largest table that may use the sparse representation.
 const SPARSE_BITS: u8 = 17;
 
-/// A table of 2^n slots, each of which is set or not. A word's slot is the highest n bits of its [`hash`](crate::hash).
+/// A table of 2^n one-bit slots. A word's slot is the top n bits of its [`hash`](crate::hash).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     bits: u8,
     slots: Slots,
 }
 
-/// Most leaves set few slots of a large table, and an ultrapeer keeps the tables of all its leaves.
+/// The slot storage. A sparse form saves memory: most leaves set few slots of a large table, and an ultrapeer stores a
+/// table for each leaf.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Slots {
-    /// The low 16 bits of the slots that are set, in order, and the number of those slots below 2^16.
+    /// The low 16 bits of each set slot, in slot order, and the number of set slots below 2^16.
     Sparse(Box<[u16]>, usize),
-    /// A bit for each slot, the first slot in the highest bit.
+    /// One bit per slot, most significant bit first.
     Dense(Box<[u8]>),
 }
 
@@ -31,8 +32,8 @@ pub(super) fn set(bitmap: &mut [u8], slot: u32) {
     bitmap[slot as usize / 8] |= 0x80 >> (slot % 8);
 }
 
-/// Looks for a number of `bits` bits in a sorted list. Slots are spread evenly, so a look near the expected place saves most
-/// cache misses of a binary search.
+/// Searches a sorted list for a `bits`-bit number. Slots are uniformly distributed, so probing near the interpolated
+/// position avoids most cache misses of a binary search.
 #[inline]
 fn is_among(sorted: &[u16], number: u16, bits: u8) -> bool {
     const NEAR: usize = 32;
@@ -49,7 +50,7 @@ fn is_among(sorted: &[u16], number: u16, bits: u8) -> bool {
     part.binary_search(&number).is_ok()
 }
 
-/// Returns the slots that a bitmap sets.
+/// Returns the slots that are set in a bitmap.
 fn slots_of(bitmap: &[u8]) -> impl Iterator<Item = u32> {
     words_of(bitmap)
         .zip((0..).step_by(64))
@@ -70,14 +71,14 @@ fn words_of(bitmap: &[u8]) -> impl Iterator<Item = u64> {
 }
 
 impl Table {
-    /// A table of 2^`bits` slots with these hashes.
+    /// Creates a table of 2^`bits` slots containing `hashes`.
     ///
     /// # Panics
-    /// `bits` is less than [`MIN_BITS`] or more than [`MAX_BITS`].
+    /// Panics if `bits` is less than [`MIN_BITS`] or greater than [`MAX_BITS`].
     pub fn new(bits: u8, hashes: impl IntoIterator<Item = u32>) -> Table {
         assert!(
             (MIN_BITS..=MAX_BITS).contains(&bits),
-            "a table of 2^{bits} slots"
+            "invalid table size: 2^{bits} slots"
         );
         let mut bitmap = vec![0; 1 << (bits - 3)];
         for hash in hashes {
@@ -126,12 +127,12 @@ impl Table {
         }
     }
 
-    /// The table has 2^this slots.
+    /// Returns the base-2 logarithm of the slot count.
     pub fn bits(&self) -> u8 {
         self.bits
     }
 
-    /// Whether the slot of this hash is set.
+    /// Returns whether the slot for `hash` is set.
     #[inline]
     pub fn has(&self, hash: u32) -> bool {
         let slot = hash >> (32 - self.bits);
@@ -148,8 +149,8 @@ impl Table {
         }
     }
 
-    /// Reads the memory that [`has`](Table::has) will need. Nothing depends on the value, so the processor waits for many tables
-    /// at once.
+    /// Prefetches the memory that [`has`](Table::has) will read. Nothing depends on the value, so the CPU can overlap
+    /// the loads for many tables.
     #[inline]
     pub(crate) fn touch(&self, hash: u32) -> u16 {
         match &self.slots {
@@ -172,7 +173,7 @@ impl Table {
         sparse.iter().enumerate().map(whole).chain(slots_of(dense))
     }
 
-    /// The share of the slots that are set.
+    /// Returns the fraction of slots that are set.
     pub fn fill(&self) -> f64 {
         let count = match &self.slots {
             Slots::Sparse(slots, _) => slots.len() as u32,
@@ -181,7 +182,7 @@ impl Table {
         f64::from(count) / f64::from(1 << self.bits)
     }
 
-    /// Returns a table of this size that has every hash that this table or one of the others has.
+    /// Returns the union of this table and `others`, at this table's size.
     #[must_use]
     pub fn with<'a>(self, others: impl IntoIterator<Item = &'a Table>) -> Table {
         let (bits, mut bitmap) = (self.bits, self.into_bitmap());

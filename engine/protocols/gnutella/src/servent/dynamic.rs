@@ -1,6 +1,7 @@
-//! Dynamic querying: an ultrapeer widens a search step by step, by as much as the results so far suggest.
+//! Dynamic querying: an ultrapeer widens a search step by step, sizing each step from the results so far.
 //!
-//! The *reach* of a search is the number of ultrapeers that its copies would meet if none met one twice.
+//! The *reach* of a search is its theoretical horizon: the number of ultrapeers that its copies would visit if none
+//! overlapped.
 
 use super::{Servent, USUAL_RESULTS, link::Link, queries::Asked, tally::Tally, vendor::Progress};
 use crate::{
@@ -11,51 +12,52 @@ use holdfast_planted::planted;
 use rand::seq::SliceRandom;
 use std::cmp::Reverse;
 
-/// The most searches that an ultrapeer runs for all its leaves, and for one.
+/// The maximum number of concurrent searches that an ultrapeer runs for all leaves, and for one leaf.
 const MAX_DYNAMIC: usize = 1_024;
 const MAX_OF_LEAF: usize = 2 * super::MAX_SEARCHES;
-/// One copy of a query may reach at most so many ultrapeers. That makes the TTL 3 where they have 32 neighbours.
+/// The maximum reach of one copy of a query. This limits the TTL to 3 when ultrapeers have 32 neighbours.
 const MAX_COPY_REACH: u64 = 2_000;
-/// The most neighbours that get the probe.
+/// The maximum number of neighbours that receive the probe query.
 const PROBED: usize = 8;
-/// A step multiplies the reach by at most so much: with results, and without.
+/// The maximum factor by which one step multiplies the reach, with and without results so far.
 const GROWTH: u64 = 4;
 const BLIND_GROWTH: u64 = 8;
-/// A search that has reached so far is taken to have seen its whole network.
+/// The reach at which a search is assumed to have covered its whole network.
 pub(super) const WIDE_REACH: u64 = 1_000;
-/// A search stops when its reach is so many times the estimated number of ultrapeers. Ultrapeers cluster by age, so
-/// copies overlap more than by chance, and the estimate is too low.
+/// A search stops when its reach is this multiple of the estimated number of ultrapeers. Ultrapeers cluster by age, so
+/// copies overlap more than in a random graph and the estimate is too low.
 const COVERINGS: u64 = 10;
-/// The oldest ultrapeers see little but each other, and estimate lowest. So no search for a rare file stops before this reach.
+/// The minimum reach of a search for a rare file. The oldest ultrapeers are connected mostly to each other, so they
+/// underestimate the network size the most.
 const LEAST_REACH: u64 = 3_900;
-/// The time for one hop there and back: beyond the slowest link's round trip, and at most. Other servents hold messages back for
-/// up to a second to fill packets, so they get the most.
+/// The round-trip allowance per hop: the margin added to the slowest link's round-trip time, and the maximum.
+/// Third-party servents delay messages by up to a second to fill packets, so they get the maximum.
 const HOP_MARGIN: Nanos = SECOND / 4;
 const LONGEST_HOP: Nanos = 6 * SECOND / 5;
-/// The longest time between two steps.
+/// The maximum interval between two steps.
 pub(super) const LONGEST_STEP: Nanos = LONGEST_HOP * 5;
 
-/// One search of an ultrapeer.
+/// A dynamic query running on an ultrapeer.
 #[derive(Debug)]
 pub(super) struct Dynamic {
-    /// The header of the copies, apart from their TTL.
+    /// The header shared by all copies, except for the TTL.
     pub header: Header,
     payload: Vec<u8>,
     pub keywords: Keywords,
-    /// The leaf; `None` for the ultrapeer's own search.
+    /// The requesting leaf, or `None` for the ultrapeer's own search.
     pub asker: Option<LinkId>,
     pub tally: Tally,
-    /// The neighbours that have a copy, and its TTL.
+    /// The neighbours that were sent a copy, each with the copy's TTL.
     asked: Vec<(LinkId, u8)>,
     has_probed: bool,
     reach: u64,
-    /// The reach and the count of results before the last step.
+    /// The reach and the result count before the last step.
     before: (u64, usize),
     step_at: Nanos,
     deadline: Nanos,
 }
 
-/// The reach of one copy with this TTL, where each ultrapeer has `degree` neighbours.
+/// Returns the reach of one copy with this TTL if every ultrapeer has `degree` neighbours.
 fn reach_of(degree: u64, ttl: u8) -> u64 {
     (0..ttl).fold(0, |reach: u64, _| {
         reach.saturating_mul(degree - 1).saturating_add(1)
@@ -70,7 +72,7 @@ impl Dynamic {
             .map_or(0, |(_, ttl)| *ttl)
     }
 
-    /// The reach that the next step should add.
+    /// Returns the reach that the next step should add.
     fn more_reach(&self) -> u64 {
         let (found, wanted) = (self.tally.counted as u64, self.tally.wanted as u64);
         match (wanted.saturating_sub(found) * self.reach).checked_div(found) {
@@ -82,8 +84,8 @@ impl Dynamic {
         }
     }
 
-    /// True if the last step found at least a third as much for its reach as those before. The network is then larger than it
-    /// seems.
+    /// Returns whether the last step yielded at least a third as many results per unit of reach as the earlier steps.
+    /// If so, the network is larger than estimated.
     fn is_yielding(&self) -> bool {
         let (reach, counted) = self.before;
         let new = (self.tally.counted - counted) as u64;
@@ -92,7 +94,8 @@ impl Dynamic {
 }
 
 impl Servent {
-    /// The number of neighbours that an ultrapeer can have. It is less than configured in a network with few hosts.
+    /// Returns the expected number of neighbours per ultrapeer. In a network with few hosts, it is lower than the
+    /// configured number.
     fn usual_degree(&self) -> u64 {
         self.hosts
             .len()
@@ -101,7 +104,7 @@ impl Servent {
             .max(2) as u64
     }
 
-    /// The highest TTL that it gives a query or lets pass at present.
+    /// Returns the current maximum TTL for originated and relayed queries.
     pub fn deepest_ttl(&self) -> u8 {
         if self.config.strategy == crate::Strategy::Flooding {
             return MAX_LIFE;
@@ -120,7 +123,8 @@ impl Servent {
         self.dynamic.len() < MAX_DYNAMIC && of_leaf.count() < MAX_OF_LEAF
     }
 
-    /// Begins to spread the query of a leaf, or our own. Our files gave `own` results, and those of leaves are `hops` away.
+    /// Starts propagating a leaf's query or a local one. `own` is the number of results from local files, and `hops` is
+    /// the number of hops to wait for results from leaves.
     pub(super) fn spread(
         &mut self,
         turn: &mut Turn<'_>,
@@ -178,7 +182,7 @@ impl Servent {
         }
     }
 
-    /// Makes the steps that are due.
+    /// Runs the steps that are due.
     pub(super) fn advance_dynamic(&mut self, turn: &mut Turn<'_>) {
         for mut query in std::mem::take(&mut self.dynamic) {
             if query.step_at <= turn.now {
@@ -193,7 +197,7 @@ impl Servent {
         }
     }
 
-    /// Ends a search at once if it has enough, so that its asker need not wait for the next step.
+    /// Ends a search immediately if it has enough results, so that the requester need not wait for the next step.
     pub(super) fn check_dynamic(&mut self, turn: &mut Turn<'_>, id: Guid) {
         let place = self
             .dynamic
@@ -226,7 +230,7 @@ impl Servent {
         }
     }
 
-    /// Sends the next copies and sets the time of the next step, or returns the reason why the search is over.
+    /// Sends the next copies and schedules the next step, or returns the reason why the search ended.
     fn step(&mut self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Option<Ending> {
         if self.is_satisfied(query) {
             return Some(Ending::Enough);
@@ -271,7 +275,7 @@ impl Servent {
         None
     }
 
-    /// Chooses some neighbours whose tables have the words. That is enough for most popular queries.
+    /// Chooses a few neighbours whose QRP tables match the keywords. This probe satisfies most popular queries.
     fn probe(&self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Vec<(LinkId, u8)> {
         let may_answer = |link: &&Link| {
             !self.config.strategy.is_routed() || link.may_answer(&query.keywords) != Some(false)
@@ -283,15 +287,15 @@ impl Servent {
         };
         let mut chosen: Vec<(LinkId, u8)> =
             all().filter(may_answer).map(|link| (link.id, 1)).collect();
-        // Those whose tables say no count as asked, in the same share.
+        // Neighbours whose tables do not match count towards the reach in the same proportion.
         query.reach += (all().count() * PROBED / chosen.len().max(PROBED)) as u64;
         chosen.shuffle(turn.rng);
         chosen.truncate(PROBED);
         chosen
     }
 
-    /// Chooses the lowest TTL that brings the search a good way towards `goal`, and as many neighbours as that takes. Many shallow
-    /// copies overlap less than one deep copy.
+    /// Chooses the lowest TTL that makes substantial progress towards `goal`, and as many neighbours as needed. Many
+    /// low-TTL copies overlap less than one high-TTL copy.
     fn widen(&self, turn: &mut Turn<'_>, query: &mut Dynamic, goal: u64) -> Vec<(LinkId, u8)> {
         let (needed, deepest, usual) = (
             goal.saturating_sub(query.reach).max(query.reach / 2),
@@ -315,7 +319,8 @@ impl Servent {
             offers = self.links.of(Role::Ultrapeer).filter_map(offer).collect();
             let gain =
                 |offers: &[(LinkId, u8, u64)]| offers.iter().map(|(_, _, gain)| gain).sum::<u64>();
-            // A neighbour that takes no probes can be asked only once, so half of those are kept for later steps.
+            // A neighbour without probe support can be queried only once, so half of those are reserved for later
+            // steps.
             if ttl < deepest && gain(&offers) < 2 * needed {
                 offers.retain(|(id, _, _)| {
                     self.links
@@ -328,7 +333,7 @@ impl Servent {
             }
         }
         offers.shuffle(turn.rng);
-        // Shallow copies go to any neighbour, so that popular searches spread their load.
+        // Low-TTL copies go to random neighbours, which spreads the load of popular searches.
         let novelty = |link, ttl| if ttl > 2 { self.novelty(link) } else { 0 };
         offers.sort_by_cached_key(|(link, ttl, _)| {
             (query.ttl_of(*link), Reverse(novelty(*link, *ttl)))

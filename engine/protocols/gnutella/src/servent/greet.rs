@@ -1,4 +1,4 @@
-//! The handshake: who becomes a neighbour, and what both sides agree on.
+//! The handshake: peer admission and capability negotiation.
 
 use super::{
     Fault, Servent,
@@ -18,20 +18,20 @@ use std::{fmt::Write, net::SocketAddrV4};
 
 const CONNECT: &str = "GNUTELLA CONNECT/";
 const OK: &str = "GNUTELLA/0.6 200 OK\r\n";
-/// The most callers whose handshake is under way.
+/// The maximum number of incoming handshakes in progress.
 const MAX_CALLERS: usize = 128;
-/// The most links to one public address.
+/// The maximum number of links per public IP address.
 const MAX_LINKS_OF_ADDRESS: usize = 8;
-/// The most hosts that a handshake names, and the most that are taken from one.
+/// The maximum number of hosts advertised in a handshake, and accepted from one.
 const NAMED_HOSTS: usize = 10;
 const TAKEN_HOSTS: usize = 20;
-/// The neighbours that a full ultrapeer drops for newcomers.
+/// The rate at which a full ultrapeer may evict neighbours to admit new peers.
 const EVICTIONS: Rate = Rate {
     every: 15 * SECOND,
     burst: 4,
 };
 
-/// Reads what a peer says of itself.
+/// Parses a peer's capabilities from its handshake headers.
 fn peer_of(head: &Head, config: &Config) -> Peer {
     let number = |name| head.get(name)?.parse::<u16>().ok();
     let usual = Peer::default();
@@ -65,7 +65,7 @@ fn peer_of(head: &Head, config: &Config) -> Peer {
     }
 }
 
-/// Returns the address at which a caller listens. Only its port is believed, unless it is on this machine.
+/// Returns the listen address of an incoming peer. Only the advertised port is trusted, unless the peer is on loopback.
 fn listen_address(head: &Head, remote: SocketAddrV4) -> Option<SocketAddrV4> {
     let told = ["Listen-IP", "Node", "X-My-Address"]
         .iter()
@@ -79,7 +79,7 @@ fn listen_address(head: &Head, remote: SocketAddrV4) -> Option<SocketAddrV4> {
 }
 
 impl Servent {
-    /// Takes a connection from `remote`. The driver closes it if there is no link for it.
+    /// Accepts a connection from `remote`. If this returns `None`, the driver closes the connection.
     pub fn accepted(&mut self, turn: &mut Turn<'_>, remote: SocketAddrV4) -> Option<LinkId> {
         let callers = self
             .links
@@ -101,7 +101,7 @@ impl Servent {
         self.links.add(turn.now, remote, Stage::Called)
     }
 
-    /// Learns that a call has gone through.
+    /// Notifies the servent that an outgoing connection was established.
     pub fn connected(&mut self, turn: &mut Turn<'_>, id: LinkId) {
         let Some(link) = self
             .links
@@ -165,7 +165,7 @@ impl Servent {
         }
         if head.status() != Some(200) {
             let said = head.line.split_once(' ').map_or("", |(_, said)| said);
-            self.close(turn, id, &format!("the peer refused: {}", printable(said)));
+            self.close(turn, id, &format!("the peer rejected the handshake: {}", printable(said)));
             return Ok(());
         }
         let reader = match head.get("Content-Encoding") {
@@ -211,7 +211,7 @@ impl Servent {
         Ok(())
     }
 
-    /// Notes who the peer is, and decides whether there is room for it.
+    /// Records the peer's identity and decides whether to admit it.
     fn meet(&mut self, turn: &Turn<'_>, id: LinkId, head: &Head) -> Result<(), Fault> {
         let peer = peer_of(head, &self.config);
         let Some(link) = self.links.get_mut(id) else {
@@ -224,7 +224,7 @@ impl Servent {
         if peer_id == Some(self.id) {
             return refusal("this node has called itself");
         }
-        // Of two that call each other at once, the one with the lower id gets through.
+        // If two servents connect to each other simultaneously, the connection from the lower id wins.
         let yields = peer_id.is_some_and(|peer| peer < self.id);
         let is_twin = |other: &super::link::Link| match other.stage {
             Stage::Open | Stage::Answered if peer_id.is_some() => {
@@ -264,8 +264,8 @@ impl Servent {
         }
     }
 
-    /// Returns the neighbours that may have to give way to `newcomer`. Without that, a growing network would be a chain of
-    /// full clusters. The older half stays, so that strangers cannot take all places.
+    /// Returns the neighbours that may be evicted in favour of `newcomer`. Without eviction, a growing network would
+    /// become a chain of full clusters. The older half is protected, so that untrusted peers cannot take every slot.
     fn evictable(&self, newcomer: LinkId) -> Vec<LinkId> {
         let younger = self
             .links
@@ -276,7 +276,7 @@ impl Servent {
         learned.map(|link| link.id).collect()
     }
 
-    /// Begins to compress if the peer can read that. Returns the header that says so.
+    /// Enables compression if the peer accepts it, and returns the header that announces it.
     fn agree_on_compression(&mut self, id: LinkId, head: &Head) -> &'static str {
         let is_agreed = self.config.compresses && head.lists("Accept-Encoding", "deflate");
         match self.links.get_mut(id).filter(|_| is_agreed) {
@@ -290,7 +290,7 @@ impl Servent {
         let Some(link) = self.links.get_mut(id) else {
             return;
         };
-        // A caller may decide to be a leaf after it has seen our answer.
+        // The initiator may switch to the leaf role after reading our response.
         if link.stage == Stage::Answered
             && link.peer.role == Role::Ultrapeer
             && last.lists("X-Ultrapeer", "false")
@@ -347,7 +347,7 @@ impl Servent {
         );
     }
 
-    /// Returns the headers of a greeting and of its answer.
+    /// Returns the headers for a handshake request or response.
     fn headers(&self, turn: &mut Turn<'_>, id: LinkId) -> String {
         let config = &self.config;
         let mut text = format!(
@@ -379,7 +379,7 @@ impl Servent {
         text + &self.hosts_to_try(turn, id)
     }
 
-    /// Returns the header that names some of our ultrapeers, without those that the peer could not reach.
+    /// Returns the header that lists some of our ultrapeers, omitting those that the peer could not reach.
     fn hosts_to_try(&self, turn: &mut Turn<'_>, id: LinkId) -> String {
         let Some(asker) = self.links.get(id) else {
             return String::new();
@@ -398,14 +398,14 @@ impl Servent {
         }
     }
 
-    /// Ends a handshake, and tells the peer why if it is our turn to speak.
+    /// Aborts a handshake, and sends the reason if the peer is waiting for our response.
     fn refuse(&mut self, turn: &mut Turn<'_>, id: LinkId, Fault(code, text): Fault) {
         if self
             .links
             .get(id)
             .is_some_and(|link| matches!(link.stage, Stage::Called | Stage::Greeted))
         {
-            // Bytes that are no greeting get a short answer.
+            // Only a 503 lists other hosts; an invalid request gets a short response.
             let hosts = if code == 503 {
                 self.hosts_to_try(turn, id)
             } else {

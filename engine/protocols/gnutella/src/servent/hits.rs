@@ -1,4 +1,4 @@
-//! Hits go back along the way of their query, and pushes along the way of a hit.
+//! Reverse-path routing: hits follow the path of their query, and pushes follow the path of a hit.
 
 use super::{Dropped, Servent, queries::Route};
 use crate::{
@@ -10,9 +10,9 @@ use crate::{
 use holdfast_planted::planted;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-/// The most results of one query that go back on a link.
+/// The maximum number of results routed back on a link for one query.
 pub(super) const MAX_RESULTS: u16 = 1_000;
-/// The pushes that are taken from one link, and the calls that they make us place.
+/// The rate limits on pushes from one link, and on the outgoing connections that pushes trigger.
 const PUSHES: Rate = Rate {
     every: SECOND / 10,
     burst: 50,
@@ -21,7 +21,7 @@ const CALL_BACKS: Rate = Rate {
     every: SECOND,
     burst: 20,
 };
-/// The longest push that is passed on.
+/// The maximum size of a forwarded push.
 const MAX_PUSH_BYTES: usize = 256;
 
 impl Servent {
@@ -35,7 +35,8 @@ impl Servent {
         let hit = QueryHit::read(payload)?;
         let link = self.links.get(from).ok_or(Dropped::Rejected)?;
         let (sender, named) = (*link.remote.ip(), *hit.address.ip());
-        // A leaf speaks for itself alone. A foreign address would send downloaders to a victim, or multiply a spammer.
+        // A leaf may only send its own hits. A forged address could direct downloaders to a victim, or let a spammer
+        // pose as many hosts.
         let is_public = |ip| Scope::of(ip) == Some(Scope::World);
         let is_forged =
             header.hops > 0 || (named != sender && is_public(named) && is_public(sender));
@@ -68,14 +69,16 @@ impl Servent {
             }
         }
         route.results += hit.files.len() as u16;
-        // The newest way is the most likely to work. Only a leaf of ours keeps its pushes against a stranger who uses its id.
+        // The newest route is the most likely to work. A route to one of our own leaves is kept, so that a peer
+        // spoofing its id cannot divert its pushes.
         let known = self.push_routes.get(hit.servent).copied();
         let way = known
             .filter(|known| self.links.leaves.contains(known))
             .unwrap_or(from);
         self.push_routes.put(turn.now, hit.servent, way);
         match back {
-            // A neighbour on our own site would take a stranger's private address for one that we vouch for.
+            // A neighbour on our local network would trust a private address relayed by us, although it came from an
+            // untrusted peer.
             Some(back)
                 if !may_call(sender, hit.address)
                     && self
@@ -95,7 +98,7 @@ impl Servent {
         Ok(())
     }
 
-    /// Sends a hit or a push one hop on. The last hop to a leaf is free.
+    /// Forwards a hit or a push by one hop. The last hop to a leaf is allowed even if the TTL has expired.
     fn pass_on(
         &mut self,
         turn: &mut Turn<'_>,
@@ -112,8 +115,8 @@ impl Servent {
         Ok(())
     }
 
-    /// Asks a firewalled servent to call us and offer its file `index`. Returns false if no hit of the last ten minutes left a way
-    /// to it, or if we are firewalled, too.
+    /// Sends a push, requesting that a firewalled servent connect to us and offer file `index`. Returns false if no hit
+    /// in the last ten minutes established a route to it, or if this servent is also firewalled.
     pub fn push(&mut self, turn: &mut Turn<'_>, servent: Guid, index: u32) -> bool {
         let Some(to) = self
             .push_routes
@@ -154,7 +157,7 @@ impl Servent {
         if !link.budgets.pushes.take(turn.now, PUSHES, 1) {
             return Err(Dropped::Throttled);
         }
-        // Relays check, too: the servent at the end trusts an ultrapeer of its own site.
+        // Relays validate the address too, because the target servent trusts an ultrapeer on its local network.
         if payload.len() > MAX_PUSH_BYTES || !may_call(*link.remote.ip(), push.address) {
             return Err(Dropped::Rejected);
         }

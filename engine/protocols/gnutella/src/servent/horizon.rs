@@ -1,35 +1,36 @@
-//! An estimate of the number of ultrapeers, from the neighbours of our neighbours.
+//! Estimates the number of ultrapeers from the neighbour lists of adjacent ultrapeers.
 //!
-//! The protocol lets a search for a rare file go on until every neighbour has a copy with the highest TTL. In a network of a few
-//! hundred ultrapeers, each then gets the query dozens of times. So Holdfast ultrapeers tell each other their neighbours. The
-//! overlap of these lists shows how large the network is, and a search stops when it has covered that several times.
+//! In the standard protocol, a search for a rare file continues until every neighbour has received a copy with the
+//! maximum TTL. In a network of a few hundred ultrapeers, each then receives the query dozens of times. Holdfast
+//! ultrapeers therefore exchange neighbour lists. The overlap between the lists indicates the network size, and a
+//! search stops once its reach is several times that size.
 
 use super::{Servent, vendor::NEIGHBOURS};
 use crate::{Guid, LinkId, Nanos, Role, Turn};
 use std::net::SocketAddrV4;
 
-/// The most neighbours that are taken from one list.
+/// The maximum number of neighbours accepted from one list.
 const MAX_LISTED: usize = 256;
-/// The bytes of one address in a list.
+/// The size of one address in a list, in bytes.
 const ADDRESS_BYTES: usize = 6;
 
 type Address = [u8; ADDRESS_BYTES];
 
-/// The last list of one neighbour.
+/// The latest list received from one neighbour.
 #[derive(Debug)]
 struct List {
     of: LinkId,
     addresses: Box<[Address]>,
-    /// The number of addresses that no other list had when the estimate was made.
+    /// The number of addresses that appeared in no other list when the estimate was computed.
     unshared: usize,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Horizon {
     lists: Vec<List>,
-    /// The estimate, unless a list has changed since it was made.
+    /// The cached estimate, or `None` if a list has changed since it was computed.
     estimate: Option<u64>,
-    /// Our own list has changed since we sent it.
+    /// Whether our own list has changed since it was last sent.
     has_changed: bool,
     send_at: Nanos,
 }
@@ -39,8 +40,8 @@ fn packed(address: SocketAddrV4) -> Address {
     [a, b, c, d, low, high]
 }
 
-/// Estimates a population from a sorted sample with repeats, by Chao's formula (1987): the more members are seen once and the fewer
-/// twice, the more are unseen.
+/// Estimates a population size from a sorted sample with repeats, using Chao's estimator (1987): many members seen once
+/// and few seen twice imply many unseen members.
 fn population(sample: &[Address]) -> u64 {
     let (mut seen, mut once, mut twice) = (0, 0_u64, 0);
     for repeats in sample.chunk_by(|one, other| one == other) {
@@ -52,7 +53,7 @@ fn population(sample: &[Address]) -> u64 {
 }
 
 impl Servent {
-    /// Notes that a link between two ultrapeers has opened or ended.
+    /// Records that a link to another ultrapeer has opened or closed.
     pub(super) fn on_neighbour_changed(&mut self, turn: &Turn<'_>, link: LinkId) {
         self.horizon.lists.retain(|list| list.of != link);
         (self.horizon.has_changed, self.horizon.estimate) = (true, None);
@@ -78,7 +79,7 @@ impl Servent {
         }
     }
 
-    /// Sends our list if it has changed, at most once in the period of tables.
+    /// Sends our neighbour list if it has changed, at most once per `table_period`.
     pub(super) fn publish_neighbours(&mut self, turn: &mut Turn<'_>) {
         if !self.horizon.has_changed {
             return;
@@ -101,7 +102,8 @@ impl Servent {
         }
     }
 
-    /// The estimate; `None` unless three quarters of the neighbours have sent their lists.
+    /// Returns the estimated number of ultrapeers, or `None` until three quarters of the neighbours have sent their
+    /// lists.
     pub(super) fn network_size(&mut self) -> Option<u64> {
         let Horizon {
             lists, estimate, ..
@@ -126,8 +128,8 @@ impl Servent {
         }))
     }
 
-    /// The number of ultrapeers that only this neighbour leads to in one hop. Old ultrapeers mostly know each other, so a deep
-    /// copy finds the most new ones where this number is high.
+    /// Returns the number of ultrapeers that are adjacent to this neighbour and to no other. Old ultrapeers are mostly
+    /// connected to each other, so a high-TTL copy reaches the most new ultrapeers where this number is high.
     pub(super) fn novelty(&self, neighbour: LinkId) -> usize {
         self.horizon
             .lists

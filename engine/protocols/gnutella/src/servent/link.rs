@@ -1,4 +1,4 @@
-//! One connection and the things known of its peer.
+//! Per-connection state.
 
 use crate::{
     Config, Counts, Guid, Keywords, LinkId, MAX_LINKS, Mutant, Nanos, Role, Turn,
@@ -10,21 +10,21 @@ use flate2::FlushCompress;
 use holdfast_planted::planted;
 use std::net::SocketAddrV4;
 
-/// The progress of a connection.
+/// The handshake stage of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// The driver is calling.
+    /// The driver is connecting.
     Calling,
-    /// We have greeted, and wait for the answer.
+    /// We sent the handshake request and are waiting for the response.
     Greeted,
-    /// The peer has called, and we wait for its greeting.
+    /// The peer connected and we are waiting for its handshake request.
     Called,
-    /// We have answered, and wait for the confirmation.
+    /// We sent the response and are waiting for the confirmation.
     Answered,
     Open,
 }
 
-/// The things that a peer said of itself in the handshake.
+/// The properties that a peer advertised in the handshake.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub role: Role,
@@ -32,17 +32,17 @@ pub(super) struct Peer {
     pub agent: Box<str>,
     pub degree: u16,
     pub max_ttl: u8,
-    /// The width of the patches that it takes, if it takes tables.
+    /// The patch width that the peer accepts, or `None` if it does not accept QRP tables.
     pub table_width: Option<Width>,
-    /// It passes a query on again that comes with a higher TTL.
+    /// Whether the peer forwards a repeated query that has a higher TTL.
     pub takes_probes: bool,
     pub takes_vendor_messages: bool,
-    /// It has the extensions of Holdfast, and so have we.
+    /// Whether both sides support the Holdfast extensions.
     pub is_kin: bool,
 }
 
 impl Default for Peer {
-    /// A servent from before ultrapeers: it relays, and has few neighbours.
+    /// Returns the properties of a legacy servent that predates ultrapeers: it relays and has few neighbours.
     fn default() -> Peer {
         Peer {
             role: Role::Ultrapeer,
@@ -63,23 +63,23 @@ pub(super) struct Link {
     pub id: LinkId,
     pub stage: Stage,
     pub is_incoming: bool,
-    /// The far end of the connection.
+    /// The remote address of the connection.
     pub remote: SocketAddrV4,
-    /// The address at which the peer listens.
+    /// The peer's listen address.
     pub listen: Option<SocketAddrV4>,
     pub peer: Peer,
     pub since: Nanos,
     pub heard: Nanos,
-    /// The round trip of the handshake; before its end, the moment at which that began.
+    /// The handshake's round-trip time. Until the handshake completes, the start time of that round trip.
     pub round_trip: Nanos,
-    /// The beginning of a part of the handshake.
+    /// The buffered prefix of an incomplete handshake message.
     pub head: Vec<u8>,
     pub reader: Reader,
     pub deflater: Option<Box<Deflater>>,
     pub table: Receiver,
-    /// Our last ping, and the number of pongs that may still answer it.
+    /// The id of our last ping, and the number of pongs still accepted for it.
     pub ping: (Guid, u8),
-    /// The moment at which we last pinged it because it was silent.
+    /// The time of the last keepalive ping.
     pub probed: Nanos,
     pub budgets: Budgets,
     pub received: u64,
@@ -90,11 +90,11 @@ pub(super) struct Link {
 pub(super) struct Budgets {
     pub input: Bucket,
     pub output: Bucket,
-    /// By the classes of [`Config::relayed_queries`]. A leaf uses the first.
+    /// One bucket per class of [`Config::relayed_queries`]. A leaf uses the first.
     pub queries: [Bucket; 3],
     pub pings: Bucket,
     pub pushes: Bucket,
-    /// Messages that a decent peer would not send.
+    /// The allowance for messages that a well-behaved peer would not send.
     pub faults: Bucket,
 }
 
@@ -103,7 +103,7 @@ impl Link {
         self.listen.unwrap_or(self.remote)
     }
 
-    /// Whether the peer's table lets a query pass; `None` without a table.
+    /// Returns whether the peer's QRP table matches a query, or `None` if there is no table.
     #[inline]
     pub fn may_answer(&self, keywords: &Keywords) -> Option<bool> {
         let table = self.table.table()?;
@@ -127,7 +127,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Adds a link that is [`Stage::Calling`] or [`Stage::Called`].
+    /// Adds a link in stage [`Stage::Calling`] or [`Stage::Called`].
     pub fn add(&mut self, now: Nanos, remote: SocketAddrV4, stage: Stage) -> Option<LinkId> {
         let slot = self
             .slots
@@ -204,7 +204,7 @@ impl Links {
         ids.iter().filter_map(|id| self.get(*id))
     }
 
-    /// Brings the tables of these peers into the processor's cache. Most of the time of a query goes into waiting for them.
+    /// Prefetches these peers' QRP tables into the CPU cache. Cache misses on them dominate the cost of a query.
     pub fn touch_tables(&self, role: Role, keywords: &Keywords) {
         let (hash, tables) = (
             keywords.first_hash(),
@@ -213,7 +213,8 @@ impl Links {
         std::hint::black_box(tables.fold(0, |all, table| all ^ table.touch(hash)));
     }
 
-    /// Sends a message, unless the link is gone or its budget is used up. Tables, pings and byes have limits of their own.
+    /// Sends a message, unless the link is closed or over its rate limit. QRP, Ping and Bye messages are limited
+    /// separately.
     #[inline]
     pub fn send(
         &mut self,
@@ -228,7 +229,7 @@ impl Links {
         };
         let rate = match header.kind {
             kind::TABLE | kind::PING | kind::BYE => None,
-            // A hit has already cost the network its query, so queries give way first.
+            // The network has already paid for the query behind a hit, so queries are dropped first.
             kind::QUERY => Some(Rate {
                 burst: config.output.burst / 2,
                 ..config.output

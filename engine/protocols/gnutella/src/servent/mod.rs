@@ -1,4 +1,4 @@
-//! One node: its state, and the calls of its driver.
+//! The servent's state and the methods that its driver calls.
 
 mod dynamic;
 mod greet;
@@ -32,19 +32,19 @@ use std::{
     sync::Arc,
 };
 
-/// The least time for which the route of a query is kept, and that of a push.
+/// The minimum retention time of a query route and of a push route.
 const QUERY_ROUTE_TIME: Nanos = 150 * SECOND;
 const PUSH_ROUTE_TIME: Nanos = 600 * SECOND;
-/// The dropped messages that a peer may cause by its own doing before it is closed.
+/// The rate of dropped messages attributable to a peer above which its link is closed.
 const FAULTS: Rate = Rate {
     every: SECOND,
     burst: 200,
 };
-/// A peer that floods is refused for so long. So many are remembered.
+/// The ban duration for a flooding peer, and the maximum number of bans.
 const BAN_TIME: Nanos = 600 * SECOND;
 const MAX_BANS: usize = 256;
 
-/// The reason for which we close a link: the code and the text of the bye.
+/// The reason for closing a link: the code and text of the Bye message.
 struct Fault(u16, String);
 
 impl Fault {
@@ -59,7 +59,8 @@ impl From<WireError> for Fault {
 
 /// One node of a Gnutella network.
 ///
-/// Every call takes a [`Turn`]. Afterwards the driver carries out the actions, and asks [`wake_at`](Servent::wake_at) again.
+/// Every method that advances the state takes a [`Turn`]. Afterwards, the driver executes the actions and checks
+/// [`wake_at`](Servent::wake_at) again.
 #[derive(Debug)]
 pub struct Servent {
     config: Arc<Config>,
@@ -78,13 +79,13 @@ pub struct Servent {
     dynamic: Vec<dynamic::Dynamic>,
     searches: search::Searches,
     timers: upkeep::Timers,
-    /// The calls that pushes make us place, and the neighbours that we drop for newcomers.
+    /// The rate limiters for connections triggered by pushes and for neighbour evictions.
     call_backs: Bucket,
     evictions: Bucket,
 }
 
 impl Servent {
-    /// A servent without files and links, which gives `address` as its own.
+    /// Creates a servent with no files or links that advertises `address`.
     pub fn new(config: Arc<Config>, address: SocketAddrV4, turn: &mut Turn<'_>) -> Servent {
         let secret = [turn.rng.next_u64(), turn.rng.next_u64()];
         let route_time = if planted!(config.mutant, RoutesForgottenEarly) {
@@ -117,49 +118,49 @@ impl Servent {
         }
     }
 
-    /// Its id, which hits carry and pushes name.
+    /// Returns the servent id, which appears in hits and addresses pushes.
     pub fn id(&self) -> Guid {
         self.id
     }
 
-    /// Its settings.
+    /// Returns the configuration.
     pub fn config(&self) -> &Arc<Config> {
         &self.config
     }
 
-    /// Changes how it spreads queries from now on, so that ways can be compared on one network.
+    /// Changes the query propagation strategy, so that strategies can be compared on the same network.
     pub fn set_strategy(&mut self, strategy: crate::Strategy) {
         Arc::make_mut(&mut self.config).strategy = strategy;
     }
 
-    /// The address that it gives as its own.
+    /// Returns the advertised address.
     pub fn address(&self) -> SocketAddrV4 {
         self.address
     }
 
-    /// Changes the address that it gives in handshakes, pongs, hits and pushes.
+    /// Sets the address advertised in handshakes, pongs, hits and pushes.
     pub fn set_address(&mut self, address: SocketAddrV4) {
         self.address = address;
     }
 
-    /// The files that it shares.
+    /// Returns the shared files.
     pub fn library(&self) -> &Arc<Library> {
         &self.library
     }
 
-    /// Shares these files in place of the old ones.
+    /// Replaces the shared files.
     pub fn set_library(&mut self, turn: &mut Turn<'_>, library: impl Into<Arc<Library>>) {
         self.library = library.into();
         self.on_new_library(turn);
     }
 
-    /// Adds a configured peer. It is called before other hosts, and again and again while it fails.
+    /// Adds a configured peer. It is dialed before other hosts and retried indefinitely.
     pub fn add_peer(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
         self.hosts.add_peer(address);
         self.timers.look_by(turn.now);
     }
 
-    /// Calls an address no more. An open link stays.
+    /// Stops dialing an address. An existing link stays open.
     pub fn remove_peer(&mut self, address: SocketAddrV4) {
         self.hosts.remove(address);
     }
@@ -181,7 +182,7 @@ impl Servent {
         }
     }
 
-    /// Adds an ultrapeer that it may call, as if a peer had named it.
+    /// Adds an ultrapeer to the host cache, as if a peer had advertised it.
     pub fn add_host(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
         let is_new =
             self.config.discovers && address != self.address && self.hosts.add(address, turn.rng);
@@ -190,7 +191,7 @@ impl Servent {
         }
     }
 
-    /// Returns the hosts that it knows, the best first, so that the driver can keep them for the next start.
+    /// Returns the cached hosts, best first, so that the driver can persist them across restarts.
     pub fn known_hosts(&self) -> Vec<SocketAddrV4> {
         self.hosts.addresses()
     }
@@ -217,12 +218,12 @@ impl Servent {
         open.map(info).collect()
     }
 
-    /// Returns its work so far.
+    /// Returns the counters.
     pub fn counts(&self) -> Counts {
         self.links.counts
     }
 
-    /// Takes bytes that came on a link.
+    /// Processes bytes received on a link.
     pub fn received(&mut self, turn: &mut Turn<'_>, id: LinkId, bytes: &[u8]) {
         let Some(link) = self.links.get_mut(id) else {
             return;
@@ -234,7 +235,8 @@ impl Servent {
         }
     }
 
-    /// Learns that a link broke or a call failed. The driver has closed it already, and gets no [`Action::Close`].
+    /// Notifies the servent that a link or a connection attempt failed. The driver has already closed it and receives
+    /// no [`Action::Close`].
     pub fn closed(&mut self, turn: &mut Turn<'_>, id: LinkId, reason: &str) {
         let Some(link) = self.links.remove(id) else {
             return;
@@ -258,7 +260,7 @@ impl Servent {
         self.on_uplink_gone(turn, id);
     }
 
-    /// Says goodbye on all links and closes them. It calls nobody afterwards.
+    /// Sends Bye on all links and closes them. The servent makes no further outgoing connections.
     pub fn leave(&mut self, turn: &mut Turn<'_>) {
         self.hosts = Hosts::new(0, None);
         let config = Arc::make_mut(&mut self.config);
@@ -269,13 +271,13 @@ impl Servent {
         }
     }
 
-    /// The moment at which it wants to be [woken](Servent::wake).
+    /// Returns the time at which the driver must next call `wake`.
     #[inline]
     pub fn wake_at(&self) -> Nanos {
         self.timers.upkeep.min(self.timers.searches)
     }
 
-    /// Does what is due.
+    /// Runs the timers that are due.
     pub fn wake(&mut self, turn: &mut Turn<'_>) {
         if self.timers.searches <= turn.now {
             self.timers.searches = Nanos::MAX;
@@ -333,7 +335,7 @@ impl Servent {
                 self.close(
                     turn,
                     from,
-                    &format!("the peer said bye: {} {text}", bye.code),
+                    &format!("the peer sent bye: {} {text}", bye.code),
                 );
                 Ok(())
             }
@@ -349,7 +351,7 @@ impl Servent {
                 return Ok(());
             }
         }
-        // An ultrapeer is not to blame for what it relays.
+        // An ultrapeer is not penalized for messages that it only relays.
         match self.links.get_mut(from) {
             Some(link) if header.hops == 0 || link.peer.role == Role::Leaf => {
                 let is_forgiven = link.budgets.faults.take(turn.now, FAULTS, 1);
@@ -365,7 +367,7 @@ impl Servent {
         }
     }
 
-    /// Counts bytes against the input budget of a link. Only whole messages are a sign of life.
+    /// Charges bytes to a link's input rate limit. Only complete messages reset the idle timer.
     #[inline]
     fn charge(&mut self, turn: &Turn<'_>, from: LinkId, bytes: usize) -> Result<(), Fault> {
         let Some(link) = self.links.get_mut(from) else {
@@ -387,7 +389,7 @@ impl Servent {
         self.links.send(turn, &self.config, to, header, payload)
     }
 
-    /// Closes a link with a bye, if it is open.
+    /// Closes a link, sending Bye first if the handshake has completed.
     fn dismiss(&mut self, turn: &mut Turn<'_>, id: LinkId, Fault(code, text): Fault) {
         let Some(link) = self.links.get(id) else {
             return;
@@ -406,7 +408,7 @@ impl Servent {
                 .to_bytes(),
             );
         }
-        // All servents of one machine share its address.
+        // Loopback is never banned, because all local servents share the address.
         if code == Fault::FLOODING && Scope::of(ip) != Some(Scope::Machine) {
             self.bans.truncate(MAX_BANS - 1);
             self.bans.push_front((ip, turn.now + BAN_TIME));
@@ -426,10 +428,10 @@ impl Servent {
     }
 }
 
-/// The reason why a message has no effect.
+/// The reason why a message was dropped.
 enum Dropped {
     Malformed(WireError),
-    /// It is unknown, forged, or not for a servent of our role.
+    /// The message is unknown, forged, or not valid for this servent's role.
     Rejected,
     Throttled,
     Unroutable,

@@ -1,4 +1,4 @@
-//! Pings and pongs. A ping is never passed on: cached pongs answer it.
+//! Pings and pongs. Pings are never forwarded; responses come from the pong cache.
 
 use super::{Dropped, Servent};
 use crate::{
@@ -11,20 +11,20 @@ use std::{
     net::{Ipv4Addr, SocketAddrV4},
 };
 
-/// The most pongs that answer one ping.
+/// The maximum number of pongs per ping.
 const MAX_PONGS: usize = 10;
-/// The pings of one link that are answered.
+/// The per-link rate limit on pings.
 const PINGS: Rate = Rate {
     every: SECOND,
     burst: 4,
 };
-/// The number of pongs in the cache, and the time for which they are handed on.
+/// The capacity of the pong cache, and the lifetime of its entries.
 const CACHED: usize = 32;
 const CACHE_TIME: Nanos = 120 * SECOND;
-/// The size that marks an ultrapeer whose files are unknown.
+/// The shared size reported for an ultrapeer whose files are unknown.
 const LEAST_KILOBYTES: u32 = 8;
 
-/// The hosts that a ping asks about.
+/// The scope of a ping.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
     Neighbour,
@@ -40,11 +40,11 @@ struct Cached {
     at: Nanos,
 }
 
-/// The pongs of ultrapeers that came last.
+/// The most recently received ultrapeer pongs.
 #[derive(Debug, Default)]
 pub(super) struct PongCache(VecDeque<Cached>);
 
-/// Returns the size as an ultrapeer gives it: a power of two.
+/// Rounds a shared size to a power of two, which marks a pong as an ultrapeer's.
 fn marked(kilobytes: u32) -> u32 {
     1 << kilobytes.max(LEAST_KILOBYTES).ilog2()
 }
@@ -123,7 +123,7 @@ impl Servent {
         Ok(())
     }
 
-    /// Returns our own pong, and for a TTL above 1 some of other ultrapeers that the asker may call.
+    /// Returns our own pong and, for a TTL above 1, pongs of other ultrapeers that the requester may connect to.
     fn pongs_for(
         &self,
         turn: &mut Turn<'_>,
@@ -133,7 +133,7 @@ impl Servent {
     ) -> Vec<Cached> {
         let kilobytes = match (self.config.role, self.library.kilobytes()) {
             (Role::Ultrapeer, kilobytes) => marked(kilobytes),
-            // A leaf must not pass for an ultrapeer.
+            // A leaf must not be mistaken for an ultrapeer.
             (Role::Leaf, kilobytes) => kilobytes + u32::from(kilobytes == marked(kilobytes)),
         };
         let own = Cached {
@@ -157,7 +157,7 @@ impl Servent {
                 .of(Role::Ultrapeer)
                 .filter_map(|link| link.listen)
                 .map(neighbour);
-            // A crawler asks with a TTL of 2 for the neighbours alone.
+            // A crawler ping has a TTL of 2 and requests only the direct neighbours.
             let farther = self
                 .pongs
                 .0
@@ -185,7 +185,7 @@ impl Servent {
             .filter(|link| link.ping.0 == header.id && link.ping.1 > 0);
         let link = link.ok_or(Dropped::Unroutable)?;
         link.ping.1 -= 1;
-        // The neighbour itself is known from its handshake.
+        // The neighbour itself is already known from its handshake.
         if header.hops == 0 || !pong.is_of_ultrapeer() || !may_call(*link.remote.ip(), pong.address)
         {
             return Ok(());

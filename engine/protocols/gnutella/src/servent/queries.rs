@@ -1,4 +1,4 @@
-//! Queries that come in: they are answered once, and relayed within their limits.
+//! Incoming queries: each is matched against local files once and relayed within its limits.
 
 use super::{Dropped, Servent};
 use crate::{
@@ -7,30 +7,30 @@ use crate::{
 };
 use holdfast_planted::planted;
 
-/// A query with a higher TTL is dropped, not trimmed.
+/// The TTL at or above which a query is dropped rather than clamped.
 const ABSURD_TTL: u8 = 16;
-/// The most files with which a servent answers a query that names no number.
+/// The maximum number of files returned for a query that specifies no limit.
 pub(super) const USUAL_ANSWER: u8 = 64;
-/// The most files in one hit.
+/// The maximum number of files per hit.
 const FILES_A_HIT: usize = 32;
-/// The text that asks a neighbour for all its files.
+/// The search text of an index query, which requests all files of a neighbour.
 const INDEX_QUERY: &[u8] = b"    ";
-/// The speed that hits give, kilobits a second. Nothing measures it.
+/// The speed advertised in hits, in kilobits per second. It is not measured.
 const SPEED: u32 = 10_000;
 
-/// The things known of a query that has come.
+/// The routing state of a known query.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Route {
-    /// The link that its hits take; `None` for our own query.
+    /// The link on which hits are routed back, or `None` for a local query.
     pub back: Option<LinkId>,
-    /// The highest TTL with which it came, or [`Route::ORIGIN`].
+    /// The highest TTL with which the query arrived, or [`Route::ORIGIN`].
     pub ttl: u8,
-    /// The results that have gone back.
+    /// The number of results routed back so far.
     pub results: u16,
 }
 
 impl Route {
-    /// The TTL of a query that we spread ourselves. No copy that comes back has a higher one.
+    /// The TTL recorded for a query that this servent propagates itself. No copy that loops back can exceed it.
     pub const ORIGIN: u8 = u8::MAX;
 }
 
@@ -81,7 +81,7 @@ impl Servent {
             self.send_hits(turn, from, header.id, &listed);
             return Ok(());
         }
-        // Other servents have queries that mean something else, such as "what is new".
+        // Other servents send special-purpose queries, such as "what is new".
         let Some(keywords) = Keywords::new(&wire::text(query.text), query.extensions.sha1()) else {
             return Ok(());
         };
@@ -113,7 +113,7 @@ impl Servent {
         Ok(())
     }
 
-    /// Trims a query's TTL, and counts it against the budget of its link. Returns the sender's role.
+    /// Clamps a query's TTL and charges it to the link's rate limit. Returns the sender's role.
     #[inline]
     fn admit_query(
         &mut self,
@@ -155,7 +155,7 @@ impl Servent {
         Err(Dropped::Throttled)
     }
 
-    /// Remembers the way back. Returns whether the query is new, and whether it has come again to go farther.
+    /// Records the reverse route. Returns whether the query is new, and whether it is a repeat with a higher TTL.
     #[inline]
     fn note_query(&mut self, turn: &Turn<'_>, id: Guid, route: Route) -> (bool, bool) {
         let Some(known) = self.routes.get(id) else {
@@ -168,14 +168,14 @@ impl Servent {
             && self.config.strategy.is_dynamic()
             && !planted!(self.config.mutant, DeeperProbeDropped);
         let is_deeper = takes_probes && route.ttl > known.ttl;
-        // Each step back leads to a higher TTL, so the way has no loop and is no longer than the query's.
+        // The TTL increases with each hop back, so the reverse path is loop-free and no longer than the query's path.
         if is_deeper {
             (known.back, known.ttl) = (route.back, route.ttl);
         }
         (false, is_deeper)
     }
 
-    /// Answers with our own files. Returns their number.
+    /// Responds with the matching local files and returns their number.
     fn answer(
         &mut self,
         turn: &mut Turn<'_>,
@@ -227,7 +227,7 @@ impl Servent {
                 },
                 servent: self.id,
             };
-            // The way back may differ from the way here, so the hit gets the longest life.
+            // The return path may differ from the query's path, so the hit gets the maximum TTL.
             let (header, payload) = (
                 Header {
                     id,
@@ -241,7 +241,7 @@ impl Servent {
         }
     }
 
-    /// Sends a query to the leaves that may have an answer. Returns true if there was one.
+    /// Forwards a query to the leaves that may have a match. Returns whether it was sent to any.
     pub(super) fn ask_leaves(
         &mut self,
         turn: &mut Turn<'_>,
@@ -268,7 +268,7 @@ impl Servent {
         has_asked
     }
 
-    /// Sends a query to all other ultrapeers. On its last hop it goes only to those whose table has its words.
+    /// Forwards a query to all other ultrapeers. On the last hop, it goes only to those whose QRP table matches.
     pub(super) fn relay(&mut self, turn: &mut Turn<'_>, header: Header, asked: &Asked<'_>) {
         if header.ttl == 0 {
             return;

@@ -1,7 +1,7 @@
-//! The searches of the servent's own user.
+//! Searches started by the local user.
 //!
-//! An ultrapeer spreads its search itself. A leaf hands it to one ultrapeer at a time if that reports its progress, and to all
-//! others at once, as they expect.
+//! An ultrapeer propagates its own searches. A leaf delegates a search to one ultrapeer at a time among those that
+//! report progress, and to all other ultrapeers at once, as they expect.
 
 use super::{
     Servent,
@@ -21,30 +21,31 @@ use crate::{
 use rand::seq::IteratorRandom;
 use std::{collections::BTreeSet, net::Ipv4Addr};
 
-/// The most searches of one servent at a time.
+/// The maximum number of concurrent searches per servent.
 pub const MAX_SEARCHES: usize = 16;
-/// The longest text of a search, in bytes.
+/// The maximum length of the search text, in bytes.
 pub const MAX_TEXT_BYTES: usize = 200;
-/// The number of results after which a search stops, unless it names another.
+/// The default number of results after which a search stops.
 pub const USUAL_RESULTS: u8 = 50;
-/// The TTL of a leaf's query. Only an ultrapeer without dynamic querying goes by it.
+/// The TTL of a leaf's query. Only ultrapeers without dynamic querying use it.
 const LEAF_TTL: u8 = 3;
-/// The time after which an ultrapeer that has stopped reporting is given up.
+/// The timeout for an ultrapeer's next progress report.
 const SILENCE: Nanos = LONGEST_STEP + 2 * SECOND;
 
-/// The files that a search is for.
+/// The criteria of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// The words that a name must have.
+    /// The keywords that a file name must contain.
     pub words: String,
-    /// If given, only this file is wanted. Words then help to reach servents whose tables have no hashes.
+    /// If set, only the file with this hash matches. The keywords then help to reach servents whose QRP tables contain
+    /// no file hashes.
     pub sha1: Option<Sha1>,
-    /// The number of results that is enough. More may come.
+    /// The target number of results. More may arrive.
     pub results: u8,
 }
 
 impl Wanted {
-    /// A search by words for the usual number of results.
+    /// Creates a keyword search for the default number of results.
     pub fn words(words: impl Into<String>) -> Wanted {
         Wanted {
             words: words.into(),
@@ -53,7 +54,7 @@ impl Wanted {
         }
     }
 
-    /// A search for the sources of one file.
+    /// Creates a search for the sources of one file.
     pub fn file(sha1: Sha1) -> Wanted {
         Wanted {
             sha1: Some(sha1),
@@ -62,37 +63,37 @@ impl Wanted {
     }
 }
 
-/// The reason why a search does not begin.
+/// An error from starting a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// The words would match almost everything.
-    #[error("a search needs at least two letters or digits")]
+    /// The keywords would match almost everything.
+    #[error("search text must contain at least two letters or digits")]
     TooShort,
     /// Other servents would drop the query.
-    #[error("a search may have at most {MAX_TEXT_BYTES} bytes")]
+    #[error("search text must be at most {MAX_TEXT_BYTES} bytes")]
     TooLong,
-    /// There is nobody to ask.
-    #[error("the node has no peer to ask")]
+    /// No peer is connected.
+    #[error("the node has no connected peers")]
     NoPeers,
-    /// Other servents would take more searches for a flood.
-    #[error("too many searches; wait a few seconds")]
+    /// Other servents would treat further searches as flooding.
+    #[error("too many searches; retry in a few seconds")]
     TooMany,
 }
 
 #[derive(Debug)]
 struct Search {
     id: SearchId,
-    /// The ids of its queries. The last one is under way.
+    /// The ids of the search's queries. The last one is in flight.
     queries: Vec<Guid>,
     payload: Vec<u8>,
     keywords: Keywords,
     tally: Tally,
-    /// The servents and indexes of its results.
+    /// The servent id and file index of each result so far.
     seen: BTreeSet<(Guid, u32)>,
-    /// The ultrapeers of a leaf that were asked, and those of them that are still at work.
+    /// The ultrapeers that a leaf has queried, and those of them that are still searching.
     asked: Vec<LinkId>,
     working: Vec<LinkId>,
-    /// The number of ultrapeers that have finished it.
+    /// The number of ultrapeers that have completed the search.
     finished: u8,
     silent_at: Nanos,
     deadline: Nanos,
@@ -112,7 +113,7 @@ impl Searches {
             .position(|search| search.queries.contains(&query))
     }
 
-    /// The results of a running search that count.
+    /// Returns the number of results that count towards a running search's target.
     pub fn counted(&self, query: Guid) -> Option<u16> {
         self.place(query)
             .map(|place| self.running[place].tally.counted as u16)
@@ -120,8 +121,8 @@ impl Searches {
 }
 
 impl Servent {
-    /// Begins a search. [`Event::Found`] brings its results, and [`Event::Ended`] follows within the configured time. The
-    /// servent's own files are not among the results.
+    /// Starts a search. Results are delivered as [`Event::Found`], followed by [`Event::Ended`] within the configured
+    /// timeout. Local files are not included.
     ///
     /// # Errors
     /// See [`Refused`].
@@ -135,7 +136,7 @@ impl Servent {
         if self.links.ultrapeers.is_empty() && self.links.leaves.is_empty() {
             return Err(Refused::NoPeers);
         }
-        // A little less than an ultrapeer allows, since the network may bunch our queries up.
+        // Stay somewhat below the ultrapeer's limit, since the network may deliver our queries in bursts.
         let rate = Rate {
             burst: self.config.leaf_queries.burst * 3 / 4,
             ..self.config.leaf_queries
@@ -160,7 +161,7 @@ impl Servent {
                 } else {
                     results.into()
                 },
-            // By convention, a backslash stands for no words.
+            // By convention, a backslash stands for an empty search text.
             text: if words.is_empty() {
                 b"\\"
             } else {
@@ -193,7 +194,7 @@ impl Servent {
         Ok(id)
     }
 
-    /// Stops a search. No event follows.
+    /// Cancels a search. No further events are emitted for it.
     pub fn cancel(&mut self, turn: &mut Turn<'_>, id: SearchId) {
         if let Some(place) = self
             .searches
@@ -205,7 +206,7 @@ impl Servent {
         }
     }
 
-    /// Gives a search a new query, and returns its header. A repeated id would be dropped as a duplicate.
+    /// Creates a new query for a search and returns its header. A reused id would be dropped as a duplicate.
     fn new_query(&mut self, turn: &mut Turn<'_>, place: usize) -> Header {
         let id = Guid::random(turn.rng);
         self.searches.running[place].queries.push(id);
@@ -235,7 +236,7 @@ impl Servent {
         self.spread(turn, &asked, Some(results), 0, has_asked_leaves.into());
     }
 
-    /// Hands a leaf's search to ultrapeers that have not had it, or ends it.
+    /// Sends a leaf's search to ultrapeers that have not received it yet, or ends it if there are none.
     fn ask_next(&mut self, turn: &mut Turn<'_>, place: usize) {
         let search = &self.searches.running[place];
         let unasked = || {
@@ -295,7 +296,7 @@ impl Servent {
         search.finished += u8::from(progress != Progress::Refused);
         match progress {
             _ if search.tally.is_enough() => self.end_at(turn, place, Ending::Enough),
-            // An ultrapeer that finds nothing at all may be lazy, so a second one gets a try.
+            // An ultrapeer that returns no results may not have searched at all, so try a second one.
             Progress::Done if !search.seen.is_empty() || search.finished > 1 => {
                 self.end_at(turn, place, Ending::Exhausted)
             }
@@ -314,7 +315,7 @@ impl Servent {
         }
     }
 
-    /// Hands out the new results of a hit that the peer at `sender` brought.
+    /// Emits the new results in a hit received from the peer at `sender`.
     pub(super) fn take_hit(
         &mut self,
         turn: &mut Turn<'_>,
@@ -354,7 +355,7 @@ impl Servent {
                 });
             }
         }
-        // An ultrapeer that reports says itself when it has enough.
+        // An ultrapeer that reports progress signals completion itself.
         if search.tally.is_enough() && !search.working.is_empty() && search.silent_at == Nanos::MAX
         {
             self.end_at(turn, place, Ending::Enough);

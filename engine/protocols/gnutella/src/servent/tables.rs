@@ -1,4 +1,4 @@
-//! The routing tables that a servent sends and merges.
+//! The QRP tables that a servent sends and merges.
 
 use super::{Fault, Servent};
 use crate::{
@@ -9,31 +9,31 @@ use crate::{
 use holdfast_planted::planted;
 use std::sync::Arc;
 
-/// A leaf's table has at least so many slots for each word, up to the largest size.
+/// The minimum number of slots per keyword in a leaf's table, up to the maximum table size.
 const SLOTS_A_WORD: usize = 8;
-/// A leaf whose table is fuller than this wants all queries, as spammers do.
+/// The maximum fill ratio of a leaf's table. A fuller table would attract all queries, which is typical of spammers.
 const MAX_FILL: f64 = 0.9;
 
-/// The tables of a servent.
+/// A servent's QRP tables.
 #[derive(Debug)]
 pub(super) struct Tables {
-    /// Those of an ultrapeer.
+    /// The merged tables, present only on an ultrapeer.
     merged: Option<Box<Merged>>,
-    /// The messages that bring a new link the whole table, as they were last sent.
+    /// The cached messages that transfer the full table to a new link.
     whole: Option<(Width, Arc<[Vec<u8>]>)>,
 }
 
 #[derive(Debug)]
 struct Merged {
-    /// The words of its own files.
+    /// The keywords of local files.
     own: Table,
-    /// Those and the words of its leaves. Words that have gone stay until the next publication.
+    /// The keywords of local files and of all leaves. Removed keywords remain until the next publication.
     current: Table,
-    /// The table that all neighbours have.
+    /// The table last published to all neighbours.
     published: Table,
     has_changed: bool,
     publish_at: Nanos,
-    /// Some leaf is not ours, so most of a query's words are enough.
+    /// Whether any leaf lacks the Holdfast extensions. If so, a query matches when most of its keywords are present.
     has_strangers: bool,
 }
 
@@ -57,7 +57,7 @@ impl Tables {
         }
     }
 
-    /// False if an ultrapeer's own files have no answer. This saves a look into its index.
+    /// Returns false if none of an ultrapeer's own files can match. This avoids an index lookup.
     #[inline]
     pub fn may_answer_itself(&self, keywords: &Keywords) -> bool {
         self.merged
@@ -65,7 +65,8 @@ impl Tables {
             .is_none_or(|merged| keywords.are_all_in(|hash| merged.own.has(hash)))
     }
 
-    /// False if neither the ultrapeer nor one of its leaves has an answer. This saves a look into each leaf's table.
+    /// Returns false if neither the ultrapeer nor any of its leaves can match. This avoids a lookup in each leaf's
+    /// table.
     #[inline]
     pub fn may_answer(&self, keywords: &Keywords) -> bool {
         self.merged
@@ -80,12 +81,12 @@ impl Tables {
 impl Servent {
     fn leaf_table(&self) -> Table {
         let hashes = self.library.hashes();
-        // A table that is smaller than its ultrapeer's would set several slots there for each word.
+        // If the table were smaller than the ultrapeer's, each keyword would set several slots there.
         let bits = (hashes.len() * SLOTS_A_WORD).next_power_of_two().ilog2() as u8;
         Table::new(bits.clamp(self.config.table_bits, MAX_BITS), hashes)
     }
 
-    /// Sends the whole table to a peer that takes one.
+    /// Sends the full table to a peer, if it accepts tables.
     pub(super) fn send_table(&mut self, turn: &mut Turn<'_>, to: LinkId) {
         let Some(width) = self.links.get(to).and_then(|link| link.peer.table_width) else {
             return;
@@ -158,7 +159,7 @@ impl Servent {
                 self.note_change(turn);
             }
         }
-        // A few compressed bytes can cause much work.
+        // A small compressed patch can be expensive to apply.
         self.charge(turn, from, bytes / 2)
     }
 
@@ -173,7 +174,7 @@ impl Servent {
         }
     }
 
-    /// Tells the neighbours what has changed, if that is due.
+    /// Sends table changes to the neighbours if an update is due.
     pub(super) fn publish_table(&mut self, turn: &mut Turn<'_>) {
         let Some(merged) = self
             .tables

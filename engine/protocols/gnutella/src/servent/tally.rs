@@ -1,23 +1,23 @@
-//! The count of results that decides when a search has enough.
+//! Result counting, which determines when a search is satisfied.
 
 use super::queries::USUAL_ANSWER;
 use crate::{Mutant, hosts::Scope};
 use holdfast_planted::planted;
 use std::net::Ipv4Addr;
 
-/// It takes at least so many hosts to satisfy a search, so that a spammer cannot end it.
+/// The minimum number of hosts needed to satisfy a search, so that one spammer cannot end it.
 const LEAST_HOSTS: usize = 5;
-/// The most hosts that are told apart.
+/// The maximum number of distinct hosts tracked.
 const MAX_HOSTS: usize = 512;
 
 #[derive(Debug)]
 pub(super) struct Tally {
     pub wanted: usize,
-    /// The results that count.
+    /// The number of results that count towards the target.
     pub counted: usize,
-    /// The hosts that have answered, and the number of their results.
+    /// The hosts that responded, each with its result count.
     hosts: Vec<(Ipv4Addr, usize)>,
-    /// The most results of one host that count.
+    /// The maximum number of results counted per host.
     share: usize,
 }
 
@@ -40,9 +40,9 @@ impl Tally {
         self.counted >= self.wanted
     }
 
-    /// Counts the results of a host. Returns false if a public host has sent more than any servent answers with.
+    /// Counts a host's results. Returns false if a public host has sent more than a well-behaved servent would.
     pub fn add(&mut self, host: Ipv4Addr, results: usize) -> bool {
-        // Nobody can check a private address, so all of them count as one host.
+        // Private addresses cannot be verified, so they all count as one host.
         let is_public = Scope::of(host) == Some(Scope::World);
         let host = if is_public {
             host

@@ -1,4 +1,4 @@
-//! Keeps the links: calls hosts, and closes links that have fallen silent.
+//! Link maintenance: connects to hosts and closes unresponsive links.
 
 use super::{
     Fault, Servent,
@@ -10,16 +10,16 @@ use holdfast_planted::planted;
 use rand::{Rng, seq::IndexedRandom};
 use std::net::SocketAddrV4;
 
-/// The longest time from a call to the end of its handshake.
+/// The timeout for connecting and completing the handshake.
 pub(super) const HANDSHAKE_TIME: Nanos = 10 * SECOND;
-/// The most calls that are under way at a time.
+/// The maximum number of concurrent connection attempts.
 const MAX_CALLS: usize = 4;
-/// The time between two requests for hosts while there is nobody to call.
+/// The interval between host discovery pings while no host is available to dial.
 const HUNGRY_PING_PERIOD: Nanos = 30 * SECOND;
-/// A link that lasted so long clears the failures of its host.
+/// The link uptime after which the host's failure count is reset.
 const PROOF_TIME: Nanos = 30 * SECOND;
 
-/// The moments at which a servent has something to do.
+/// A servent's timer deadlines.
 #[derive(Debug)]
 pub(super) struct Timers {
     pub upkeep: Nanos,
@@ -39,12 +39,12 @@ impl Timers {
         }
     }
 
-    /// Asks for the next upkeep no later than `at`.
+    /// Schedules link maintenance for no later than `at`.
     pub fn look_by(&mut self, at: Nanos) {
         self.upkeep = self.upkeep.min(at);
     }
 
-    /// Asks for the searches to be advanced no later than `at`.
+    /// Schedules the next search step for no later than `at`.
     pub fn search_by(&mut self, at: Nanos) {
         self.searches = self.searches.min(at);
     }
@@ -72,13 +72,13 @@ impl Servent {
         self.call_hosts(turn);
     }
 
-    /// Pings links that are silent, and closes those that stay so.
+    /// Pings idle links and closes those that do not respond.
     fn watch_links(&mut self, turn: &mut Turn<'_>) {
         let (now, keepalive) = (turn.now, self.config.keepalive);
         let keeps_dead = planted!(self.config.mutant, DeadLinksKept);
         let (mut silent, mut dead, mut next) = (Vec::new(), Vec::new(), Nanos::MAX);
         for link in self.links.all() {
-            // The side that was called waits longer, so that one ping serves both.
+            // The accepting side waits longer, so that one ping serves both sides.
             let ping_at = link.heard + keepalive + if link.is_incoming { keepalive / 4 } else { 0 };
             let (at, list) = match link.stage {
                 Stage::Open if link.probed < ping_at => (ping_at, &mut silent),
@@ -103,7 +103,7 @@ impl Servent {
             };
             self.dismiss(turn, id, Fault(405, text.to_owned()));
         }
-        // An ultrapeer has many links, and looks at all of them together.
+        // An ultrapeer has many links, so their checks are batched.
         self.timers.look_by(next.max(now + keepalive / 16));
     }
 
@@ -133,7 +133,7 @@ impl Servent {
         }
     }
 
-    /// Calls a host to which there is no link. Returns false if none is due.
+    /// Dials a host that is not yet connected. Returns false if none is due.
     fn call_one(&mut self, turn: &mut Turn<'_>, callee: Callee) -> bool {
         let now = turn.now;
         let linked: Vec<SocketAddrV4> = self.links.all().filter_map(|link| link.listen).collect();
@@ -169,7 +169,7 @@ impl Servent {
         }
     }
 
-    /// Notes the end of a link with its host, and looks for another one.
+    /// Records a closed link in the host cache and schedules a replacement.
     pub(super) fn after_link(&mut self, turn: &mut Turn<'_>, link: &Link) {
         let was_ultrapeer = link.stage == Stage::Open && link.peer.role == Role::Ultrapeer;
         if link.is_incoming && !was_ultrapeer {
@@ -179,7 +179,7 @@ impl Servent {
             self.hosts.proved(link.address());
         }
         self.hosts.failed(link.address(), turn.now, turn.rng);
-        // The pause keeps a servent whose calls fail at once from spinning.
+        // The delay prevents a busy loop when connection attempts fail immediately.
         self.timers.look_by(turn.now + SECOND / 10);
     }
 }

@@ -1,4 +1,4 @@
-//! Vendor messages: the state of a search between a leaf and its ultrapeer, and lists of neighbours.
+//! Vendor messages: search status between a leaf and its ultrapeer, and neighbour lists.
 
 use super::{Dropped, Servent};
 use crate::{
@@ -8,26 +8,26 @@ use crate::{
 
 type Name = ([u8; 4], u16, u16);
 
-/// Lists the vendor messages that the sender understands.
+/// Lists the vendor messages that the sender supports.
 const SUPPORTED: Name = ([0; 4], 0, 0);
-/// An ultrapeer asks its leaf for the number of results, and the leaf tells it.
+/// An ultrapeer's request for a leaf's result count, and the leaf's response.
 const STATUS_REQUEST: Name = (*b"BEAR", 11, 1);
 const STATUS: Name = (*b"BEAR", 12, 1);
-/// An ultrapeer tells its leaf of the [`Progress`] of a search.
+/// Reports the [`Progress`] of a search from an ultrapeer to its leaf.
 const PROGRESS: Name = (*b"HOLD", 1, 1);
-/// An ultrapeer lists the addresses of its neighbours.
+/// Lists the addresses of an ultrapeer's neighbours.
 pub(super) const NEIGHBOURS: Name = (*b"HOLD", 2, 1);
 
-/// The number of results that stops a search.
+/// The result count that stops a search.
 pub(super) const STOP: u16 = u16::MAX;
 
 /// The state of a search at an ultrapeer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     Running = 0,
-    /// It has enough, or has gone as far as it should.
+    /// The search has enough results or has covered enough of the network.
     Done = 1,
-    /// It has asked all within reach, and those were few. Another ultrapeer may reach others.
+    /// The search queried all reachable ultrapeers, but there were few. Another ultrapeer may reach others.
     DoneNearby = 2,
     Refused = 3,
 }
@@ -56,7 +56,7 @@ impl Servent {
     }
 
     pub(super) fn list_vendor_messages(&mut self, turn: &mut Turn<'_>, to: LinkId) {
-        // Our own kind knows them from the handshake.
+        // Holdfast peers already know the supported messages from the handshake.
         if self.links.get(to).is_some_and(|link| !link.peer.is_kin) {
             let names = [STATUS_REQUEST, STATUS].map(|name| Vendor { name, data: &[] }.to_bytes());
             let data = [&(names.len() as u16).to_le_bytes()[..], &names.concat()].concat();

@@ -1,4 +1,4 @@
-//! GGEP: named extensions at the end of a message or of a file in a hit.
+//! GGEP: named extensions at the end of a message or of a file entry in a hit.
 
 use super::{Cursor, WireError};
 use flate2::read::ZlibDecoder;
@@ -6,7 +6,7 @@ use std::{borrow::Cow, io::Read};
 
 /// The first byte of a block.
 pub const MAGIC: u8 = 0xc3;
-/// The most bytes of one extension's data, also after it was inflated.
+/// The maximum size of one extension's data, including after decompression.
 pub const MAX_DATA_BYTES: usize = 64 << 10;
 
 const LAST: u8 = 0x80;
@@ -15,20 +15,20 @@ const DEFLATED: u8 = 0x20;
 const RESERVED: u8 = 0x10;
 const MALFORMED: WireError = WireError::Malformed("GGEP block");
 
-/// One extension as it was sent.
+/// An extension in its wire encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extension<'a> {
-    /// Its name, 1 to 15 bytes.
+    /// The extension id, 1 to 15 bytes.
     pub name: &'a [u8],
     flags: u8,
     encoded: &'a [u8],
 }
 
 impl<'a> Extension<'a> {
-    /// Returns its data without COBS and compression.
+    /// Returns the data after COBS decoding and decompression.
     ///
     /// # Errors
-    /// The data are damaged, or longer than [`MAX_DATA_BYTES`].
+    /// Fails if the data is corrupt or longer than [`MAX_DATA_BYTES`].
     pub fn data(&self) -> Result<Cow<'a, [u8]>, WireError> {
         let data = match self.flags & COBS {
             0 => Cow::Borrowed(self.encoded),
@@ -48,7 +48,7 @@ impl<'a> Extension<'a> {
     }
 }
 
-/// Returns the extensions of the block with which `bytes` begin. An error is the last item.
+/// Iterates over the extensions of the block at the start of `bytes`. Iteration stops after an error.
 pub fn read(bytes: &[u8]) -> impl Iterator<Item = Result<Extension<'_>, WireError>> {
     let mut rest = Some(Cursor(bytes.strip_prefix(&[MAGIC]).unwrap_or(&[])));
     std::iter::from_fn(move || {
@@ -60,7 +60,7 @@ pub fn read(bytes: &[u8]) -> impl Iterator<Item = Result<Extension<'_>, WireErro
     })
 }
 
-/// Returns the data of the first extension of that name, if they can be read.
+/// Returns the data of the first extension called `name`, if it can be decoded.
 pub fn find<'a>(block: &'a [u8], name: &str) -> Option<Cow<'a, [u8]>> {
     let mut all = read(block).map_while(Result::ok);
     all.find(|extension| extension.name == name.as_bytes())?
@@ -92,10 +92,10 @@ fn next<'a>(rest: &mut Cursor<'a>) -> Option<Extension<'a>> {
     None
 }
 
-/// Appends a block. Data with a zero are written with COBS, so that the block can stand in a hit.
+/// Appends a block. Data that contains a NUL byte is COBS-encoded, so that the block can be embedded in a hit.
 ///
 /// # Panics
-/// A name is empty or longer than 15 bytes, or data are longer than [`MAX_DATA_BYTES`].
+/// Panics if a name is empty or longer than 15 bytes, or if data is longer than [`MAX_DATA_BYTES`].
 pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
     to.extend((!extensions.is_empty()).then_some(MAGIC));
     for (place, (name, data)) in extensions.iter().enumerate() {
@@ -121,7 +121,7 @@ pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
     }
 }
 
-/// COBS: each run of up to 254 bytes without a zero follows its length plus one.
+/// Encodes with COBS: each run of up to 254 non-zero bytes is prefixed with its length plus one.
 fn stuff(data: &[u8]) -> Vec<u8> {
     let mut stuffed = Vec::with_capacity(data.len() + 2);
     for run in data.split(|byte| *byte == 0) {

@@ -1,4 +1,4 @@
-//! The query hit.
+//! The QueryHit message.
 
 use super::{Cursor, Extensions, WireError, ggep, write_address};
 use crate::{Guid, Sha1};
@@ -7,21 +7,22 @@ use std::net::SocketAddrV4;
 /// One file in a hit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HitFile<'a> {
-    /// Its number at the servent.
+    /// The file index at the servent.
     pub index: u32,
-    /// Its length, if that fits; see [`HitFile::size`].
+    /// The file size, if it fits; see [`HitFile::size`].
     pub short_size: u32,
-    /// Its name.
+    /// The file name.
     pub name: &'a [u8],
-    /// Its hash and other extensions. They have no zero.
+    /// The file's hash and other extensions, which contain no NUL byte.
     pub extensions: Extensions<'a>,
 }
 
 impl HitFile<'_> {
-    /// Files from this length on have it in the GGEP extension `LF`, since some servents read the short size as signed.
+    /// The size from which the GGEP extension `LF` carries the file size, since some servents read the 32-bit size as
+    /// signed.
     const LARGE: u64 = 1 << 31;
 
-    /// The file's length.
+    /// Returns the file size.
     pub fn size(&self) -> u64 {
         match self.extensions.ggep("LF") {
             Some(bytes) if (1..=8).contains(&bytes.len()) => bytes
@@ -31,7 +32,7 @@ impl HitFile<'_> {
         }
     }
 
-    /// Returns the short size and the extensions of a file.
+    /// Returns the 32-bit size field and the extensions for a file.
     pub fn describe(size: u64, sha1: Sha1) -> (u32, Vec<u8>) {
         let mut extensions = sha1.urn().into_bytes();
         if size < Self::LARGE {
@@ -49,26 +50,26 @@ impl HitFile<'_> {
 pub struct QueryHit<'a> {
     /// The address for downloads.
     pub address: SocketAddrV4,
-    /// The servent's speed, kilobits a second.
+    /// The servent's speed, in kilobits per second.
     pub speed: u32,
     /// The files, at most 255.
     pub files: Vec<HitFile<'a>>,
-    /// The vendor's code, the length of the open data, the open data and the private data. Old servents send none.
+    /// The vendor code, open data length, open data and private data. Older servents omit the trailer.
     pub trailer: &'a [u8],
     /// The servent's id.
     pub servent: Guid,
 }
 
 impl<'a> QueryHit<'a> {
-    /// The trailer of a Holdfast servent that can be called.
+    /// The trailer of a Holdfast servent that accepts incoming connections.
     pub const OPEN: &'static [u8] = b"HOLD\x02\x00\x01";
     /// The trailer of a Holdfast servent that needs a push.
     pub const FIREWALLED: &'static [u8] = b"HOLD\x02\x01\x01";
 
-    /// Reads a payload.
+    /// Decodes a payload.
     ///
     /// # Errors
-    /// It is cut short.
+    /// Fails if the payload is truncated.
     pub fn read(payload: &'a [u8]) -> Result<QueryHit<'a>, WireError> {
         Self::try_read(payload).ok_or(WireError::Malformed("query hit"))
     }
@@ -95,10 +96,10 @@ impl<'a> QueryHit<'a> {
         })
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     ///
     /// # Panics
-    /// There are more than 255 files.
+    /// Panics if there are more than 255 files.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = vec![u8::try_from(self.files.len()).expect("at most 255 files")];
         write_address(self.address, &mut bytes);
@@ -116,8 +117,8 @@ impl<'a> QueryHit<'a> {
         bytes
     }
 
-    /// Whether the servent says that it cannot be called. The first byte of the open data has the flag, and the second says
-    /// whether it counts.
+    /// Returns whether the servent reports being firewalled. The first byte of the open data holds the push flag, and
+    /// the second indicates whether that flag is meaningful.
     pub fn is_firewalled(&self) -> bool {
         matches!(self.trailer, [_, _, _, _, 2..=255, flag, counts, ..] if flag & counts & 1 != 0)
     }

@@ -1,4 +1,4 @@
-//! Messages as bytes. Readers borrow from their input, and allocate nothing by a length that a stranger names.
+//! The wire format. Decoders borrow from their input and never allocate based on an untrusted length.
 
 pub mod ggep;
 mod hit;
@@ -18,64 +18,64 @@ use std::{
     net::{Ipv4Addr, SocketAddrV4},
 };
 
-/// The length of a header.
+/// The size of a message header.
 pub const HEADER_BYTES: usize = 23;
-/// The longest payload.
+/// The maximum payload size.
 pub const MAX_PAYLOAD_BYTES: usize = 64 << 10;
-/// The most that TTL and hops of a query may add up to.
+/// The maximum sum of a query's TTL and hops.
 pub const MAX_LIFE: u8 = 7;
 
-/// The types of messages.
+/// The message payload types.
 pub mod kind {
-    /// Asks for hosts.
+    /// Requests host addresses.
     pub const PING: u8 = 0x00;
-    /// Names a host.
+    /// Advertises a host.
     pub const PONG: u8 = 0x01;
-    /// Ends a link.
+    /// Announces that the link is closing.
     pub const BYE: u8 = 0x02;
-    /// Resets or patches a routing table.
+    /// Resets or patches a QRP table.
     pub const TABLE: u8 = 0x30;
-    /// Carries an extension of a vendor.
+    /// Carries a vendor extension.
     pub const VENDOR: u8 = 0x31;
-    /// Carries an extension that has become standard.
+    /// Carries a standardized vendor extension.
     pub const STANDARD_VENDOR: u8 = 0x32;
-    /// Asks a firewalled servent to call back.
+    /// Requests an outgoing connection from a firewalled servent.
     pub const PUSH: u8 = 0x40;
-    /// Asks for files.
+    /// Searches for files.
     pub const QUERY: u8 = 0x80;
-    /// Names files.
+    /// Lists the files that match a query.
     pub const HIT: u8 = 0x81;
 }
 
-/// The reason why bytes are no message.
+/// An error from decoding a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// A header names a payload that is too long. The stream cannot be followed after it.
+    /// A header declares a payload that is too long. The rest of the stream cannot be decoded.
     #[error("a message of {0} bytes; the limit is {MAX_PAYLOAD_BYTES}")]
     TooLong(u32),
-    /// The compressed stream is damaged, or goes on after its end.
+    /// The compressed stream is corrupt or has trailing data.
     #[error("the compressed stream is damaged")]
     Deflate,
-    /// A payload of the named kind is cut short or malformed.
+    /// A payload of the named type is truncated or malformed.
     #[error("a malformed {0}")]
     Malformed(&'static str),
 }
 
-/// The header of a message, without the length of its payload.
+/// A message header, without the payload length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// The id. An answer has the id of its question.
+    /// The message id. A response has the id of its request.
     pub id: Guid,
     /// One of [`kind`].
     pub kind: u8,
-    /// The hops that it may still make.
+    /// The number of hops remaining.
     pub ttl: u8,
-    /// The hops that it has made.
+    /// The number of hops taken so far.
     pub hops: u8,
 }
 
 impl Header {
-    /// The header of a message for the neighbour alone.
+    /// Creates the header of a single-hop message.
     pub fn direct(id: Guid, kind: u8) -> Header {
         Header {
             id,
@@ -85,7 +85,7 @@ impl Header {
         }
     }
 
-    /// The header with which the message goes on, with this TTL.
+    /// Returns the header for forwarding the message with this TTL.
     pub fn onward(self, ttl: u8) -> Header {
         Header {
             ttl,
@@ -94,7 +94,7 @@ impl Header {
         }
     }
 
-    /// Returns the header's bytes for a payload of this length.
+    /// Encodes the header for a payload of this length.
     #[inline]
     pub fn to_bytes(self, payload: usize) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
@@ -104,16 +104,16 @@ impl Header {
         bytes
     }
 
-    /// Returns a whole message.
+    /// Encodes a complete message.
     pub fn message(self, payload: &[u8]) -> Vec<u8> {
         [&self.to_bytes(payload.len()), payload].concat()
     }
 }
 
-/// Returns the header and the payload of the first message in `bytes`, if it is whole.
+/// Returns the header and payload of the first message in `bytes`, or `None` if it is incomplete.
 ///
 /// # Errors
-/// [`WireError::TooLong`], as soon as the header is there.
+/// Returns [`WireError::TooLong`] as soon as an oversized message's header is available.
 #[inline]
 pub fn split(bytes: &[u8]) -> Result<Option<(Header, &[u8])>, WireError> {
     let Some((head, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
@@ -133,7 +133,7 @@ pub fn split(bytes: &[u8]) -> Result<Option<(Header, &[u8])>, WireError> {
     Ok(rest.get(..length as usize).map(|payload| (header, payload)))
 }
 
-/// Reads a text as UTF-8, or else as Latin-1, which old servents send.
+/// Decodes text as UTF-8, falling back to Latin-1, which older servents send.
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(bytes) {
         Ok(text) => Cow::Borrowed(text),
@@ -141,7 +141,7 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// Returns the beginning of a stranger's text without control characters, so that it can be shown and logged.
+/// Truncates untrusted text and strips control characters, so that it is safe to display and log.
 pub(crate) fn printable(text: &str) -> String {
     let line = text.lines().next().unwrap_or("");
     line.chars()
@@ -174,13 +174,13 @@ impl<'a> Cursor<'a> {
         self.array().map(u32::from_le_bytes)
     }
 
-    /// Reads a port and then an IP address.
+    /// Reads a port followed by an IP address.
     pub fn address(&mut self) -> Option<SocketAddrV4> {
         let port = self.u16()?;
         Some(SocketAddrV4::new(Ipv4Addr::from(self.array::<4>()?), port))
     }
 
-    /// Returns the bytes before the next zero, and skips that.
+    /// Returns the bytes before the next NUL and consumes the NUL.
     pub fn until_zero(&mut self) -> Option<&'a [u8]> {
         let bytes = self.take(self.0.iter().position(|byte| *byte == 0)?)?;
         self.take(1).map(|_| bytes)
@@ -197,10 +197,10 @@ fn write_address(address: SocketAddrV4, to: &mut Vec<u8>) {
 pub struct Extensions<'a>(pub &'a [u8]);
 
 impl<'a> Extensions<'a> {
-    /// The byte between two extensions.
+    /// The separator between extensions.
     const SEPARATOR: u8 = 0x1c;
 
-    /// Returns the texts, and the GGEP block that comes after them.
+    /// Returns the text extensions and the GGEP block that follows them.
     fn parts(self) -> (&'a [u8], &'a [u8]) {
         let begins = |at: &usize| {
             self.0[*at] == ggep::MAGIC && (*at == 0 || self.0[at - 1] == Self::SEPARATOR)
@@ -214,7 +214,7 @@ impl<'a> Extensions<'a> {
         ggep::find(self.parts().1, name)
     }
 
-    /// Returns the SHA-1 that a URN or the GGEP extension `H` names.
+    /// Returns the SHA-1 from a URN or from the GGEP extension `H`.
     pub fn sha1(self) -> Option<crate::Sha1> {
         let texts = self
             .parts()
@@ -226,7 +226,7 @@ impl<'a> Extensions<'a> {
         });
         urns.find_map(|urn| str::from_utf8(urn).ok()?.parse().ok())
             .or_else(|| {
-                // Type 1 is a SHA-1. Type 2 is a SHA-1 and the root of a tiger tree.
+                // Type 1 is a SHA-1. Type 2 is a SHA-1 followed by a Tiger tree root.
                 let data = self.ggep("H")?;
                 let (1 | 2, hash) = data.split_first()? else {
                     return None;

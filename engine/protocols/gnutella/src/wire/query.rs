@@ -1,30 +1,30 @@
-//! The query.
+//! The Query message.
 
 use super::{Cursor, Extensions, WireError};
 
 /// The payload of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Query<'a> {
-    /// Flags if [`Query::FLAGS`] is set, and otherwise a minimum speed, which nobody obeys.
+    /// Flags if [`Query::FLAGS`] is set, otherwise a minimum speed, which servents ignore.
     pub flags: u16,
-    /// The words.
+    /// The search text.
     pub text: &'a [u8],
     /// Hashes and other extensions.
     pub extensions: Extensions<'a>,
 }
 
 impl<'a> Query<'a> {
-    /// The first field holds flags.
+    /// Indicates that the minimum speed field holds flags.
     pub const FLAGS: u16 = 0x8000;
-    /// The asker cannot be called.
+    /// Indicates that the requester is firewalled.
     pub const FIREWALLED: u16 = 0x4000;
-    /// The longest payload.
+    /// The maximum payload size.
     pub const MAX_BYTES: usize = 4 << 10;
 
-    /// Reads a payload.
+    /// Decodes a payload.
     ///
     /// # Errors
-    /// It is too long, or its text has no end.
+    /// Fails if the payload is too long or the search text is unterminated.
     pub fn read(payload: &'a [u8]) -> Result<Query<'a>, WireError> {
         let mut rest = Cursor(payload);
         match (rest.array().map(u16::from_be_bytes), rest.until_zero()) {
@@ -37,7 +37,7 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
         [
             &self.flags.to_be_bytes(),
@@ -48,13 +48,13 @@ impl<'a> Query<'a> {
         .concat()
     }
 
-    /// Whether the asker says that it cannot be called.
+    /// Returns whether the requester reports being firewalled.
     pub fn is_firewalled(&self) -> bool {
         let both = Self::FLAGS | Self::FIREWALLED;
         self.flags & both == both
     }
 
-    /// The number of results that the asker wants, if it says so.
+    /// Returns the requested number of results, if specified.
     pub fn wanted(&self) -> Option<u8> {
         Some(self.flags as u8).filter(|wanted| *wanted > 0 && self.flags & Self::FLAGS != 0)
     }

@@ -1,4 +1,4 @@
-//! Pong, push, bye and vendor messages.
+//! Pong, Push, Bye and vendor messages.
 
 use super::{Cursor, WireError, ggep, write_address};
 use crate::Guid;
@@ -7,21 +7,21 @@ use std::net::SocketAddrV4;
 /// The payload of a pong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pong<'a> {
-    /// The address at which the host listens.
+    /// The host's listen address.
     pub address: SocketAddrV4,
-    /// The number of its files.
+    /// The number of shared files.
     pub files: u32,
-    /// Their size. An ultrapeer rounds it to a power of two, 8 at least.
+    /// The total size of the shared files. An ultrapeer rounds it to a power of two, at least 8.
     pub kilobytes: u32,
-    /// A GGEP block, or nothing.
+    /// A GGEP block, or empty.
     pub extensions: &'a [u8],
 }
 
 impl<'a> Pong<'a> {
-    /// Reads a payload.
+    /// Decodes a payload.
     ///
     /// # Errors
-    /// It is cut short.
+    /// Fails if the payload is truncated.
     pub fn read(payload: &'a [u8]) -> Result<Pong<'a>, WireError> {
         let mut rest = Cursor(payload);
         match (rest.address(), rest.u32(), rest.u32()) {
@@ -35,7 +35,7 @@ impl<'a> Pong<'a> {
         }
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(14 + self.extensions.len());
         write_address(self.address, &mut bytes);
@@ -45,7 +45,7 @@ impl<'a> Pong<'a> {
         bytes
     }
 
-    /// Whether it marks its host as an ultrapeer.
+    /// Returns whether the pong marks its host as an ultrapeer.
     pub fn is_of_ultrapeer(&self) -> bool {
         (self.kilobytes >= 8 && self.kilobytes.is_power_of_two())
             || ggep::find(self.extensions, "UP").is_some()
@@ -55,19 +55,19 @@ impl<'a> Pong<'a> {
 /// The payload of a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Push {
-    /// The servent that is to call.
+    /// The servent that should open the connection.
     pub servent: Guid,
-    /// The number of the file.
+    /// The file index.
     pub index: u32,
-    /// The address that it is to call.
+    /// The address to connect to.
     pub address: SocketAddrV4,
 }
 
 impl Push {
-    /// Reads a payload, without its extensions.
+    /// Decodes a payload, ignoring its extensions.
     ///
     /// # Errors
-    /// It is cut short.
+    /// Fails if the payload is truncated.
     pub fn read(payload: &[u8]) -> Result<Push, WireError> {
         let mut rest = Cursor(payload);
         match (rest.array(), rest.u32(), rest.array::<4>(), rest.u16()) {
@@ -80,7 +80,7 @@ impl Push {
         }
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
         let (ip, port) = (
             self.address.ip().octets(),
@@ -90,20 +90,20 @@ impl Push {
     }
 }
 
-/// The payload of a bye.
+/// The payload of a Bye message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bye<'a> {
-    /// 2xx for an orderly end, 4xx for a fault of the receiver, 5xx for one of the sender.
+    /// The status code: 2xx for an orderly shutdown, 4xx for an error by the receiver, 5xx for an error by the sender.
     pub code: u16,
     /// The reason. Headers may follow its first line.
     pub text: &'a [u8],
 }
 
 impl<'a> Bye<'a> {
-    /// Reads a payload.
+    /// Decodes a payload.
     ///
     /// # Errors
-    /// It has no code.
+    /// Fails if the status code is missing.
     pub fn read(payload: &'a [u8]) -> Result<Bye<'a>, WireError> {
         let mut rest = Cursor(payload);
         let code = rest.u16().ok_or(WireError::Malformed("bye"))?;
@@ -113,7 +113,7 @@ impl<'a> Bye<'a> {
         })
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
         [&self.code.to_le_bytes(), self.text, &[0]].concat()
     }
@@ -122,17 +122,17 @@ impl<'a> Bye<'a> {
 /// The payload of a vendor message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vendor<'a> {
-    /// The vendor's code, the message's number and its version.
+    /// The vendor code, message selector and version.
     pub name: ([u8; 4], u16, u16),
     /// The data.
     pub data: &'a [u8],
 }
 
 impl<'a> Vendor<'a> {
-    /// Reads a payload.
+    /// Decodes a payload.
     ///
     /// # Errors
-    /// It is cut short.
+    /// Fails if the payload is truncated.
     pub fn read(payload: &'a [u8]) -> Result<Vendor<'a>, WireError> {
         let mut rest = Cursor(payload);
         match (rest.array(), rest.u16(), rest.u16()) {
@@ -144,7 +144,7 @@ impl<'a> Vendor<'a> {
         }
     }
 
-    /// Returns the payload.
+    /// Encodes the payload.
     pub fn to_bytes(self) -> Vec<u8> {
         let (vendor, number, version) = self.name;
         [

@@ -1,22 +1,22 @@
-//! The two directions of a link after its handshake: messages in a stream of bytes that may be compressed.
+//! Message framing and optional compression for both directions of a link after the handshake.
 
 use super::{HEADER_BYTES, Header, WireError, split};
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 use std::ops::ControlFlow;
 
-/// The bytes that are inflated at a time. A reader holds at most one message and one such piece.
+/// The number of bytes inflated at a time. A reader buffers at most one message and one such chunk.
 const PIECE_BYTES: usize = 16 << 10;
 
-/// Cuts a stream into messages.
+/// Splits a byte stream into messages.
 #[derive(Debug, Default)]
 pub struct Reader {
-    /// The beginning of a message.
+    /// The buffered prefix of an incomplete message.
     pending: Vec<u8>,
     inflater: Option<Box<Decompress>>,
 }
 
 impl Reader {
-    /// A reader of a stream that is one zlib stream.
+    /// Creates a reader for a zlib-compressed stream.
     pub fn inflating() -> Reader {
         Reader {
             pending: Vec::new(),
@@ -24,10 +24,10 @@ impl Reader {
         }
     }
 
-    /// Hands `each` the messages that these bytes complete. After a break or an error the reader is of no more use.
+    /// Calls `each` for every message that these bytes complete. The reader must not be used after a break or an error.
     ///
     /// # Errors
-    /// The stream cannot be followed.
+    /// Fails if the stream cannot be decoded.
     #[inline]
     pub fn read(
         &mut self,
@@ -51,14 +51,14 @@ impl Reader {
                 break;
             }
         }
-        // Most links are idle most of the time.
+        // Free the buffer, since most links are idle most of the time.
         if self.pending.is_empty() {
             self.pending = Vec::new();
         }
         Ok(())
     }
 
-    /// Moves one piece of `bytes` to the pending ones. Returns true if more may come of them.
+    /// Moves one chunk of `bytes` into the pending buffer. Returns whether more data may be available.
     fn fill(&mut self, bytes: &mut &[u8]) -> Result<bool, WireError> {
         let Some(inflater) = &mut self.inflater else {
             let (piece, rest) = bytes.split_at(bytes.len().min(PIECE_BYTES));
@@ -88,7 +88,7 @@ impl Reader {
     }
 }
 
-/// Returns the length of the whole messages in `bytes`, or `None` after a break.
+/// Calls `each` for the complete messages in `bytes` and returns their total length, or `None` after a break.
 #[inline]
 fn hand_out(
     bytes: &[u8],
@@ -115,7 +115,7 @@ impl Deflater {
 
     pub fn write(&mut self, mut bytes: &[u8], flush: FlushCompress, to: &mut Vec<u8>) {
         loop {
-            // The room is bounded, since some backends fill all spare capacity with zeros first.
+            // Limit the output space, since some backends first zero all spare capacity.
             let (start, room) = (to.len(), bytes.len().min(4 << 10) + 256);
             to.resize(start + room, 0);
             let (taken, given) = (self.0.total_in(), self.0.total_out());

@@ -183,7 +183,7 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     assert_eq!(leaf.say(&mut rig, &recording.step(20)), []);
     assert_eq!(
         rig.end_of(link),
-        Some("the peer said bye: 200 Servent shutdown")
+        Some("the peer sent bye: 200 Servent shutdown")
     );
 }
 

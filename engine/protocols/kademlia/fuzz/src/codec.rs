@@ -1,4 +1,4 @@
-//! Datagrams and bencode: what is read, and what comes of it.
+//! The fuzz target for datagram and bencode decoding.
 
 use crate::tree::Tree;
 use holdfast_kademlia::Message;
@@ -9,15 +9,14 @@ use holdfast_kademlia::krpc::{
 };
 use std::net::SocketAddr;
 
-/// How much longer a message may be when it is written than when it was read: what a node may leave out and this crate
-/// does not, such as the interval of a sample.
+/// The maximum growth of a message when re-encoded. This crate always writes some fields that other nodes may omit,
+/// such as the interval of a sample.
 const GROWS_BY: usize = 64;
 
-/// Checks all that can be said of one datagram, and tells whether it was read.
+/// Checks all invariants for one datagram and returns whether it was decoded.
 ///
 /// # Panics
-/// When it is read as something else than it is, when what is written is not read as the same, or when somebody is
-/// answered who must not be.
+/// Panics if the datagram is decoded incorrectly, does not round-trip, or gets a response when it must not.
 pub fn check(datagram: &[u8]) -> bool {
     check_bencode(datagram);
     let is_bencode = Raw::parse(datagram).is_ok();
@@ -25,7 +24,7 @@ pub fn check(datagram: &[u8]) -> bool {
         Ok(message) => message,
         Err(refused) => {
             if let Some(answer) = refused.answer() {
-                assert!(is_bencode, "only what is bencode is answered");
+                assert!(is_bencode, "responded to invalid bencode");
                 let mut out = Vec::new();
                 answer.encode(&mut out);
                 let answer = Message::decode(&out).expect("an answer is well-formed");
@@ -41,29 +40,29 @@ pub fn check(datagram: &[u8]) -> bool {
     message.encode(&mut out);
     assert!(
         out.len() <= datagram.len() + GROWS_BY,
-        "{} bytes became {}",
+        "re-encoding grew {} bytes to {}",
         datagram.len(),
         out.len()
     );
     let raw = Raw::parse(&out).expect("what is written is bencode");
-    // A reply's value is passed on as it came, and so is a list of peers.
+    // A response's value and peer list are re-encoded verbatim.
     let is_reply = matches!(message.body, Body::Reply(_));
     assert!(
         raw.is_canonical() || is_reply,
-        "what is written is canonical"
+        "encoded message is not canonical"
     );
     if out.len() <= DATAGRAM_LIMIT_BYTES {
         let again = Message::decode(&out).expect("what is written is read");
-        assert_eq!(again, message, "and says the same");
+        assert_eq!(again, message, "message changed in a round trip");
         let mut twice = Vec::new();
         again.encode(&mut twice);
-        assert_eq!(twice, out, "and is written the same again");
+        assert_eq!(twice, out, "second encoding differs from the first");
     }
     check_shortened(&message, &out);
     true
 }
 
-/// Compares what the reader says of bytes with what a simple one says, and reads them into a tree and back.
+/// Compares the decoder with a simple reference parser, and round-trips the input through a tree.
 fn check_bencode(bytes: &[u8]) {
     let mut plain = Plain {
         bytes,
@@ -74,31 +73,31 @@ fn check_bencode(bytes: &[u8]) {
     let is_one = plain.element(0).is_some() && plain.at == bytes.len();
     match Raw::parse(bytes) {
         Ok(raw) => {
-            assert!(is_one, "it is no bencode");
-            assert_eq!(raw.is_canonical(), plain.is_canonical, "is it canonical");
+            assert!(is_one, "accepted invalid bencode");
+            assert_eq!(raw.is_canonical(), plain.is_canonical, "parsers disagree on canonical form");
             assert_eq!(raw.bytes(), bytes);
             let tree = Tree::parse(bytes).expect("it is well-formed");
             let mut out = Vec::with_capacity(bytes.len());
             tree.write(&mut out);
-            assert_eq!(out, bytes, "it was read as something else");
+            assert_eq!(out, bytes, "bencode changed in a round trip");
         }
         Err(error) => {
-            assert!(!is_one, "it is bencode: {error}");
-            assert!(error.offset <= bytes.len(), "an error is in the input");
+            assert!(!is_one, "rejected valid bencode: {error}");
+            assert!(error.offset <= bytes.len(), "error offset is outside the input");
         }
     }
 }
 
-/// Whether `part` is a piece of `whole`, not a copy.
+/// Returns whether `part` is a subslice of `whole` rather than a copy.
 fn is_within(part: &[u8], whole: &[u8]) -> bool {
     let (part, whole) = (part.as_ptr_range(), whole.as_ptr_range());
-    // What is empty may be nowhere.
+    // An empty slice may point anywhere.
     part.is_empty() || (part.start >= whole.start && part.end <= whole.end)
 }
 
-/// The limits and the borrowing of what was read.
+/// Checks that the decoded fields respect their limits and borrow from the datagram.
 fn check_parts(message: &Message<'_>, datagram: &[u8]) {
-    let borrowed = |part: &[u8]| assert!(is_within(part, datagram), "nothing is copied");
+    let borrowed = |part: &[u8]| assert!(is_within(part, datagram), "field was copied instead of borrowed");
     borrowed(message.transaction);
     assert!(message.transaction.len() <= TRANSACTION_LIMIT_BYTES);
     if let Some(version) = message.version {
@@ -160,7 +159,7 @@ fn check_reply(reply: &Reply<'_>, datagram: &[u8]) {
             SocketAddr::V6(peer) => peer.is_contactable(),
         });
     }
-    // `6:` and an address.
+    // Each peer takes at least `6:` and an address.
     assert!(peers * 8 <= most);
     if let Some(value) = reply.item.value {
         assert!(is_within(value.bytes(), datagram));
@@ -172,10 +171,10 @@ fn check_reply(reply: &Reply<'_>, datagram: &[u8]) {
     }
 }
 
-/// What is made shorter or longer to fit says the same otherwise. `whole` is what it is when nothing has to fit.
+/// Checks that a message trimmed or padded to a size is otherwise unchanged. `whole` is its unconstrained encoding.
 fn check_shortened(message: &Message<'_>, whole: &[u8]) {
     let mut out = b"before".to_vec();
-    // Limits of all sizes, but always the same for one message.
+    // The limits vary in size but are deterministic for a given message.
     for limit in [whole.len(), whole.len() * 3 / 4, whole.len() / 3] {
         out.truncate(6);
         match message.encode_within(limit, &mut out) {
@@ -184,7 +183,7 @@ fn check_shortened(message: &Message<'_>, whole: &[u8]) {
                 assert!(Raw::parse(&out[6..]).is_ok());
             }
             Err(too_long) => {
-                assert_eq!(out, b"before", "it is left as it was");
+                assert_eq!(out, b"before", "failed encoding modified the buffer");
                 assert!(too_long.length > limit && too_long.length <= whole.len());
             }
         }
@@ -192,14 +191,14 @@ fn check_shortened(message: &Message<'_>, whole: &[u8]) {
         if let Some(shorter) = message.without_contacts(excess) {
             let mut out = Vec::new();
             shorter.encode(&mut out);
-            assert!(out.len() + excess <= whole.len(), "too few were left out");
+            assert!(out.len() + excess <= whole.len(), "too few contacts were removed");
         }
     }
     if let Body::Query(_) = message.body {
         let mut out = Vec::new();
         message.encode_padded(whole.len() + 100, &mut out);
         assert!(out.len() >= whole.len() + 100);
-        // As long as it is one that is read.
+        // Only if the padded datagram is within the decoder's size limit.
         if out.len() <= DATAGRAM_LIMIT_BYTES {
             let padded = Message::decode(&out).expect("padding is passed over");
             assert_eq!(padded, *message);
@@ -207,7 +206,7 @@ fn check_shortened(message: &Message<'_>, whole: &[u8]) {
     }
 }
 
-/// A reader of bencode that is as simple as can be, to compare with.
+/// A minimal bencode parser, used as a reference.
 struct Plain<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -222,7 +221,7 @@ impl Plain<'_> {
         Some(byte)
     }
 
-    /// Reads one element inside `depth` lists and dictionaries; `None`: there is none.
+    /// Reads one element at nesting level `depth`. Returns `None` if there is no valid element.
     fn element(&mut self, depth: usize) -> Option<()> {
         self.elements += 1;
         if self.elements > ELEMENT_LIMIT {
@@ -269,7 +268,7 @@ impl Plain<'_> {
         }
     }
 
-    /// Where a string's bytes begin and end.
+    /// Reads a string and returns the start and end offsets of its bytes.
     fn string(&mut self) -> Option<(usize, usize)> {
         let from = self.at;
         while self.next()? != b':' {}

@@ -1,4 +1,4 @@
-//! What else comes from outside and is no datagram: tables on a disk, links that people paste, compact forms.
+//! The fuzz target for external input other than datagrams: saved routing tables, magnet links and compact encodings.
 
 use holdfast_kademlia::bencode::Raw;
 use holdfast_kademlia::bloom::BloomFilter;
@@ -7,13 +7,13 @@ use holdfast_kademlia::magnet::{self, Magnet};
 use holdfast_kademlia::{Id, SAVED_LIMIT_BYTES, Saved, SavedError, secure_id};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// What a saved table begins with; then come a checksum and bencode.
+/// The magic prefix of a saved table, which is followed by a checksum and bencode.
 const SAVED_MAGIC: &[u8] = b"hfdht 1\n";
 
-/// Checks one input, whose first byte says what the rest is, and tells whether it was read.
+/// Checks one input, whose first byte selects the format, and returns whether it was decoded.
 ///
 /// # Panics
-/// When what was read is written and read as something else, or is what it must not be.
+/// Panics if a decoded value does not round-trip or violates an invariant.
 pub fn check(input: &[u8]) -> bool {
     let Some((which, rest)) = input.split_first() else {
         return false;
@@ -21,7 +21,7 @@ pub fn check(input: &[u8]) -> bool {
     match which % 8 {
         0 => check_saved(rest),
         1 => {
-            // With a checksum that is right: behind it nobody expects an enemy, and a disk may still have one.
+            // Use a valid checksum to reach the parser behind it, which must also tolerate malicious input.
             let sum = crc32c::crc32c(rest).to_be_bytes();
             check_saved(&[SAVED_MAGIC, &sum, rest].concat())
         }
@@ -49,7 +49,7 @@ fn check_saved(file: &[u8]) -> bool {
     assert!(v6.all(Endpoint::is_contactable));
     let written = saved.encode();
     assert_eq!(Saved::decode(&written), Ok(saved));
-    // Any bit that a disk turns is noticed.
+    // Any single bit flip is detected.
     let mut torn = written;
     let place = file.len() % torn.len();
     torn[place] ^= 1 << (file.len() % 8);
@@ -119,7 +119,7 @@ fn check_id(text: &[u8]) -> bool {
     true
 }
 
-/// Whatever an address is, it is either exempt or has ids of its own, and filters count it.
+/// Checks BEP 42 id validation and Bloom filter insertion for arbitrary addresses.
 fn check_addresses(bytes: &[u8]) -> bool {
     let mut filter = BloomFilter::new();
     let mut all = Vec::new();

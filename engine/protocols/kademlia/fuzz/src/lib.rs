@@ -1,11 +1,11 @@
-//! What fuzzing the DHT is made of: functions that take any bytes and panic when something is not as it must be.
+//! Fuzz harnesses for the DHT: functions that accept arbitrary bytes and panic if an invariant is violated.
 //!
-//! Each [`Target`] is one of them. `cargo xtask fuzz` builds them into libFuzzer, which changes inputs and keeps those
-//! that reach something new; what it has kept is in `fixtures/fuzz/kademlia`, and the tests run all of it. The checks
-//! are here once: the mutating test and libFuzzer use the same.
+//! Each [`Target`] is one harness. `cargo xtask fuzz` links them with libFuzzer, which mutates inputs and keeps those
+//! that add coverage. The corpus is in `fixtures/fuzz/kademlia`, and the tests replay all of it. The mutation test and
+//! libFuzzer share the same checks.
 //!
-//! [`codec`] reads datagrams, [`formats`] whatever else comes from outside, and [`node`] plays a history against whole
-//! nodes, which [`script`] reads from the input. [`mutation`] changes inputs by what they mean.
+//! [`codec`] decodes datagrams, [`formats`] decodes other external input, and [`node`] runs complete nodes through a
+//! history that [`script`] parses from the input. [`mutation`] provides structure-aware mutation.
 
 pub mod codec;
 pub mod formats;
@@ -15,22 +15,22 @@ pub mod script;
 pub mod tree;
 mod world;
 
-/// What is fuzzed.
+/// A fuzz target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     /// Datagrams and bencode.
     Codec,
-    /// Saved tables, magnet links, compact forms.
+    /// Saved routing tables, magnet links and compact encodings.
     Formats,
-    /// A node in both families, and everybody who talks to it.
+    /// A dual-stack node and the remote nodes that it communicates with.
     Node,
 }
 
 impl Target {
-    /// All of them.
+    /// All targets.
     pub const ALL: [Target; 3] = [Target::Codec, Target::Formats, Target::Node];
 
-    /// Its name, which is that of its folder of kept inputs.
+    /// Returns the target's name, which is also the name of its corpus directory.
     pub fn name(self) -> &'static str {
         match self {
             Target::Codec => "codec",
@@ -39,10 +39,10 @@ impl Target {
         }
     }
 
-    /// Runs one input. What it returns is the same whenever the input is.
+    /// Runs one input. The return value is deterministic.
     ///
     /// # Panics
-    /// When something is not as it must be.
+    /// Panics if an invariant is violated.
     pub fn run(self, input: &[u8]) -> u32 {
         match self {
             Target::Codec => u32::from(codec::check(input)),

@@ -1,5 +1,5 @@
-//! Changes inputs by what they mean: bencode as a tree, histories step by step. Changes of bytes alone seldom leave
-//! bencode what it was.
+//! Structure-aware mutation: bencode is mutated as a tree, and histories by steps. Byte-level mutation rarely yields
+//! valid bencode.
 
 use crate::Target;
 use crate::script;
@@ -8,20 +8,20 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::LazyLock;
 
-/// What bencode and KRPC are made of, in libFuzzer's form: a word a line, quoted.
+/// Bencode and KRPC tokens in libFuzzer's dictionary format: one quoted token per line.
 const DICTIONARY: &str = include_str!("../../../../../fixtures/fuzz/kademlia/krpc.dict");
 
-/// The words of [`DICTIONARY`].
+/// The tokens in [`DICTIONARY`].
 static WORDS: LazyLock<Vec<&'static [u8]>> = LazyLock::new(|| {
     let lines = DICTIONARY.lines();
     let words = lines.filter_map(|line| line.strip_prefix('"')?.strip_suffix('"'));
     let words: Vec<&[u8]> = words.map(str::as_bytes).collect();
-    assert!(words.len() > 30, "the dictionary has words");
+    assert!(words.len() > 30, "the dictionary has too few tokens");
     words
 });
 
-/// Changes the first `size` bytes of `data` into at most `max_size`, whose number it returns; `None`: it left them as
-/// they were, and something else should change them.
+/// Mutates the first `size` bytes of `data` and returns the new size, at most `max_size`. Returns `None` if the data is
+/// unchanged and the caller should use another mutator.
 pub fn mutate(
     target: Target,
     data: &mut [u8],
@@ -49,7 +49,7 @@ pub fn mutate(
     Some(input.len())
 }
 
-/// Changes a datagram, mostly so that it is bencode afterwards too; parts of `other` come into it.
+/// Mutates a datagram, usually keeping it valid bencode. May splice in parts of `other`.
 pub fn change(datagram: &mut Vec<u8>, other: &[u8], rng: &mut ChaCha8Rng) {
     let trees = (Tree::parse(datagram), Tree::parse(other));
     let changes = rng.random_range(1..4);
@@ -68,7 +68,7 @@ pub fn change(datagram: &mut Vec<u8>, other: &[u8], rng: &mut ChaCha8Rng) {
     }
 }
 
-/// Changes what a datagram says, and leaves it bencode.
+/// Mutates a datagram's contents while keeping it valid bencode.
 fn mutate_tree(tree: &mut Tree, other: &Tree, rng: &mut ChaCha8Rng) {
     let descend = rng.random_ratio(2, 3);
     match tree {
@@ -115,7 +115,7 @@ fn mutate_tree(tree: &mut Tree, other: &Tree, rng: &mut ChaCha8Rng) {
     }
 }
 
-/// Something that is in a tree.
+/// Returns a random subtree.
 fn part(tree: &Tree, rng: &mut ChaCha8Rng) -> Tree {
     let inner = match tree {
         Tree::Dictionary(entries) if !entries.is_empty() => {
@@ -130,7 +130,7 @@ fn part(tree: &Tree, rng: &mut ChaCha8Rng) -> Tree {
     }
 }
 
-/// A key that is in a tree.
+/// Returns a random dictionary key from a tree.
 fn key(tree: &Tree, rng: &mut ChaCha8Rng) -> Vec<u8> {
     match tree {
         Tree::Dictionary(entries) if !entries.is_empty() => {
@@ -144,7 +144,7 @@ fn key(tree: &Tree, rng: &mut ChaCha8Rng) -> Vec<u8> {
     }
 }
 
-/// Changes bytes, whatever they mean.
+/// Mutates bytes regardless of structure.
 fn mutate_bytes(datagram: &mut Vec<u8>, other: &[u8], rng: &mut ChaCha8Rng) {
     let at = rng.random_range(0..=datagram.len());
     let to = (at + rng.random_range(0..24_usize)).min(datagram.len());
@@ -165,7 +165,7 @@ fn mutate_bytes(datagram: &mut Vec<u8>, other: &[u8], rng: &mut ChaCha8Rng) {
             let until = (from + rng.random_range(1..48_usize)).min(other.len());
             datagram.splice(at..to, other[from..until].iter().copied());
         }
-        // Nested, as deep as it gets.
+        // Deep nesting.
         6 => {
             let levels = rng.random_range(1..80);
             let word: &[u8] = [&b"l"[..], b"d1:a"][rng.random_range(0..2)];

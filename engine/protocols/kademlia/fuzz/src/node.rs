@@ -1,8 +1,8 @@
-//! Plays a history against a node in both address families, each the other's sibling, and looks at everything that they
-//! say.
+//! Runs a history against an IPv4 node and its IPv6 sibling, and checks all of their output.
 //!
-//! Around them are a few dozen honest nodes, who answer when the history has them do so, and any number of enemies, who
-//! say what it likes. At the end nobody answers any more: every lookup ends, and nothing is kept for ever.
+//! The network consists of a few dozen honest nodes, which respond when the history directs, and any number of
+//! malicious nodes, which send arbitrary messages. At the end all nodes stop responding: every lookup must terminate
+//! and all stored data must expire.
 
 mod side;
 
@@ -21,18 +21,18 @@ use std::net::{SocketAddrV4, SocketAddrV6};
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
-/// Most datagrams that a history hands in: it is to be over soon.
+/// The maximum number of datagrams delivered per history, which keeps runs short.
 const MAX_DATAGRAMS: usize = 400;
-/// Most times that a node is woken while time passes; the rest of the time passes at once.
+/// The maximum number of wake-ups while time advances. Any remaining time passes in one jump.
 const MAX_WAKES: usize = 200;
-/// How long a lookup may take at most when nobody answers: its budget of queries, one after another.
+/// The maximum duration of a lookup that gets no responses: its whole query budget, spent sequentially.
 const LONGEST_LOOKUP: Nanos = 3_600 * SECOND;
-/// How often a node wants to be woken in that time, at most.
+/// The maximum number of wake-ups during that time.
 const MAX_LAST_WAKES: usize = 20_000;
-/// How long an honest node takes to answer.
+/// The response latency of an honest node.
 const ROUND_TRIP: Nanos = SECOND / 20;
 
-/// What an answer has, by bits.
+/// Bit flags that select the contents of a response.
 mod extras {
     pub const TOKEN: u8 = 1;
     pub const LONG_TOKEN: u8 = 2;
@@ -50,37 +50,37 @@ struct History {
     is_secure: bool,
     v4: Side<SocketAddrV4>,
     v6: Side<SocketAddrV6>,
-    /// Datagrams that may still come.
+    /// The number of datagrams that may still be delivered.
     budget: usize,
 }
 
-/// What came of a history.
+/// The outcome of running a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Played {
-    /// Of all that the nodes have sent.
+    /// A checksum of everything that the nodes sent.
     pub digest: u32,
-    /// Queries that they have answered.
+    /// The number of queries that the nodes responded to.
     pub answered: u32,
-    /// What others have stored there.
+    /// The number of store requests that the nodes accepted.
     pub stored: u32,
-    /// Lookups that have found somebody.
+    /// The number of lookups that found at least one node.
     pub found: u32,
-    /// Peers, items and samples that lookups have told of.
+    /// The number of peer, item and sample events that lookups reported.
     pub told: u32,
 }
 
-/// Plays one history.
+/// Runs one history.
 ///
 /// # Panics
-/// When something is not as it must be.
+/// Panics if an invariant is violated.
 pub fn run(input: &[u8]) -> Played {
     run_planted(input, None)
 }
 
-/// The same with a bug of the zoo in the nodes, which has an effect only where debug assertions are on.
+/// Runs one history with a planted bug in the nodes. The bug takes effect only with debug assertions enabled.
 ///
 /// # Panics
-/// When something is not as it must be.
+/// Panics if an invariant is violated.
 pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
     let ([setup, beginning], steps) = script::read(input);
     let config = Arc::new(Config {
@@ -116,9 +116,9 @@ pub fn run_planted(input: &[u8], mutant: Option<Mutant>) -> Played {
     }
 }
 
-/// A family of the two that a history has.
+/// One of the two address families in a history.
 trait Sided: Family {
-    /// The node in this family, and the other one.
+    /// Returns the node of this family and its sibling.
     fn split(history: &mut History) -> (&mut Side<Self>, Sibling<'_>, &mut ChaCha8Rng);
 }
 
@@ -229,7 +229,7 @@ impl History {
         side.receive(now, from, datagram, sibling, rng);
     }
 
-    /// One of the queries under way, the last one first: to whom, and its transaction.
+    /// Picks an in-flight query, counting from the newest, and returns its destination and transaction id.
     fn pick<A: Sided>(&mut self, query: u8) -> Option<(A, Vec<u8>)> {
         let asked = &self.side::<A>().asked;
         let place = usize::from(query) % asked.len().max(1);
@@ -237,7 +237,7 @@ impl History {
         Some((asked.to, asked.transaction.clone()))
     }
 
-    /// Who is at an address, as far as is known.
+    /// Returns the id of the node at an address, if known.
     fn id_at<A: Sided>(&mut self, address: A) -> Id {
         let is_secure = self.is_secure;
         let inhabitant = address.inhabitant().map(|byte| A::id(byte, is_secure));
@@ -246,7 +246,7 @@ impl History {
         known.unwrap_or(Id::MAX)
     }
 
-    /// Somebody answers as he likes.
+    /// Delivers a response with fuzzer-chosen contents.
     fn answer<A: Sided>(&mut self, query: u8, id: u8, extras: u8, named: &[u8]) {
         let Some((to, transaction)) = self.pick::<A>(query) else {
             return;
@@ -310,7 +310,7 @@ impl History {
         self.deliver(from, &datagram);
     }
 
-    /// All that were asked answer as honest nodes do, those left out whom `silent` means.
+    /// Delivers honest responses to all in-flight queries, except from the nodes selected by `silent`.
     fn answer_all<A: Sided>(&mut self, silent: u8) {
         let asked = std::mem::take(&mut self.side::<A>().asked);
         self.advance_to(self.now + ROUND_TRIP);
@@ -323,7 +323,7 @@ impl History {
                 false => self.honest_answer(&asked),
             };
             let to = asked.to;
-            // It is one of those that are under way again, for whoever looks at what comes.
+            // Put the query back in flight, so that the checker can match the response to it.
             left.push(asked);
             if let Some(answer) = answer {
                 let place = left.len() - 1;
@@ -337,7 +337,7 @@ impl History {
         side.asked = left;
     }
 
-    /// What an honest node says; nobody is at an address that is no inhabitant's.
+    /// Returns an honest node's response, or `None` if no honest node has that address.
     fn honest_answer<A: Sided>(&mut self, asked: &Asked<A>) -> Option<Vec<u8>> {
         let number = asked.to.inhabitant()?;
         let Ok(Message {
@@ -345,7 +345,7 @@ impl History {
             ..
         }) = Message::decode(&asked.datagram)
         else {
-            panic!("it was a query");
+            panic!("expected a query");
         };
         let is_secure = self.is_secure;
         let mut closest: Vec<Contact<A>> = (0..INHABITANTS)
@@ -398,7 +398,7 @@ impl History {
         Some(answer)
     }
 
-    /// Somebody asks.
+    /// Delivers an incoming query.
     fn ask<A: Sided>(&mut self, from: A, id: Id, what: u8, target: u8, flags: u8) {
         let has = |bit: u8| flags & 1 << bit != 0;
         let item = world::item(target);
@@ -412,7 +412,7 @@ impl History {
         let mut known = tokens.iter().rev();
         let token = match has(2) {
             true => known.find(|(to, of, _)| *to == ip && *of == target),
-            // One of somebody else's, or for something else.
+            // A token that may have been issued to another address or for another target.
             false => known.next(),
         };
         let token = token.map_or(vec![flags; 8], |(.., token)| token.clone());
@@ -420,7 +420,7 @@ impl History {
         if let Some(signed) = &mut put.mutable
             && what & 0x80 != 0
         {
-            // Of a version that nobody has signed.
+            // A sequence number that the signature does not cover.
             signed.sequence ^= 2;
         }
         let call = match what % 8 {
@@ -482,7 +482,7 @@ impl History {
         self.deliver(from, &datagram);
     }
 
-    /// Wakes both nodes when they want to be, until then.
+    /// Advances time to `until`, waking both nodes at their deadlines.
     fn advance_to(&mut self, until: Nanos) {
         for _ in 0..MAX_WAKES {
             let next = self.v4.node.wake_at().min(self.v6.node.wake_at());
@@ -503,13 +503,13 @@ impl History {
 
     fn pass(&mut self, how: u8) {
         let span = match how % 64 {
-            // From a millisecond on, doubled each time, to half a minute.
+            // Powers of two from a millisecond to half a minute.
             short @ 0..16 => (SECOND / 1_000) << short,
             // Up to two hours.
             minutes => u64::from(minutes - 15) * 150 * SECOND,
         };
         let until = self.now + span;
-        // In time, or late, as on a machine that slept.
+        // Wake on time, or late, as on a machine that was suspended.
         if how & 0x80 == 0 {
             self.advance_to(until);
         } else {
@@ -518,7 +518,7 @@ impl History {
         }
     }
 
-    /// The process ends, and another one begins with what it has saved.
+    /// Simulates a process restart from the saved routing table.
     fn restart(&mut self) {
         let saved = Saved {
             id: OWN,
@@ -527,7 +527,7 @@ impl History {
         };
         let saved = match Saved::decode(&saved.encode()) {
             Ok(read) if read == saved => read,
-            other => panic!("{saved:?} was saved, and read as {other:?}"),
+            other => panic!("saved {saved:?} but read back {other:?}"),
         };
         let now = self.now;
         let config = Arc::new(self.v4.node.config().clone());
@@ -537,7 +537,7 @@ impl History {
         self.v6.restart(now, node, &saved.v6);
     }
 
-    /// Nobody answers any more.
+    /// Runs the final phase, in which no remote node responds.
     fn end(&mut self) {
         let began = self.now;
         let mut wakes = 0;
@@ -546,10 +546,10 @@ impl History {
             self.now = self.now.max(next);
             self.wake();
             wakes += 1;
-            assert!(self.now - began < LONGEST_LOOKUP, "a lookup does not end");
-            assert!(wakes < MAX_LAST_WAKES, "it wants to be woken all the time");
+            assert!(self.now - began < LONGEST_LOOKUP, "a lookup did not terminate");
+            assert!(wakes < MAX_LAST_WAKES, "too many wake-ups");
         }
-        // Longer than anything is stored.
+        // Longer than the lifetime of any stored data.
         self.now += 3 * 3_600 * SECOND;
         self.wake();
         self.v4.check();
@@ -559,7 +559,7 @@ impl History {
     }
 }
 
-/// What a query is about.
+/// Returns the target of a query.
 fn target_of(datagram: &[u8]) -> Option<Id> {
     match Message::decode(datagram).ok()?.body {
         Body::Query(query) => match query.call {
@@ -576,7 +576,7 @@ fn target_of(datagram: &[u8]) -> Option<Id> {
     }
 }
 
-/// What a reply has of a version of an item.
+/// Returns the response fields for one version of an item.
 fn told(item: &'static world::Item, version: u8) -> Item<'static> {
     let (sequence, value, signature) = item.version(version);
     let is_mutable = item.key.is_some();
@@ -588,7 +588,7 @@ fn told(item: &'static world::Item, version: u8) -> Item<'static> {
     }
 }
 
-/// Whom pairs of bytes name: an id and an address each.
+/// Decodes contacts from byte pairs, each selecting an id and an address.
 fn contacts<A: Family>(pairs: &[u8], is_secure: bool) -> Vec<Contact<A>> {
     let (pairs, _) = pairs.as_chunks::<2>();
     let contact = |[id, address]: &[u8; 2]| Contact {
@@ -598,7 +598,7 @@ fn contacts<A: Family>(pairs: &[u8], is_secure: bool) -> Vec<Contact<A>> {
     pairs.iter().map(contact).collect()
 }
 
-/// What a node is told to do.
+/// Builds a lookup request from fuzzer bytes.
 fn request(what: u8, target: u8, flags: u8) -> Request {
     let item = world::item(target);
     let info_hash = world::target(target);
@@ -626,7 +626,7 @@ fn request(what: u8, target: u8, flags: u8) -> Request {
             (flags & 1 != 0).then_some(i64::from(flags >> 5)),
         )),
         5 => Request::Sample { target: info_hash },
-        // What nobody would take.
+        // An invalid value.
         _ => Request::Put(PutRequest {
             value: [&b"d1:bi1e1:ai1ee"[..], b"", b"i1", b"2000:"][usize::from(flags % 4)].to_vec(),
             ..item.put(flags >> 4, None)

@@ -1,98 +1,99 @@
-//! A history of a node, as bytes have it: what is sent to it, what it is told to do, and how time passes.
+//! The byte encoding of a history: the datagrams that a node receives, the commands that it is given, and the passage
+//! of time.
 //!
-//! Any bytes are a history. Most of what a step has is one byte that chooses among things that there are, so that
-//! chance soon says something that matters: an address, an id, a query that waits for its answer.
+//! Every byte string is a valid history. Most step fields are a single byte that selects an existing address, id or
+//! in-flight query, so that random input quickly produces meaningful steps.
 
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-/// Most steps of a history.
+/// The maximum number of steps in a history.
 pub const MAX_OPS: usize = 96;
-/// Bytes before the first step.
+/// The size of the header before the first step.
 const HEAD: usize = 2;
 
-/// A step. What a byte of it names is in `world.rs`.
+/// A step. `world.rs` defines what each byte selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op<'a> {
-    /// Any bytes come from an address.
+    /// Delivers arbitrary bytes from an address.
     Datagram {
-        /// From where.
+        /// The source address.
         from: u8,
-        /// What.
+        /// The datagram.
         bytes: &'a [u8],
     },
-    /// Any bytes come as the `r` of a reply to a query that is under way.
+    /// Delivers arbitrary bytes as the `r` value of a response to an in-flight query.
     Reply {
-        /// To which.
+        /// The query to respond to.
         query: u8,
-        /// From where: below 128 from where it is expected.
+        /// The source address. Values below 128 select the queried address.
         from: u8,
-        /// The `r`.
+        /// The `r` value.
         returns: &'a [u8],
     },
-    /// A query is answered with an error.
+    /// Responds to a query with an error.
     Error {
-        /// Which.
+        /// The query to respond to.
         query: u8,
-        /// By its number, some of which nobody knows.
+        /// The error code. Some values select unknown codes.
         code: u8,
     },
-    /// A query is answered with what looks right.
+    /// Responds to a query with a well-formed response.
     Answer {
-        /// Which; from 128 on the answer comes from somewhere else.
+        /// The query to respond to. From 128 on, the response comes from a different address.
         query: u8,
-        /// Who says that he answers: 0 is who was asked.
+        /// The responder's claimed id. 0 selects the queried node.
         id: u8,
-        /// What the answer has, a bit each.
+        /// Bit flags that select the contents of the response.
         extras: u8,
-        /// Whom it names: an id and an address each.
+        /// The returned contacts, as pairs of id and address.
         named: &'a [u8],
     },
-    /// All that were asked answer as they should, and those that are asked then, and so on.
+    /// Responds honestly to all in-flight queries, then to the queries that follow, and so on.
     Answers {
-        /// How often.
+        /// The number of rounds.
         rounds: u8,
-        /// Who of them is silent.
+        /// A bit mask of the nodes that do not respond.
         silent: u8,
     },
-    /// Somebody asks, in good form.
+    /// Delivers a well-formed query.
     Ask {
-        /// From where.
+        /// The source address.
         from: u8,
-        /// Who he says he is.
+        /// The sender's claimed id.
         id: u8,
-        /// What he asks.
+        /// The query method.
         what: u8,
-        /// About what.
+        /// The target.
         target: u8,
-        /// How.
+        /// The query options.
         flags: u8,
     },
-    /// Time passes.
+    /// Advances time.
     Pass(u8),
-    /// The node is to look something up, or to store it.
+    /// Starts a lookup or a store operation on the node.
     Command {
-        /// What.
+        /// The kind of request.
         what: u8,
-        /// About what.
+        /// The target.
         target: u8,
-        /// How.
+        /// The request options.
         flags: u8,
     },
-    /// A lookup is given up.
+    /// Cancels a lookup.
     Cancel(u8),
-    /// The node is told whom to begin with.
+    /// Gives the node its bootstrap addresses.
     Join(&'a [u8]),
-    /// The node saves its table, and is started again with it.
+    /// Saves the routing table and restarts the node from it.
     Restart,
-    /// The node is told of contacts that answered: an id and an address each.
+    /// Gives the node previously verified contacts, as pairs of id and address.
     Adopt(&'a [u8]),
 }
 
-/// A step, and in which family; `false` is IPv4.
+/// A step and its address family; `false` is IPv4.
 pub type Step<'a> = (bool, Op<'a>);
 
-/// The two bytes that say how the node is set up, and the steps.
+/// Parses the input into two configuration bytes and the steps.
 pub fn read(input: &[u8]) -> ([u8; HEAD], impl Iterator<Item = Step<'_>>) {
     let mut cursor = Cursor { rest: input };
     let head = [cursor.byte(), cursor.byte()];
@@ -105,7 +106,7 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// The next byte; 0 behind the end.
+    /// Returns the next byte, or 0 past the end.
     fn byte(&mut self) -> u8 {
         match self.rest.split_first() {
             Some((first, rest)) => {
@@ -122,7 +123,7 @@ impl<'a> Cursor<'a> {
         taken
     }
 
-    /// As many bytes as the one or two before them say, about two thousand at most.
+    /// Reads a byte string with a length prefix of one or two bytes, up to about two thousand bytes long.
     fn bytes(&mut self) -> &'a [u8] {
         let length = match self.byte() {
             high @ 248.. => usize::from(high - 248) << 8 | usize::from(self.byte()),
@@ -190,7 +191,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Where each step begins, and where the last one ends.
+/// Returns the start offset of each step, and the end offset of the last.
 fn bounds(input: &[u8]) -> Vec<usize> {
     let rest = input.get(HEAD..).unwrap_or_default();
     let mut cursor = Cursor { rest };
@@ -203,7 +204,7 @@ fn bounds(input: &[u8]) -> Vec<usize> {
     }
 }
 
-/// Changes a history by whole steps: they are taken out, repeated, moved, and new ones come in.
+/// Mutates a history by whole steps, which are removed, repeated, moved or inserted.
 pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
     if input.len() < HEAD {
         input.resize(HEAD, 0);
@@ -222,12 +223,12 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
                 let steps = input[some].to_vec();
                 input.splice(place..place, steps);
             }
-            // One byte of a step says something else.
+            // Change one byte of a step.
             2 if !some.is_empty() => {
                 let at = rng.random_range(some);
                 input[at] = rng.random();
             }
-            // To store something takes a token first: what belongs together comes together.
+            // A store requires a token, so insert the two queries together.
             3 => {
                 let family = rng.random_range(0..2);
                 let (from, target) = (rng.random_range(0..64), rng.random_range(0..16));
@@ -242,7 +243,7 @@ pub fn change(input: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
             }
             _ => {
                 let mut step: Vec<u8> = (0..6).map(|_| rng.random()).collect();
-                // Of a kind whose bytes are few, so that nothing behind it is swallowed.
+                // Use a kind with few operand bytes, so that it does not consume the following steps.
                 let kind = [4, 6, 8, 8, 10, 10, 12, 14, 14, 16, 20][rng.random_range(0..11)];
                 step[0] = kind | rng.random_range(0..2);
                 let mut cursor = Cursor { rest: &step };

@@ -1,8 +1,8 @@
-//! Bencode as a tree, which tests change and compare.
+//! Bencode as a tree that tests can mutate and compare.
 
 use holdfast_kademlia::bencode::{Raw, Value};
 
-/// A value. Integers are digits, since they have any size; entries are in the order in which they stood.
+/// A value. Integers are kept as digits because their size is unbounded. Dictionary entries keep their original order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Tree {
     /// The digits of an integer.
@@ -16,7 +16,7 @@ pub enum Tree {
 }
 
 impl Tree {
-    /// The tree of a value.
+    /// Converts a value to a tree.
     pub fn of(value: Value<'_>) -> Tree {
         match value {
             Value::Integer(integer) => {
@@ -42,13 +42,13 @@ impl Tree {
         }
     }
 
-    /// The tree of what is one value.
+    /// Parses exactly one value into a tree.
     pub fn parse(bytes: &[u8]) -> Option<Tree> {
         let raw = Raw::parse(bytes).ok()?;
         raw.decoder().value().ok().map(Tree::of)
     }
 
-    /// Writes it as it is, right or wrong, without the crate's writer.
+    /// Encodes the tree verbatim, even if invalid, without using the crate's encoder.
     pub fn write(&self, out: &mut Vec<u8>) {
         let string = |out: &mut Vec<u8>, bytes: &[u8]| {
             out.extend_from_slice(format!("{}:", bytes.len()).as_bytes());

@@ -1,4 +1,4 @@
-//! Who and what there is in a history: addresses, ids, targets, items, and how a node is set up. A byte names each.
+//! The fixtures of a history: addresses, ids, targets, items and node configurations, each selected by one byte.
 
 use holdfast_kademlia::bencode::{Raw, write_bytes};
 use holdfast_kademlia::item::{SecretKey, immutable_target, mutable_target};
@@ -16,19 +16,19 @@ use std::sync::LazyLock;
 pub const SECOND: Nanos = 1_000_000_000;
 /// The node's own id.
 pub const OWN: Id = Id::new([0x5a; Id::LEN]);
-/// How many nodes there are that know each other: those of the first bytes.
+/// The number of honest nodes, which all know each other. They use the lowest selector bytes.
 pub const INHABITANTS: u8 = 48;
 
-/// An address family, in which each byte is an address.
+/// An address family in which each byte selects an address.
 pub trait Family: Endpoint {
-    /// The address of a byte. Of the first ones each is in a network of its own; then come those that share one, local
-    /// ones, other ports of the first ones, and such that nobody can have.
+    /// Returns the address for a byte. The lowest bytes each have their own subnet. They are followed by addresses in a
+    /// shared subnet, local addresses, other ports of the first addresses, and invalid addresses.
     fn address(byte: u8) -> Self;
 
-    /// The byte of an inhabitant's address.
+    /// Returns the selector byte if this is an honest node's address.
     fn inhabitant(self) -> Option<u8>;
 
-    /// The id that belongs to an address, tied to it or not (BEP 42).
+    /// Returns the id for an address byte, optionally derived from the address (BEP 42).
     fn id(byte: u8, is_secure: bool) -> Id;
 }
 
@@ -98,8 +98,8 @@ impl Family for SocketAddrV6 {
     }
 }
 
-/// Of the first ids half share nothing with the own one, a quarter one bit, and so on; later ones share any number of
-/// bits, and the last one is the own id.
+/// The id for each byte. Among the first ids, half share no prefix with the node's own id, a quarter share one bit, and
+/// so on. Later ids share any number of bits, and the last is the node's own id.
 static IDS: LazyLock<Vec<Id>> = LazyLock::new(|| {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let id = |byte: u8| match byte {
@@ -117,18 +117,18 @@ fn secure_ids<A: Family>() -> Vec<Id> {
     (0..INHABITANTS).map(id).collect()
 }
 
-/// An item that may be stored, in one version or more.
+/// A storable item with one or more versions.
 pub struct Item {
-    /// What it is stored under.
+    /// The target under which the item is stored.
     pub target: Id,
-    /// Of a mutable one, the key and the salt.
+    /// The public key and salt, for a mutable item.
     pub key: Option<([u8; KEY_LEN], Vec<u8>)>,
-    /// Sequence number, value and signature; of one that cannot change the value alone matters.
+    /// The sequence number, value and signature of each version. For an immutable item, only the value matters.
     pub versions: Vec<(i64, Vec<u8>, [u8; SIGNATURE_LEN])>,
 }
 
 impl Item {
-    /// The version of a byte, to be put.
+    /// Returns a put request for the version that a byte selects.
     pub fn put(&self, version: u8, cas: Option<i64>) -> PutRequest {
         let (sequence, value, signature) = self.version(version);
         PutRequest {
@@ -143,13 +143,13 @@ impl Item {
         }
     }
 
-    /// The version of a byte.
+    /// Returns the version that a byte selects.
     pub fn version(&self, version: u8) -> &(i64, Vec<u8>, [u8; SIGNATURE_LEN]) {
         &self.versions[usize::from(version) % self.versions.len()]
     }
 }
 
-/// Four items that cannot change, then four that can, in four versions each.
+/// Four immutable items, followed by four mutable items with four versions each.
 pub static ITEMS: LazyLock<Vec<Item>> = LazyLock::new(|| {
     let long = |length: usize, byte: u8| {
         let mut value = Vec::new();
@@ -189,17 +189,17 @@ pub static ITEMS: LazyLock<Vec<Item>> = LazyLock::new(|| {
     fixed.into_iter().chain(mutable).collect()
 });
 
-/// The item of a byte.
+/// Returns the item that a byte selects.
 pub fn item(byte: u8) -> &'static Item {
     &ITEMS[usize::from(byte) % ITEMS.len()]
 }
 
-/// The item that is stored under a target.
+/// Returns the item stored under a target.
 pub fn item_of(target: Id) -> Option<&'static Item> {
     ITEMS.iter().find(|item| item.target == target)
 }
 
-/// What a byte asks for: an item, a torrent, or a node.
+/// Returns the target that a byte selects: an item, a torrent or a node.
 pub fn target(byte: u8) -> Id {
     match byte {
         0..=7 => item(byte).target,
@@ -211,7 +211,7 @@ pub fn target(byte: u8) -> Id {
     }
 }
 
-/// How a node is set up, of the first byte of a history; small bounds are reached soon.
+/// Returns the node configuration for the first byte of a history. Some use small limits that are reached quickly.
 pub fn config(byte: u8) -> Config {
     let base = Config::default();
     let small = Config {
@@ -268,7 +268,7 @@ pub fn config(byte: u8) -> Config {
     }
 }
 
-/// When a history begins, of its second byte: at once, or long after the clock did.
+/// Returns the start time for the second byte of a history: zero, or long after the clock's origin.
 pub fn beginning(byte: u8) -> Nanos {
     match byte % 4 {
         0 => 0,

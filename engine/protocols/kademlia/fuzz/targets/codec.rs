@@ -1,4 +1,4 @@
-//! The target `codec` in libFuzzer.
+//! The libFuzzer entry point for the `codec` target.
 #![no_main]
 #![allow(
     unsafe_code,

@@ -1,4 +1,4 @@
-//! The target `formats` in libFuzzer.
+//! The libFuzzer entry point for the `formats` target.
 #![no_main]
 #![allow(
     unsafe_code,

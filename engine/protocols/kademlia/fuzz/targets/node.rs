@@ -1,4 +1,4 @@
-//! The target `node` in libFuzzer.
+//! The libFuzzer entry point for the `node` target.
 #![no_main]
 #![allow(
     unsafe_code,

@@ -1,4 +1,4 @@
-//! Writing bencode.
+//! Bencode encoding.
 
 use super::Raw;
 
@@ -20,14 +20,14 @@ pub fn write_integer(out: &mut Vec<u8>, integer: i64) {
     out.push(b'e');
 }
 
-/// Writes a dictionary, of which `fill` writes the entries.
+/// Writes a dictionary whose entries are written by `fill`.
 pub fn write_dictionary<'k>(out: &mut Vec<u8>, fill: impl FnOnce(&mut Dictionary<'_, 'k>)) {
     out.push(b'd');
     fill(&mut Dictionary { out, last: None });
     out.push(b'e');
 }
 
-/// Writes a list, of which `fill` writes the elements.
+/// Writes a list whose elements are written by `fill`.
 pub fn write_list(out: &mut Vec<u8>, fill: impl FnOnce(&mut List<'_>)) {
     out.push(b'l');
     fill(&mut List { out });
@@ -36,53 +36,53 @@ pub fn write_list(out: &mut Vec<u8>, fill: impl FnOnce(&mut List<'_>)) {
 
 /// Writes the entries of a dictionary.
 ///
-/// Keys must come in strictly ascending order, as bencode has it (BEP 3); every method panics if one does not. In what
-/// this crate writes, keys are constants, so the first test of a message finds a wrong order.
+/// Keys must be written in strictly ascending order (BEP 3); every method panics otherwise. This crate uses only
+/// constant keys, so any test that encodes a message catches an ordering mistake.
 pub struct Dictionary<'o, 'k> {
     out: &'o mut Vec<u8>,
     last: Option<&'k [u8]>,
 }
 
 impl<'k> Dictionary<'_, 'k> {
-    /// An entry whose value is a string.
+    /// Writes an entry with a string value.
     #[inline]
     pub fn bytes(&mut self, key: &'k [u8], value: &[u8]) {
         write_bytes(self.key(key), value);
     }
 
-    /// An entry whose value is an integer.
+    /// Writes an entry with an integer value.
     #[inline]
     pub fn integer(&mut self, key: &'k [u8], value: i64) {
         write_integer(self.key(key), value);
     }
 
-    /// An entry whose value is written as it is.
+    /// Writes an entry with an already encoded value.
     pub fn raw(&mut self, key: &'k [u8], value: Raw<'_>) {
         self.key(key).extend_from_slice(value.bytes());
     }
 
-    /// An entry of which `fill` appends the value.
+    /// Writes an entry whose value is appended by `fill`.
     pub(crate) fn with(&mut self, key: &'k [u8], fill: impl FnOnce(&mut Vec<u8>)) {
         fill(self.key(key));
     }
 
-    /// An entry whose value is a string of `length` bytes, which `fill` appends.
+    /// Writes an entry whose value is a string of `length` bytes, appended by `fill`.
     ///
     /// # Panics
     ///
-    /// If `fill` appends fewer or more.
+    /// Panics if `fill` does not append exactly `length` bytes.
     #[inline]
     pub fn bytes_with(&mut self, key: &'k [u8], length: usize, fill: impl FnOnce(&mut Vec<u8>)) {
         write_bytes_with(self.key(key), length, fill);
     }
 
-    /// An entry whose value is a dictionary.
+    /// Writes an entry with a dictionary value.
     #[inline]
     pub fn dictionary<'i>(&mut self, key: &'k [u8], fill: impl FnOnce(&mut Dictionary<'_, 'i>)) {
         write_dictionary(self.key(key), fill);
     }
 
-    /// An entry whose value is a list.
+    /// Writes an entry with a list value.
     pub fn list(&mut self, key: &'k [u8], fill: impl FnOnce(&mut List<'_>)) {
         write_list(self.key(key), fill);
     }
@@ -90,7 +90,7 @@ impl<'k> Dictionary<'_, 'k> {
     #[inline]
     fn key(&mut self, key: &'k [u8]) -> &mut Vec<u8> {
         let is_next = self.last.is_none_or(|last| last < key);
-        assert!(is_next, "keys are written in strictly ascending order");
+        assert!(is_next, "keys must be written in strictly ascending order");
         self.last = Some(key);
         write_bytes(self.out, key);
         self.out
@@ -103,38 +103,38 @@ pub struct List<'o> {
 }
 
 impl List<'_> {
-    /// A string.
+    /// Writes a string.
     #[inline]
     pub fn bytes(&mut self, value: &[u8]) {
         write_bytes(self.out, value);
     }
 
-    /// A string of `length` bytes, which `fill` appends.
+    /// Writes a string of `length` bytes, appended by `fill`.
     ///
     /// # Panics
     ///
-    /// If `fill` appends fewer or more.
+    /// Panics if `fill` does not append exactly `length` bytes.
     #[inline]
     pub fn bytes_with(&mut self, length: usize, fill: impl FnOnce(&mut Vec<u8>)) {
         write_bytes_with(self.out, length, fill);
     }
 
-    /// An integer.
+    /// Writes an integer.
     pub fn integer(&mut self, value: i64) {
         write_integer(self.out, value);
     }
 
-    /// A value as it is.
+    /// Writes an already encoded value.
     pub fn raw(&mut self, value: Raw<'_>) {
         self.out.extend_from_slice(value.bytes());
     }
 
-    /// A dictionary.
+    /// Writes a dictionary.
     pub fn dictionary<'i>(&mut self, fill: impl FnOnce(&mut Dictionary<'_, 'i>)) {
         write_dictionary(self.out, fill);
     }
 
-    /// A list.
+    /// Writes a list.
     pub fn list(&mut self, fill: impl FnOnce(&mut List<'_>)) {
         write_list(self.out, fill);
     }
@@ -146,7 +146,7 @@ fn write_bytes_with(out: &mut Vec<u8>, length: usize, fill: impl FnOnce(&mut Vec
     out.push(b':');
     let start = out.len();
     fill(out);
-    assert_eq!(out.len() - start, length, "a string is as long as was said");
+    assert_eq!(out.len() - start, length, "string length differs from the declared length");
 }
 
 #[inline]

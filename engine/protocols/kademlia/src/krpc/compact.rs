@@ -1,4 +1,4 @@
-//! Addresses, contacts and ids in the fixed sizes in which they travel (BEP 5, "Contact Encoding"; BEP 32).
+//! The fixed-size compact encodings of addresses, contacts and ids (BEP 5, "Contact Encoding"; BEP 32).
 
 use super::bencode;
 use crate::Id;
@@ -13,41 +13,41 @@ mod sealed {
     impl Sealed for std::net::SocketAddrV6 {}
 }
 
-/// An address and a port of one family: [`SocketAddrV4`] or [`SocketAddrV6`].
+/// A socket address of one family: [`SocketAddrV4`] or [`SocketAddrV6`].
 pub trait Endpoint:
     sealed::Sealed + Copy + Ord + fmt::Debug + fmt::Display + Into<SocketAddr>
 {
-    /// Bytes in its compact form: the address, then the port, both big-endian.
+    /// The size of the compact form: the address followed by the port, both big-endian.
     const LEN: usize;
 
-    /// The endpoint of a compact form of [`Endpoint::LEN`] bytes, whatever it is good for.
+    /// Decodes a compact form of [`Endpoint::LEN`] bytes, without checking that the address is contactable.
     fn read(bytes: &[u8]) -> Option<Self>;
 
-    /// Appends the compact form. Flow and scope of IPv6 have no place in it.
+    /// Appends the compact form, which omits the IPv6 flow label and scope id.
     fn write(self, out: &mut Vec<u8>);
 
-    /// The same address with another port.
+    /// Returns this address with a different port.
     fn with_port(self, port: u16) -> Self;
 
-    /// Its IP address.
+    /// Returns the IP address.
     #[inline]
     fn ip_address(self) -> IpAddr {
         self.into().ip()
     }
 
-    /// Whether a datagram can be sent there at all. It cannot to port 0, to an unspecified or a multicast address, nor
-    /// to broadcast; an IPv4 address in IPv6's clothes is one that the IPv6 DHT cannot reach.
+    /// Returns whether a datagram can be sent to this address. That excludes port 0 and unspecified, multicast and
+    /// broadcast addresses, as well as IPv4-mapped IPv6 addresses, which the IPv6 DHT cannot reach.
     ///
-    /// Private and loopback addresses are good: whether a node wants them is its own matter.
+    /// Private and loopback addresses are contactable; whether to use them is the node's policy.
     fn is_contactable(self) -> bool;
 
-    /// The contacts of this family in a reply.
+    /// Returns a response's contacts of this family.
     fn contacts<'a>(reply: &super::Reply<'a>) -> Option<Contacts<'a, Self>>;
 
-    /// Puts contacts of this family into a reply.
+    /// Sets a response's contacts of this family.
     fn put_contacts<'a>(reply: &mut super::Reply<'a>, contacts: Contacts<'a, Self>);
 
-    /// Puts peers of this family into a reply.
+    /// Sets a response's peers to addresses of this family.
     fn put_peers<'a>(reply: &mut super::Reply<'a>, peers: &'a [Self]);
 }
 
@@ -143,7 +143,7 @@ impl Endpoint for SocketAddrV6 {
     }
 }
 
-/// The address of either family that a compact form is, by its length.
+/// Decodes a compact address, inferring the family from its length.
 #[inline]
 pub(super) fn any_address(bytes: &[u8]) -> Option<SocketAddr> {
     match bytes.len() {
@@ -153,12 +153,12 @@ pub(super) fn any_address(bytes: &[u8]) -> Option<SocketAddr> {
     }
 }
 
-/// A node of the DHT: its id and where it is reached. In IPv4 it takes the 26 bytes of its compact form.
+/// A DHT node's id and address. An IPv4 contact takes 26 bytes, the same as its compact form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Contact<A> {
-    /// Its id.
+    /// The node id.
     pub id: Id,
-    /// Where it is reached.
+    /// The node's address.
     pub address: A,
 }
 
@@ -168,10 +168,10 @@ pub type ContactV4 = Contact<SocketAddrV4>;
 pub type ContactV6 = Contact<SocketAddrV6>;
 
 impl<A: Endpoint> Contact<A> {
-    /// Bytes in its compact form (BEP 5, "Compact node info"): id, address, port. 26 in IPv4, 38 in IPv6.
+    /// The size of the compact form (BEP 5, "Compact node info"): id, address and port. 26 bytes for IPv4, 38 for IPv6.
     pub const LEN: usize = Id::LEN + A::LEN;
 
-    /// The contact of a compact form of [`Contact::LEN`] bytes, whatever it is good for.
+    /// Decodes a compact form of [`Contact::LEN`] bytes, without checking that the address is contactable.
     #[inline]
     pub fn read(bytes: &[u8]) -> Option<Contact<A>> {
         let (id, address) = bytes.split_first_chunk::<{ Id::LEN }>()?;
@@ -187,18 +187,18 @@ impl<A: Endpoint> Contact<A> {
     }
 }
 
-/// The contacts of a reply (`nodes`, or BEP 32's `nodes6`): as they were received, or a slice to send.
+/// The contacts in a response (`nodes`, or BEP 32's `nodes6`): either received bytes or a slice to send.
 ///
-/// Bytes behind the last whole contact are passed over, as is done in the field.
+/// Trailing bytes after the last complete contact are ignored, as in deployed implementations.
 #[derive(Clone, Copy)]
 pub struct Contacts<'a, A>(Form<'a, Contact<A>>);
 
-/// The ids of a reply (BEP 51's `samples`): as they were received, or a slice to send. Bytes behind the last whole id
-/// are passed over.
+/// The ids in a response (BEP 51's `samples`): either received bytes or a slice to send. Trailing bytes after the last
+/// complete id are ignored.
 #[derive(Clone, Copy)]
 pub struct Ids<'a>(Form<'a, Id>);
 
-/// What is the same in both directions.
+/// The representation shared by received and outgoing lists.
 #[derive(Clone, Copy)]
 enum Form<'a, T> {
     Compact(&'a [u8]),
@@ -213,7 +213,7 @@ impl<T> Form<'_, T> {
         }
     }
 
-    /// Writes what was received as it was received.
+    /// Appends the list. Received bytes are written verbatim.
     fn write(&self, out: &mut Vec<u8>, write: impl Fn(&T, &mut Vec<u8>)) {
         match self {
             Form::Compact(bytes) => out.extend_from_slice(bytes),
@@ -229,7 +229,7 @@ impl<T> Form<'_, T> {
     }
 }
 
-/// Either way of going over a [`Form`], without a box.
+/// Iterates over either variant of a [`Form`] without boxing.
 fn iterate<'a, T: Copy + 'a>(
     form: Form<'a, T>,
     size: usize,
@@ -244,12 +244,12 @@ fn iterate<'a, T: Copy + 'a>(
 }
 
 impl<'a, A: Endpoint> Contacts<'a, A> {
-    /// The contacts of a compact form.
+    /// Wraps contacts in compact form.
     pub fn compact(bytes: &'a [u8]) -> Contacts<'a, A> {
         Contacts(Form::Compact(bytes))
     }
 
-    /// The same without the last `count`.
+    /// Returns the list without its last `count` contacts.
     pub fn without_last(&self, count: usize) -> Contacts<'a, A> {
         let kept = self.count().saturating_sub(count);
         Contacts(match self.0 {
@@ -258,12 +258,12 @@ impl<'a, A: Endpoint> Contacts<'a, A> {
         })
     }
 
-    /// How many there are, with those that cannot be contacted.
+    /// Returns the number of contacts, including uncontactable ones.
     pub fn count(&self) -> usize {
         self.0.count(Contact::<A>::LEN)
     }
 
-    /// Those that can be contacted.
+    /// Iterates over the contacts, skipping uncontactable ones.
     pub fn iter(&self) -> impl Iterator<Item = Contact<A>> + use<'a, A> {
         iterate(self.0, Contact::<A>::LEN, Contact::read)
             .filter(|contact| contact.address.is_contactable())
@@ -279,17 +279,17 @@ impl<'a, A: Endpoint> Contacts<'a, A> {
 }
 
 impl<'a> Ids<'a> {
-    /// The ids of a compact form.
+    /// Wraps ids in compact form.
     pub fn compact(bytes: &'a [u8]) -> Ids<'a> {
         Ids(Form::Compact(bytes))
     }
 
-    /// How many there are.
+    /// Returns the number of ids.
     pub fn count(&self) -> usize {
         self.0.count(Id::LEN)
     }
 
-    /// Each of them.
+    /// Iterates over the ids.
     pub fn iter(&self) -> impl Iterator<Item = Id> + 'a {
         iterate(self.0, Id::LEN, Id::from_slice)
     }
@@ -316,10 +316,11 @@ impl<'a> From<&'a [Id]> for Ids<'a> {
     }
 }
 
-/// The peers of a reply to `get_peers` (`values`): as they were received, or a slice to send.
+/// The peers in a `get_peers` response (`values`): either received bytes or a slice to send.
 ///
-/// A received list may mix both families (BEP 32, "values"); elements that are no addresses are skipped. Some clients
-/// pack several IPv4 peers into one string, in the list or instead of it. A list to send has one family, by its type.
+/// A received list may mix both families (BEP 32, "values"); elements that are not valid addresses are skipped. Some
+/// clients pack several IPv4 peers into one string, inside the list or in place of it. The type of an outgoing list
+/// restricts it to one family.
 #[derive(Clone, Copy)]
 pub struct Peers<'a>(PeersForm<'a>);
 
@@ -343,14 +344,14 @@ impl<'a> Peers<'a> {
         }
     }
 
-    /// Those that can be contacted.
+    /// Iterates over the peers, skipping uncontactable ones.
     pub fn iter(&self) -> PeersIter<'a> {
         PeersIter(match self.0 {
             PeersForm::List(list) => {
                 let mut decoder = list.decoder();
                 match decoder.list() {
                     Ok(()) => PeersIterForm::List(decoder, &[]),
-                    // It was read before, so it is a list.
+                    // Unreachable: the value was already decoded as a list.
                     Err(_) => PeersIterForm::V4([].iter()),
                 }
             }
@@ -360,7 +361,7 @@ impl<'a> Peers<'a> {
         })
     }
 
-    /// Whether the reply has no list of peers.
+    /// Returns whether the response has no peer list.
     pub(super) fn is_absent(&self) -> bool {
         match self.0 {
             PeersForm::List(_) | PeersForm::Packed(_) => false,
@@ -369,10 +370,10 @@ impl<'a> Peers<'a> {
         }
     }
 
-    /// Without so many from the end that the list is at least `bytes` shorter; `None` if there are not as many, or if
-    /// they were received.
+    /// Drops trailing peers until the list is at least `bytes` shorter. Returns `None` if there are too few, or if this
+    /// is a received list.
     pub(super) fn without_last(self, bytes: usize) -> Option<Peers<'a>> {
-        // What an element of the list takes: `6:` or `18:` before the address.
+        // Each list element includes the length prefix `6:` or `18:`.
         let fewer = |have: usize, size: usize| have.checked_sub(bytes.div_ceil(size));
         Some(Peers(match self.0 {
             PeersForm::List(_) | PeersForm::Packed(_) => return None,
@@ -400,7 +401,7 @@ impl<'a> Peers<'a> {
     }
 }
 
-/// Goes over [`Peers`].
+/// An iterator over [`Peers`].
 #[derive(Clone, Debug)]
 pub struct PeersIter<'a>(PeersIterForm<'a>);
 
@@ -445,7 +446,8 @@ impl Iterator for PeersIter<'_> {
     }
 }
 
-/// Takes the first peer from a packed string of IPv4 peers. Clears a string of any other length.
+/// Removes the first peer from a packed string of IPv4 peers. Discards a string whose length is not a multiple of the
+/// peer size.
 fn unpack(bytes: &mut &[u8]) -> Option<SocketAddr> {
     let packed = std::mem::take(bytes);
     if !packed.len().is_multiple_of(SocketAddrV4::LEN) {
@@ -468,7 +470,7 @@ impl<'a> From<&'a [SocketAddrV6]> for Peers<'a> {
     }
 }
 
-/// What was received is compared with what is sent by what it means.
+/// Implements equality by contents, so that received and outgoing lists can be compared.
 macro_rules! by_what_it_holds {
     ($($head:tt)*) => {
         impl $($head)* {

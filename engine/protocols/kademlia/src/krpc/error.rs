@@ -1,32 +1,32 @@
-//! Errors: those that nodes tell each other, and why a datagram is refused.
+//! KRPC error responses and datagram decoding errors.
 
 use super::{Envelope, Message, integer};
 use crate::bencode::{self, List, Value};
 use std::fmt;
 use thiserror::Error;
 
-/// The number of an error (BEP 5, "Errors"; BEP 44, "Errors").
+/// A KRPC error code (BEP 5, "Errors"; BEP 44, "Errors").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ErrorCode {
-    /// 201: anything that no other number is for.
+    /// 201: an error that no other code covers.
     Generic,
-    /// 202: the node cannot do it now.
+    /// 202: the node cannot serve the query at the moment.
     Server,
     /// 203: a malformed message, invalid arguments, or a bad token.
     Protocol,
-    /// 204: no such query.
+    /// 204: the query method is unknown.
     MethodUnknown,
-    /// 205: a value of BEP 44 is too long.
+    /// 205: a BEP 44 value is too long.
     ValueTooBig,
-    /// 206: the signature of an item is wrong (BEP 44).
+    /// 206: an item's signature is invalid (BEP 44).
     InvalidSignature,
     /// 207: a salt is too long (BEP 44).
     SaltTooBig,
-    /// 301: the sequence number stored is not the one expected: read again, then try again (BEP 44, "CAS").
+    /// 301: the stored sequence number is not the expected one; read the item again and retry (BEP 44, "CAS").
     CasMismatch,
     /// 302: the sequence number is lower than the one stored (BEP 44).
     SequenceTooLow,
-    /// A number that no BEP has.
+    /// A code that no BEP defines.
     Other(i64),
 }
 
@@ -51,7 +51,7 @@ impl ErrorCode {
         ),
     ];
 
-    /// The error of that number.
+    /// Converts a numeric code to an error.
     pub fn of(number: i64) -> ErrorCode {
         let mut named = Self::NAMED.iter();
         named
@@ -59,7 +59,7 @@ impl ErrorCode {
             .map_or(ErrorCode::Other(number), |(code, ..)| *code)
     }
 
-    /// Its number.
+    /// Returns the numeric code.
     pub fn number(self) -> i64 {
         match self {
             ErrorCode::Other(number) => number,
@@ -67,7 +67,7 @@ impl ErrorCode {
         }
     }
 
-    /// What it means, in the words that are sent.
+    /// Returns the error text that is sent on the wire.
     pub fn message(self) -> &'static str {
         Self::entry(self).map_or("", |(.., message)| message)
     }
@@ -77,12 +77,12 @@ impl ErrorCode {
     }
 }
 
-/// Why a query was not fulfilled, as it travels.
+/// The body of a KRPC error response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct ErrorReply<'a> {
-    /// Which error.
+    /// The error code.
     pub code: ErrorCode,
-    /// What the other end says about it: text for people, in no encoding in particular. Empty if it says nothing.
+    /// The human-readable error text, in an unspecified encoding. Empty if omitted.
     pub message: &'a [u8],
 }
 
@@ -99,7 +99,7 @@ impl<'a> ErrorReply<'a> {
         let message = match decoder.element()? {
             Some(Value::Bytes(message)) => message,
             Some(_) => return Err(Problem::WrongType("e")),
-            // Nodes that leave it out are understood all the same.
+            // Tolerate nodes that omit the error text.
             None => b"",
         };
         let code = ErrorCode::of(code);
@@ -126,49 +126,49 @@ impl fmt::Debug for ErrorReply<'_> {
     }
 }
 
-/// What is wrong with a datagram.
+/// The reason why a datagram is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Problem {
-    /// It is longer than [`super::DATAGRAM_LIMIT_BYTES`].
+    /// The datagram is longer than [`super::DATAGRAM_LIMIT_BYTES`].
     #[error("longer than {} bytes", super::DATAGRAM_LIMIT_BYTES)]
     TooLarge,
-    /// It is no bencode, or no dictionary.
+    /// The datagram is not valid bencode, or not a dictionary.
     #[error("malformed bencode: {0}")]
     Bencode(#[from] bencode::Error),
-    /// `y` is neither query, reply nor error.
-    #[error("unknown kind of message")]
+    /// `y` is not a query, response or error.
+    #[error("unknown message type")]
     UnknownKind,
-    /// No such query, and it has no target for which nodes could be found.
-    #[error("unknown query")]
+    /// The method is unknown, and the query has no target to return nodes for.
+    #[error("unknown query method")]
     UnknownMethod,
-    /// A key that must be there is not.
+    /// A required key is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
     /// A key occurs twice.
     #[error("{0} occurs twice")]
     DuplicateKey(&'static str),
-    /// A value is of another type than its key asks for.
+    /// A value has the wrong type for its key.
     #[error("{0} has the wrong type")]
     WrongType(&'static str),
-    /// A string that has a fixed length has another one.
+    /// A fixed-length string has the wrong length.
     #[error("{0} has the wrong length")]
     WrongLength(&'static str),
     /// A string is longer than its limit.
     #[error("{0} is too long")]
     TooMuch(&'static str),
-    /// A number that cannot be: a port 0, a sequence number below zero.
+    /// A number is out of range, such as port 0 or a negative sequence number.
     #[error("{0} is out of range")]
     OutOfRange(&'static str),
     /// A value to store is not canonical bencode (BEP 44, "Messages").
     #[error("{0} is not canonical bencode")]
     NotCanonical(&'static str),
-    /// Some of what makes an item mutable is there, and some is not (BEP 44).
-    #[error("a mutable item has k, seq and sig; {0} is missing")]
+    /// Only some of the fields of a mutable item are present (BEP 44).
+    #[error("a mutable item requires k, seq and sig; {0} is missing")]
     HalfMutable(&'static str),
 }
 
 impl Problem {
-    /// What a node is told whose query has it.
+    /// Returns the error code for a query with this problem.
     pub fn code(self) -> ErrorCode {
         match self {
             Problem::UnknownMethod => ErrorCode::MethodUnknown,
@@ -179,11 +179,11 @@ impl Problem {
     }
 }
 
-/// Why a datagram was refused, and whether its sender is to be told.
+/// The reason why a datagram was rejected, and whether to send an error response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{problem}")]
 pub struct Malformed<'a> {
-    /// What is wrong.
+    /// The reason for the rejection.
     pub problem: Problem,
     transaction: Option<&'a [u8]>,
 }
@@ -205,18 +205,18 @@ impl<'a> Malformed<'a> {
         }
     }
 
-    /// The error to send back, if it was a query: nothing else is ever answered.
+    /// Returns the error response to send, if the datagram was a query. Other messages never get a response.
     pub fn answer(&self) -> Option<Message<'a>> {
         let error = ErrorReply::from(self.problem.code());
         self.transaction.map(|t| Message::error(t, error))
     }
 }
 
-/// A message does not fit into its limit, even without peers.
+/// The error returned when a message exceeds its size limit even without peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a message of {length} bytes, of {limit} at most")]
+#[error("message is {length} bytes long; the maximum is {limit}")]
 pub struct TooLong {
-    /// Its length, in bytes.
+    /// The message size, in bytes.
     pub length: usize,
     /// The limit, in bytes.
     pub limit: usize,

@@ -1,4 +1,4 @@
-//! Queries.
+//! KRPC queries.
 
 use super::{
     Envelope, KEY_LEN, Problem, SIGNATURE_LEN, array, bytes, flag, id, integer, lenient, raw,
@@ -14,74 +14,74 @@ use std::num::NonZeroU16;
 /// A query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Query<'a> {
-    /// Who asks.
+    /// The id of the querying node.
     pub id: Id,
-    /// Who asks answers no queries, and belongs into no routing table (BEP 43).
+    /// Whether the querying node is read-only and must not be added to routing tables (BEP 43).
     pub is_read_only: bool,
-    /// What is asked for.
+    /// The method and its arguments.
     pub call: Call<'a>,
 }
 
-/// What a query asks for.
+/// A query method and its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call<'a> {
-    /// Whether the node is there (BEP 5).
+    /// Checks that a node is alive (BEP 5).
     Ping,
-    /// The nodes closest to an id (BEP 5).
+    /// Requests the nodes closest to an id (BEP 5).
     FindNode {
-        /// The id.
+        /// The target id.
         target: Id,
-        /// Of which families (BEP 32).
+        /// The address families of the nodes to return (BEP 32).
         want: Option<Want>,
     },
-    /// The peers of a torrent, or the nodes closest to it (BEP 5).
+    /// Requests the peers of a torrent, or the nodes closest to it (BEP 5).
     GetPeers {
-        /// The torrent.
+        /// The torrent's infohash.
         info_hash: Id,
-        /// Nodes of which families (BEP 32).
+        /// The address families of the nodes to return (BEP 32).
         want: Option<Want>,
-        /// Rather peers that are no seeds (BEP 33).
+        /// Whether to prefer peers that are not seeds (BEP 33).
         no_seeds: bool,
-        /// With Bloom filters of all seeds and peers (BEP 33).
+        /// Whether to return Bloom filters of all seeds and peers (BEP 33).
         scrape: bool,
     },
-    /// The sender is a peer of a torrent (BEP 5).
+    /// Announces the sender as a peer of a torrent (BEP 5).
     AnnouncePeer {
-        /// The torrent.
+        /// The torrent's infohash.
         info_hash: Id,
-        /// Where it is a peer.
+        /// The peer's port.
         port: AnnouncedPort,
-        /// What the node gave it in reply to `get_peers`.
+        /// The write token from an earlier `get_peers` response.
         token: &'a [u8],
-        /// It has all of the torrent (BEP 33).
+        /// Whether the peer is a seed (BEP 33).
         is_seed: bool,
     },
-    /// An item (BEP 44).
+    /// Requests an item (BEP 44).
     Get {
-        /// What it is stored under.
+        /// The item's target.
         target: Id,
-        /// Only a value with a higher sequence number is of interest.
+        /// If set, the value is returned only if its sequence number is higher.
         sequence: Option<i64>,
-        /// Nodes of which families; BEP 44 does not say, libtorrent does it.
+        /// The address families of the nodes to return. Not specified by BEP 44, but supported by libtorrent.
         want: Option<Want>,
     },
-    /// Store an item (BEP 44).
+    /// Stores an item (BEP 44).
     Put(Put<'a>),
-    /// A sample of the torrents that the node has peers of (BEP 51).
+    /// Requests a sample of the infohashes for which the node stores peers (BEP 51).
     SampleInfohashes {
-        /// Nodes closest to this id are wanted too.
+        /// The id whose closest nodes are also returned.
         target: Id,
-        /// Nodes of which families.
+        /// The address families of the nodes to return.
         want: Option<Want>,
     },
-    /// Another query, with a `target` or an `info_hash`. Answered like `find_node`, so that lookups of later extensions
-    /// can pass through nodes that do not know them.
+    /// An unknown query with a `target` or an `info_hash`. It is handled like `find_node`, so that lookups for future
+    /// extensions can traverse nodes that do not support them.
     Unknown {
-        /// Its name.
+        /// The method name.
         method: &'a [u8],
-        /// What it is about.
+        /// The target id or infohash.
         target: Id,
-        /// Nodes of which families.
+        /// The address families of the nodes to return.
         want: Option<Want>,
     },
 }
@@ -89,30 +89,31 @@ pub enum Call<'a> {
 /// An item to store (BEP 44, "put message").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Put<'a> {
-    /// What the node gave in reply to `get`.
+    /// The write token from an earlier `get` response.
     pub token: &'a [u8],
-    /// The value, in at most [`VALUE_LIMIT_BYTES`] of canonical bencode.
+    /// The value: at most [`VALUE_LIMIT_BYTES`] of canonical bencode.
     pub value: Raw<'a>,
-    /// What a mutable item has besides; an immutable one has nothing.
+    /// The additional fields of a mutable item, or `None` for an immutable item.
     pub mutable: Option<MutablePut<'a>>,
 }
 
-/// What makes an item mutable (BEP 44, "Mutable Items"). Nobody has looked yet whether the signature is right.
+/// The fields of a mutable item (BEP 44, "Mutable Items"). The signature has not been verified yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MutablePut<'a> {
-    /// The ed25519 key of whoever may change it.
+    /// The publisher's ed25519 public key.
     pub key: &'a [u8; KEY_LEN],
-    /// Tells items of one key apart, in at most [`SALT_LIMIT_BYTES`]. Empty is the same as none.
+    /// The salt, which distinguishes items with the same key. At most [`SALT_LIMIT_BYTES`]; empty is equivalent to
+    /// none.
     pub salt: &'a [u8],
-    /// It grows with every change, and is never negative.
+    /// The sequence number, which increases with every update and is never negative.
     pub sequence: i64,
     /// The ed25519 signature over salt, sequence number and value.
     pub signature: &'a [u8; SIGNATURE_LEN],
-    /// Store it only over this sequence number.
+    /// The sequence number that the stored item must have (compare-and-swap).
     pub cas: Option<i64>,
 }
 
-/// The families whose nodes are wanted (BEP 32, "want").
+/// The address families of the nodes to return (BEP 32, "want").
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Want {
     /// `n4`: nodes of the IPv4 DHT.
@@ -132,13 +133,13 @@ impl Want {
         ipv4: false,
         ipv6: true,
     };
-    /// Nodes of both.
+    /// Nodes of both families.
     pub const BOTH: Want = Want {
         ipv4: true,
         ipv6: true,
     };
 
-    /// What a query is answered with that came from `source` and says nothing about it: nodes of its own family.
+    /// Returns the default for a query from `source` without `want`: the source's own family.
     pub fn of_source(source: SocketAddr) -> Want {
         match source {
             SocketAddr::V4(_) => Want::IPV4,
@@ -180,17 +181,17 @@ impl Want {
 /// The port at which a peer is announced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AnnouncedPort {
-    /// This one.
+    /// An explicit port.
     Given(NonZeroU16),
-    /// The one that the datagram came from (`implied_port`).
+    /// The datagram's source port (`implied_port`).
     Implied {
-        /// What nodes take that do not know `implied_port`; it is ignored by all others.
+        /// The port used by nodes that do not support `implied_port`. Other nodes ignore it.
         fallback: Option<NonZeroU16>,
     },
 }
 
 impl AnnouncedPort {
-    /// The peer's port, in an announcement from `source`. There is none if the datagram came from port 0.
+    /// Returns the peer's port for an announce from `source`, or `None` if that would be port 0.
     pub fn resolve(self, source: SocketAddr) -> Option<NonZeroU16> {
         match self {
             AnnouncedPort::Given(port) => Some(port),
@@ -212,7 +213,7 @@ impl AnnouncedPort {
             port.ok_or(Problem::OutOfRange("port"))
         });
         match flag(implied) {
-            // "The port argument should be ignored": whatever it is.
+            // "The port argument should be ignored", even if it is invalid.
             true => Ok(AnnouncedPort::Implied {
                 fallback: port.ok(),
             }),
@@ -222,7 +223,7 @@ impl AnnouncedPort {
 }
 
 impl<'a> Query<'a> {
-    /// A query of a node that answers queries too.
+    /// Creates a query from a node that is not read-only.
     pub fn new(id: Id, call: Call<'a>) -> Query<'a> {
         let is_read_only = false;
         Query {
@@ -395,7 +396,7 @@ impl<'a> Query<'a> {
 }
 
 impl Call<'_> {
-    /// The name of the query.
+    /// Returns the method name.
     pub fn method(&self) -> &[u8] {
         match self {
             Call::Ping => b"ping",
@@ -430,8 +431,8 @@ impl Put<'_> {
 }
 
 impl<'a> MutablePut<'a> {
-    /// From `k`, `salt`, `seq`, `sig` and `cas`. With none of them the item is immutable; a `salt` or `cas` alone would
-    /// be lost on an immutable item, so it is refused.
+    /// Decodes `k`, `salt`, `seq`, `sig` and `cas`. If all are absent, the item is immutable. A `salt` or `cas` alone
+    /// is rejected, because an immutable item would silently ignore it.
     fn read(
         [key, salt, sequence, signature, cas]: [Option<Value<'a>>; 5],
     ) -> Result<Option<MutablePut<'a>>, Problem> {
@@ -457,7 +458,7 @@ impl<'a> MutablePut<'a> {
     }
 }
 
-/// A value that may be stored.
+/// Checks that a value is present, within the size limit and canonical.
 fn storable(value: Option<Raw<'_>>) -> Result<Raw<'_>, Problem> {
     let value = value.ok_or(Problem::Missing("v"))?;
     if value.bytes().len() > VALUE_LIMIT_BYTES {

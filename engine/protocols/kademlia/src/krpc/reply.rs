@@ -1,4 +1,4 @@
-//! Replies.
+//! KRPC responses.
 
 use super::{
     Contacts, Envelope, Ids, Peers, Problem, array, id, integer, lenient, optional_bytes, raw,
@@ -8,52 +8,53 @@ use crate::Id;
 use crate::bencode::{Dictionary, Raw};
 use std::net::{SocketAddrV4, SocketAddrV6};
 
-/// Bytes in an ed25519 public key.
+/// The size of an ed25519 public key, in bytes.
 pub const KEY_LEN: usize = 32;
-/// Bytes in an ed25519 signature.
+/// The size of an ed25519 signature, in bytes.
 pub const SIGNATURE_LEN: usize = 64;
-/// Bytes in a Bloom filter of BEP 33.
+/// The size of a BEP 33 Bloom filter, in bytes.
 pub const FILTER_LEN: usize = 256;
-/// The longest [`Reply::interval`], in seconds (BEP 51): six hours.
+/// The maximum [`Reply::interval`], in seconds (BEP 51): six hours.
 pub const INTERVAL_LIMIT_SECONDS: u32 = 21_600;
 
-/// The answer to a query.
+/// The response to a query.
 ///
-/// KRPC's replies do not say to what: that is in the transaction. So this is all that any reply can have; each field
-/// names the queries that it answers. [`Reply::new`] has none of it.
+/// A KRPC response does not name its method; only the transaction id links it to a query. This type therefore has the
+/// fields of all responses, and each field lists the queries that it applies to. [`Reply::new`] leaves them all empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reply<'a> {
-    /// Who answers.
+    /// The id of the responding node.
     pub id: Id,
-    /// The IPv4 nodes closest to what was asked for: to all queries but `ping`, `announce_peer` and `put`. `None` if
-    /// the reply has no such key.
+    /// The IPv4 nodes closest to the target, for all queries except `ping`, `announce_peer` and `put`. `None` if the
+    /// key is absent.
     pub nodes: Option<Contacts<'a, SocketAddrV4>>,
-    /// The same of IPv6 (BEP 32, `nodes6`).
+    /// The IPv6 nodes closest to the target (BEP 32, `nodes6`).
     pub nodes6: Option<Contacts<'a, SocketAddrV6>>,
-    /// What a later `announce_peer` or `put` must have with it: to `get_peers` and `get`. A node that gives none takes
-    /// none.
+    /// The write token for a later `announce_peer` or `put`, for `get_peers` and `get`. A node that returns no token
+    /// accepts no writes.
     pub token: Option<&'a [u8]>,
-    /// Peers of the torrent: to `get_peers` (`values`).
+    /// The torrent's peers (`values`), for `get_peers`.
     pub peers: Peers<'a>,
-    /// The Bloom filters of all seeds and of all other peers: to `get_peers` with `scrape` (BEP 33).
+    /// The Bloom filters of all seeds and of all other peers, for `get_peers` with `scrape` (BEP 33).
     pub scrape: Option<Scrape<'a>>,
-    /// The item: to `get` (BEP 44). Nobody has looked yet whether it is what was asked for.
+    /// The item, for `get` (BEP 44). It has not been verified against the target yet.
     pub item: Item<'a>,
-    /// A sample of the torrents that the node knows: to `sample_infohashes` (BEP 51). A node that does not support it
-    /// has none, not even an empty one.
+    /// A sample of the node's infohashes, for `sample_infohashes` (BEP 51). `None`, rather than empty, if the node does
+    /// not support the query.
     pub samples: Option<Samples<'a>>,
 }
 
-/// How many seeds and peers a torrent has, so that it can be estimated (BEP 33).
+/// Bloom filters for estimating a torrent's number of seeds and peers (BEP 33).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scrape<'a> {
-    /// `BFsd`: who has all of it.
+    /// `BFsd`: the seeds.
     pub seeds: &'a [u8; FILTER_LEN],
-    /// `BFpe`: who has not.
+    /// `BFpe`: the peers that are not seeds.
     pub peers: &'a [u8; FILTER_LEN],
 }
 
-/// What a reply has of an item (BEP 44). One that is too old to be asked for has a sequence number alone.
+/// The item fields of a response (BEP 44). An item that is not newer than the requested sequence number has only its
+/// sequence number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Item<'a> {
     /// `v`: the value.
@@ -66,20 +67,20 @@ pub struct Item<'a> {
     pub signature: Option<&'a [u8; SIGNATURE_LEN]>,
 }
 
-/// A sample of the torrents that a node has peers of (BEP 51).
+/// A sample of the infohashes for which a node stores peers (BEP 51).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Samples<'a> {
-    /// Some of them.
+    /// The sampled infohashes.
     pub ids: Ids<'a>,
-    /// `interval`: after how many seconds another sample is taken; from 0 to [`INTERVAL_LIMIT_SECONDS`], cut to that when
-    /// received.
+    /// `interval`: the number of seconds until the sample is refreshed. Received values are clamped to the range 0 to
+    /// [`INTERVAL_LIMIT_SECONDS`].
     pub interval: u32,
-    /// `num`: how many there are.
+    /// `num`: the total number of stored infohashes.
     pub total: u64,
 }
 
 impl<'a> Reply<'a> {
-    /// The shortest reply, which is all that `ping`, `announce_peer` and `put` need.
+    /// Creates a minimal response, which is sufficient for `ping`, `announce_peer` and `put`.
     pub fn new(id: Id) -> Reply<'a> {
         Reply {
             id,

@@ -1,4 +1,4 @@
-//! Advances lookups: sends queries, handles answers, stores, and ends them.
+//! Drives lookups: sends queries, handles responses, sends store requests and completes the lookup.
 
 use super::{Node, Why};
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 use holdfast_planted::planted;
 use rand::RngCore;
 
-/// Most contacts taken from one reply.
+/// The maximum number of contacts accepted from one response.
 const MAX_NAMED: usize = 32;
 
 impl<A: Endpoint> Node<A> {
@@ -37,7 +37,7 @@ impl<A: Endpoint> Node<A> {
             return;
         };
         if lookup.paths[path][place].state == State::Answered {
-            // It was asked twice, and has answered twice.
+            // Both the original query and its retry got a response.
             return;
         }
         let step = lookup.answered(path, place, rpc.sent, now);
@@ -64,7 +64,7 @@ impl<A: Endpoint> Node<A> {
         self.advance(now, id, rng, out);
     }
 
-    /// Sends a lookup's next queries, or its requests to store, and ends it when nothing is left.
+    /// Sends a lookup's next queries or store requests, and completes it when nothing remains.
     pub(super) fn advance(
         &mut self,
         now: Nanos,

@@ -1,4 +1,4 @@
-//! How a node becomes known, and stays so: it joins, fills its buckets and keeps them fresh.
+//! Routing table maintenance: joining the network, and filling and refreshing buckets.
 
 use super::{Node, Why};
 use crate::{
@@ -12,24 +12,24 @@ use crate::{
 use holdfast_planted::planted;
 use rand::RngCore;
 
-/// How long a node that knows fewer than k who live waits before it tries to become known again, at first and at most.
-/// Of nodes that join at the same time the first ones find few, and not all are heard by those that they join: so each
-/// looks itself up a second time whatever it knows.
+/// The initial and maximum backoff before a node with fewer than k live contacts bootstraps again. When many nodes join
+/// at once, the first ones find few contacts and not all are recorded by their neighbours, so every node performs a
+/// second self-lookup regardless.
 pub(super) const REJOIN: (Nanos, Nanos) = (5 * SECOND, 5 * MINUTE);
-/// Longest pause of a node that knows no other, for example because its bootstrap nodes start later.
+/// The maximum backoff for a node with no contacts, for example because its bootstrap nodes start later.
 const ALONE: Nanos = 15 * SECOND;
-/// How often a node looks itself up, up to a tenth earlier. Whoever came while its neighbours could not hear it becomes
-/// known to them (libtorrent: every ten minutes).
+/// The interval between self-lookups, shortened by a random jitter of at most a tenth. Self-lookups announce a node
+/// that joined while its neighbours were unreachable (libtorrent uses ten minutes).
 pub(super) const OWN_LOOKUP: Nanos = 15 * MINUTE;
-/// How many of those that are taken for dead are asked then whether they live: after a partition of the network nobody
-/// else would find its other side again.
+/// The number of bad contacts pinged with each self-lookup. Otherwise the two sides of a network partition would never
+/// reconnect.
 const REVIVALS: usize = 4;
-/// Most lookups at a time that a node begins to keep its table fresh. Tables of honest nodes have fewer buckets. Nine
-/// addresses whose ids share nearly all bits with its own make one of 160, which would all be refreshed at once.
+/// The maximum number of concurrent refresh lookups. A table of honest contacts has fewer buckets than this, but nine
+/// contacts whose ids nearly equal the node's own create 160, which would otherwise all be refreshed at once.
 pub const MAX_REFRESHES: usize = 32;
 
 impl<A: Endpoint> Node<A> {
-    /// Asks those to begin with, and whoever it has known.
+    /// Bootstraps from the bootstrap addresses and any existing contacts.
     pub(super) fn rejoin(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let longest = match self.table.is_empty() {
             true => ALONE,
@@ -58,9 +58,9 @@ impl<A: Endpoint> Node<A> {
         self.look_for(now, self.id, Why::Join, rng, out);
     }
 
-    /// Becomes known to its neighbours, and asks some of those that are taken for dead whether they are back.
+    /// Runs the periodic self-lookup, and pings a few bad contacts in case they have recovered.
     pub(super) fn look_around(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
-        // Those that were started together do not ask together for ever.
+        // Add jitter, so that nodes started together do not stay synchronized.
         let early = u64::from(rng.next_u32()) % (OWN_LOOKUP / 10);
         self.own_at = now + OWN_LOOKUP - early;
         if planted!(self.config.mutant, NoSecondBootstrap) && self.table.is_deserted() {
@@ -79,8 +79,8 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// Picks random contacts beyond the k closest, as many as a path asks at a time. A node that looks itself up asks them
-    /// too: neighbours that joined while the network was cut may know only each other, and distant nodes know the rest.
+    /// Picks up to alpha random contacts beyond the k closest. A self-lookup queries them too: neighbours that joined
+    /// during a partition may know only each other, while distant nodes know the rest.
     pub(super) fn some_distant(&self, rng: &mut dyn RngCore) -> Vec<Contact<A>> {
         let (config, mut contacts) = (&self.config, Vec::new());
         self.table
@@ -94,13 +94,13 @@ impl<A: Endpoint> Node<A> {
         picked.collect()
     }
 
-    /// Whether as many lookups are under way for the table's sake as may be.
+    /// Returns whether the limit on concurrent refresh lookups has been reached.
     pub(super) fn is_refreshing_enough(&self) -> bool {
         let refreshes = self.lookups.iter().filter(|(why, _)| *why == Why::Refresh);
         refreshes.count() >= MAX_REFRESHES
     }
 
-    /// Looks for somebody new in buckets that have been silent; those that find no room wait until a lookup has ended.
+    /// Refreshes stale buckets. Refreshes over the concurrency limit wait until a lookup ends.
     pub(super) fn refresh(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let config = self.config.clone();
         while !self.is_refreshing_enough()
@@ -120,14 +120,14 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    /// Sees to it that a node that knows few tries to know more.
+    /// Schedules another bootstrap if the node has too few live contacts.
     pub(super) fn become_known(&mut self, now: Nanos) {
         if self.rejoin_at == Nanos::MAX && self.table.is_sparse(self.config.k) {
             self.rejoin_at = now + self.rejoin_pause;
         }
     }
 
-    /// After a start the buckets far away are filled, one after another (Maymounkov and Mazières 2002, section 2.3).
+    /// Fills the distant buckets one at a time after joining (Maymounkov and Mazières 2002, section 2.3).
     pub(super) fn fill_next(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let Some(depth) = self.joining else { return };
         if depth >= self.table.depth() {
@@ -139,7 +139,8 @@ impl<A: Endpoint> Node<A> {
         self.look_for(now, target, Why::Refresh, rng, out);
     }
 
-    /// Begins a lookup for the table's sake, unless there are enough of them: then one that ends sees to the next.
+    /// Starts a maintenance lookup. At the refresh limit it does nothing, and the next refresh starts when a running
+    /// one ends.
     pub(super) fn look_for(
         &mut self,
         now: Nanos,

@@ -1,5 +1,5 @@
-//! A node in one address family, and what is known of it from outside: what it has asked, to whom it may say much, what
-//! it was told to look for.
+//! A node in one address family, with the checker's model of it: its in-flight queries, the verified addresses and the
+//! requested lookups.
 
 use super::Played;
 use crate::world::{Family, OWN, SECOND, item_of};
@@ -17,16 +17,16 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// After so long no answer is waited for; twice what it is in the node.
+/// The time after which the checker stops expecting a response: twice the node's own timeout.
 const FORGOTTEN_AFTER: Nanos = 16 * SECOND;
-/// Lookups of a node's own at a time: those that refresh, and one to become known.
+/// The maximum number of concurrent internal lookups: bucket refreshes, and one lookup that announces the node.
 const OWN_LOOKUPS: usize = MAX_REFRESHES + 1;
-/// What a node takes at most beside what it stores, bytes.
+/// The maximum memory use of a node in bytes, excluding stored data.
 const MAX_BYTES: usize = 1 << 20;
-/// Tokens that the outside world remembers: more than a history has datagrams.
+/// The number of tokens that the checker remembers, which exceeds the number of datagrams in a history.
 const MAX_TOKENS: usize = 1_000;
 
-/// A query that the node has sent and nobody has answered.
+/// A query that the node sent and that has no response yet.
 pub struct Asked<A> {
     pub to: A,
     pub transaction: Vec<u8>,
@@ -34,47 +34,47 @@ pub struct Asked<A> {
     sent: Nanos,
 }
 
-/// A lookup that the node was told to begin.
+/// A lookup requested from the node.
 struct Wanted {
     request: Request,
     peers: BTreeSet<SocketAddr>,
-    /// The newest item that it told of.
+    /// The sequence number of the newest item reported.
     told: Option<Option<i64>>,
 }
 
-/// Why a node says something.
+/// The input that triggered a node's output.
 #[derive(Clone, Copy)]
 pub enum Cause<'a, A> {
-    /// It was asked, in good form.
+    /// A well-formed query.
     Query(A, &'a Message<'a>, &'a Query<'a>),
-    /// It was asked, in no good form.
+    /// A malformed query.
     Malformed(A, &'a Message<'a>),
-    /// An answer came; whether to a question of its own.
+    /// A response. The flag is whether it matches one of the node's queries.
     Answer(bool),
-    /// Something came that says nothing.
+    /// A datagram that must be ignored.
     Noise,
-    /// Time has passed, or it was told something.
+    /// A timer or a local command.
     Own,
 }
 
-/// A node in one family.
+/// A node in one address family.
 pub struct Side<A> {
     pub node: Node<A>,
     out: Outbox<A>,
-    /// Oldest first.
+    /// The in-flight queries, oldest first.
     pub asked: Vec<Asked<A>>,
-    /// When an address has shown last that it is somebody's.
+    /// The time at which each address was last verified.
     proven: BTreeMap<A, Nanos>,
-    /// What the node was told of as known.
+    /// The addresses given to the node as known contacts.
     adopted: BTreeSet<A>,
-    /// Tokens that it gave, to whom and for what, the newest last.
+    /// The issued tokens, each with its recipient and target, newest last.
     pub tokens: Vec<(IpAddr, Id, Vec<u8>)>,
-    /// Who may have been accepted as a peer, and where.
+    /// The peer addresses that may have been accepted in announces.
     announced: BTreeSet<SocketAddr>,
     wanted: BTreeMap<LookupId, Wanted>,
-    /// Who is said to be at an address.
+    /// The id advertised for each address.
     pub named: BTreeMap<A, Id>,
-    /// What it has done.
+    /// The statistics so far.
     pub played: Played,
 }
 
@@ -94,7 +94,7 @@ impl<A: Family> Side<A> {
         }
     }
 
-    /// A node that knows what the last one has saved, and nothing else; the world goes on.
+    /// Replaces the node with one that has only the saved contacts. The rest of the network keeps its state.
     pub fn restart(&mut self, now: Nanos, node: Node<A>, contacts: &[Contact<A>]) {
         self.node = node;
         self.asked.clear();
@@ -115,7 +115,7 @@ impl<A: Family> Side<A> {
         }
     }
 
-    /// Lookups that it was told to begin, and that have not ended.
+    /// Returns the number of requested lookups that have not finished.
     pub fn wanted(&self) -> usize {
         self.wanted.len()
     }
@@ -134,7 +134,7 @@ impl<A: Family> Side<A> {
                     peers: BTreeSet::new(),
                     told: None,
                 };
-                assert!(self.wanted.insert(id, wanted).is_none(), "a new name");
+                assert!(self.wanted.insert(id, wanted).is_none(), "lookup id was reused");
             }
             Err(Refused::Busy) => assert!(self.wanted.len() >= self.node.config().lookups),
             Err(Refused::Invalid(_)) => assert!(request.target().is_err()),
@@ -142,7 +142,7 @@ impl<A: Family> Side<A> {
         self.settle(now, Cause::Own);
     }
 
-    /// Gives up one of the lookups.
+    /// Cancels one of the lookups.
     pub fn cancel(&mut self, which: u8) {
         let ids = self.wanted.keys();
         let Some(id) = ids
@@ -152,7 +152,7 @@ impl<A: Family> Side<A> {
             assert!(!self.node.cancel(LookupId(u64::MAX)));
             return;
         };
-        assert!(self.node.cancel(id), "it is under way");
+        assert!(self.node.cancel(id), "running lookup could not be cancelled");
         self.wanted.remove(&id);
     }
 
@@ -160,12 +160,12 @@ impl<A: Family> Side<A> {
         self.node.wake(now, rng, &mut self.out);
         assert!(
             self.node.wake_at() > now,
-            "it wants to be woken at once, again"
+            "next wake-up is not in the future"
         );
         self.settle(now, Cause::Own);
     }
 
-    /// A datagram comes in.
+    /// Delivers a datagram.
     pub fn receive(
         &mut self,
         now: Nanos,
@@ -202,13 +202,13 @@ impl<A: Family> Side<A> {
         self.settle(now, cause);
     }
 
-    /// Looks at all that the node has said.
+    /// Checks all of the node's pending output.
     fn settle(&mut self, now: Nanos, cause: Cause<'_, A>) {
         let mut out = std::mem::take(&mut self.out);
         let (mut answers, mut queries) = (0, 0);
         for (to, bytes) in out.datagrams() {
             self.played.digest = crc32c::crc32c_append(self.played.digest, bytes);
-            assert!(to.is_contactable(), "{to} cannot be sent anything");
+            assert!(to.is_contactable(), "sent to uncontactable address {to}");
             let message = Message::decode(bytes).expect("what is sent is well-formed");
             assert_eq!(
                 message.version,
@@ -232,17 +232,17 @@ impl<A: Family> Side<A> {
                 }
             }
         }
-        assert!(answers <= 1, "one datagram is answered once");
+        assert!(answers <= 1, "multiple responses to one datagram");
         match cause {
             Cause::Query(from, _, query) => {
-                assert!(queries <= 1, "a stranger makes it ask others");
+                assert!(queries <= 1, "an incoming query triggered multiple outgoing queries");
                 if answers == 0 {
                     self.may_have_stored(now, from, query);
                 }
             }
             Cause::Malformed(..) | Cause::Noise | Cause::Answer(false) => {
-                assert!(queries == 0, "nothing makes it ask others");
-                assert!(out.events.is_empty(), "nothing has made something happen");
+                assert!(queries == 0, "an ignored datagram triggered a query");
+                assert!(out.events.is_empty(), "an ignored datagram triggered an event");
             }
             Cause::Answer(true) | Cause::Own => {}
         }
@@ -260,15 +260,15 @@ impl<A: Family> Side<A> {
         assert_eq!(query.is_read_only, self.node.config().read_only);
         assert!(
             length <= ITEM_REPLY_LIMIT_BYTES,
-            "a query of {length} bytes"
+            "query too large: {length} bytes"
         );
         if let Cause::Query(from, ..) = cause {
-            assert_eq!(to, *from, "who asks makes it send to somebody else");
+            assert_eq!(to, *from, "an incoming query triggered a query to a third party");
             assert_eq!(query.call, Call::Ping);
         }
     }
 
-    /// What is answered, to whom, and how much of it.
+    /// Checks a response's contents, recipient and size.
     fn check_answer(
         &mut self,
         now: Nanos,
@@ -277,7 +277,7 @@ impl<A: Family> Side<A> {
         length: usize,
         cause: &Cause<'_, A>,
     ) {
-        assert!(!self.node.config().read_only, "it only asks");
+        assert!(!self.node.config().read_only, "a read-only node responded");
         assert!(message.requester.is_none_or(|seen| seen == to.into()));
         let from = match cause {
             Cause::Query(from, asked, query) => {
@@ -292,9 +292,9 @@ impl<A: Family> Side<A> {
                 assert_eq!(message.body, answer.body);
                 *from
             }
-            Cause::Answer(_) | Cause::Noise | Cause::Own => panic!("it answers what is no query"),
+            Cause::Answer(_) | Cause::Noise | Cause::Own => panic!("sent a response without a query"),
         };
-        assert_eq!(to, from, "it answers somebody else");
+        assert_eq!(to, from, "response sent to the wrong address");
         let has_value = matches!(&message.body, Body::Reply(reply) if reply.item.value.is_some());
         assert!(
             length
@@ -316,11 +316,11 @@ impl<A: Family> Side<A> {
             .flat_map(|contacts| contacts.iter())
         {
             let mut known = self.node.table().contacts();
-            assert!(known.any(|known| known == told), "it tells of {told:?}");
-            assert_ne!(told.id, query.id, "who asks knows himself");
+            assert!(known.any(|known| known == told), "returned {told:?}, which is not in the routing table");
+            assert_ne!(told.id, query.id, "returned the requester's own contact");
         }
         for peer in reply.peers.iter() {
-            assert!(self.announced.contains(&peer), "{peer} is no peer");
+            assert!(self.announced.contains(&peer), "returned peer {peer}, which was never announced");
         }
         if let Some(samples) = reply.samples {
             assert!(samples.ids.count() <= SAMPLE_LIMIT);
@@ -345,7 +345,7 @@ impl<A: Family> Side<A> {
                         .and_then(|item| item.key.as_ref())
                         .map(|(_, salt)| &salt[..]);
                     let found = Found::verify(&reply.item, target, salt.unwrap_or_default());
-                    assert!(found.is_ok(), "it has something else: {found:?}");
+                    assert!(found.is_ok(), "returned an invalid item: {found:?}");
                 }
             }
             Call::AnnouncePeer {
@@ -355,7 +355,7 @@ impl<A: Family> Side<A> {
                 let target = match put.mutable {
                     Some(mutable) => {
                         let item = MutableItem::of_put(mutable, put.value);
-                        assert_eq!(item.verify(), Ok(()), "it stores what nobody has signed");
+                        assert_eq!(item.verify(), Ok(()), "stored an item with an invalid signature");
                         item.target()
                     }
                     None => immutable_target(put.value),
@@ -369,20 +369,20 @@ impl<A: Family> Side<A> {
         }
     }
 
-    /// It says that it has stored something: then it gave the token to who shows it, and for this.
+    /// Checks that an acknowledged store used a token issued to this address for this target.
     fn check_stored(&mut self, now: Nanos, from: A, query: &Query<'_>, target: Id, token: &[u8]) {
         let ip = from.ip_address();
         let mut tokens = self.tokens.iter();
         let is_given = tokens.any(|(to, of, given)| (*to, *of, &given[..]) == (ip, target, token));
         assert!(
             is_given,
-            "it takes a token that it never gave to {ip} for {target}"
+            "accepted a token that was never issued to {ip} for {target}"
         );
         self.played.stored += 1;
         self.may_have_stored(now, from, query);
     }
 
-    /// It has stored something, or may have and had no bytes left to say so.
+    /// Records a store that was acknowledged, or that may have succeeded with its response rate-limited.
     fn may_have_stored(&mut self, now: Nanos, from: A, query: &Query<'_>) {
         match query.call {
             Call::AnnouncePeer { port, .. } => {
@@ -415,7 +415,7 @@ impl<A: Family> Side<A> {
                 ));
                 for peer in peers {
                     assert!(peer.port() != 0 && !peer.ip().is_unspecified());
-                    assert!(wanted.peers.insert(peer), "{peer} is told twice");
+                    assert!(wanted.peers.insert(peer), "peer {peer} reported twice");
                 }
                 assert!(wanted.peers.len() <= MAX_PEERS);
             }
@@ -426,13 +426,13 @@ impl<A: Family> Side<A> {
             } => {
                 let wanted = self.wanted.get_mut(&lookup).expect("it was asked for");
                 let Request::Get { target, salt, .. } = &wanted.request else {
-                    panic!("no item was asked for");
+                    panic!("item reported for a lookup that is not a get");
                 };
                 let raw = Raw::parse(&value).expect("a value is bencode");
                 match &version {
                     None => assert_eq!(immutable_target(raw), *target),
                     Some((sequence, signature)) => {
-                        // Nobody has the secrets of other keys.
+                        // The fuzzer cannot sign with any other key.
                         let item = item_of(*target).expect("it is signed");
                         let (key, _) = item.key.as_ref().expect("it is signed");
                         let item = MutableItem {
@@ -447,7 +447,7 @@ impl<A: Family> Side<A> {
                 }
                 let sequence = version.map(|(sequence, _)| sequence);
                 let is_new = wanted.told.is_none_or(|told| told < sequence);
-                assert!(is_new, "an older version is told");
+                assert!(is_new, "reported an item version that is not newer");
                 wanted.told = Some(sequence);
             }
             Event::Samples { lookup, ids, .. } => {
@@ -486,8 +486,8 @@ impl<A: Family> Side<A> {
             |a: &Contact<A>, b: &Contact<A>| target.distance(a.id) <= target.distance(b.id);
         assert!(finished.closest.is_sorted_by(is_closer));
         for (place, contact) in finished.closest.iter().enumerate() {
-            assert!(answered.contains(contact), "{contact:?} has not answered");
-            assert!(!finished.closest[..place].contains(contact), "named twice");
+            assert!(answered.contains(contact), "{contact:?} is in the result but never responded");
+            assert!(!finished.closest[..place].contains(contact), "duplicate contact in the result");
         }
         assert!(finished.replies as usize <= steps.len());
         assert!(finished.hops as usize <= steps.len());
@@ -503,34 +503,35 @@ impl<A: Family> Side<A> {
         assert!(stores || asked_to_store == 0);
     }
 
-    /// What holds between two steps: bounds, and that nobody is known who has not shown himself.
+    /// Checks the invariants between steps: all bounds hold, and the routing table contains only verified or adopted
+    /// contacts.
     pub fn check(&self) {
         let node = &self.node;
         node.check();
         assert!(node.queries() <= MAX_UNDER_WAY);
         assert!(self.wanted.len() <= node.config().lookups);
         assert!(node.lookups() <= self.wanted.len() + OWN_LOOKUPS);
-        assert!(node.bytes() <= MAX_BYTES, "it takes {} bytes", node.bytes());
+        assert!(node.bytes() <= MAX_BYTES, "node uses too much memory: {} bytes", node.bytes());
         assert!(node.items().len() <= node.config().items.items);
         assert!(node.peers().torrent_count() <= node.config().peers.torrents);
         for contact in node.table().contacts() {
             let address = contact.address;
             assert!(
                 self.proven.contains_key(&address) || self.adopted.contains(&address),
-                "{address} has never answered"
+                "{address} is in the routing table but never responded"
             );
         }
     }
 
-    /// What is left long after everybody has gone.
+    /// Checks that all state has expired long after the other nodes have left.
     pub fn check_forgotten(&self, now: Nanos) {
-        assert_eq!(self.node.items().len(), 0, "items are kept for ever");
+        assert_eq!(self.node.items().len(), 0, "items did not expire");
         assert_eq!(
             self.node.peers().torrent_count(),
             0,
-            "peers are kept for ever"
+            "peers did not expire"
         );
         assert!(self.node.health(now).spares <= MAX_SPARES);
-        assert_eq!(self.node.health(now).good, 0, "nobody answers");
+        assert_eq!(self.node.health(now).good, 0, "unresponsive contacts are still considered good");
     }
 }
