@@ -1,20 +1,20 @@
-//! The clocks of one node: how simulated true time becomes what the node reads.
+//! The clocks of one node: they map the simulation's true time to the times that the node reads.
 //!
-//! One oscillator per machine, running fast or slow by some parts per million, feeds two clocks. The monotonic clock
-//! counts from the start of the process; the wall clock has an offset and can be stepped. The true time of the
-//! simulation, nanoseconds since the world began, is something that no node ever sees.
+//! Each machine has one oscillator, fast or slow by some parts per million, that drives two clocks. The monotonic clock
+//! counts from process start; the wall clock has an offset and can be stepped. Nodes never see true time, which is in
+//! nanoseconds since the simulation began.
 
 use holdfast_host::{Moment, UnixTime};
 use serde::{Deserialize, Serialize};
 
-/// How one node's clocks start out.
+/// The initial state of one node's clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClockProfile {
-    /// How far the wall clock is ahead of true time at the beginning, nanoseconds; negative: behind.
+    /// The wall clock's initial offset from true time, in nanoseconds. Negative means behind.
     #[serde(default)]
     pub offset_ns: i64,
-    /// How much faster than true time both clocks run, parts per million; negative: slower.
+    /// The drift of both clocks relative to true time, in parts per million. Negative means slower.
     #[serde(default)]
     pub drift_ppm: i32,
 }
@@ -22,35 +22,35 @@ pub struct ClockProfile {
 /// True time begins at this instant of UTC: 2026-01-01T00:00:00Z.
 pub const WORLD_BEGINS: UnixTime = UnixTime::from_nanos(1_767_225_600_000_000_000);
 
-/// The largest drift that a clock takes, in parts per million: half or one and a half times true speed.
+/// Maximum clock drift in parts per million: half or one and a half times true speed.
 pub const MAX_DRIFT_PPM: i32 = 500_000;
 
 const MILLION: u64 = 1_000_000;
 
-/// One node's clocks. Time is piecewise linear, so a change of rate never moves a reading.
+/// One node's clocks. Time is piecewise linear, so a rate change never makes a clock jump.
 ///
-/// After [`set_drift`](NodeClock::set_drift) a timer that was scheduled with an earlier
-/// [`true_time_at`](NodeClock::true_time_at) may come early by the node's clock: whoever fires it compares
-/// [`monotonic`](NodeClock::monotonic) with the deadline first and schedules it anew.
+/// After [`set_drift`](NodeClock::set_drift), a timer scheduled with an earlier
+/// [`true_time_at`](NodeClock::true_time_at) may fire early by the node's clock. The caller must first compare
+/// [`monotonic`](NodeClock::monotonic) with the deadline, and reschedule if needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeClock {
-    /// True time at which the present rate began.
+    /// True time at which the current rate took effect.
     since: u64,
-    /// What the oscillator had counted by then.
+    /// The oscillator count at that time.
     counted: u64,
-    /// Ticks in a million true nanoseconds.
+    /// Ticks per million true nanoseconds.
     rate: u64,
-    /// What the oscillator had counted when the process started.
+    /// The oscillator count at process start.
     origin: u64,
     /// The wall clock minus the oscillator.
     wall: i64,
 }
 
 impl NodeClock {
-    /// The clocks of a machine that has run since the world began and whose process starts at that moment.
+    /// Creates the clocks of a machine whose process starts at the beginning of the simulation.
     ///
     /// # Panics
-    /// When the drift is beyond [`MAX_DRIFT_PPM`].
+    /// Panics if the drift exceeds [`MAX_DRIFT_PPM`].
     pub fn new(profile: &ClockProfile) -> Self {
         NodeClock {
             since: 0,
@@ -67,58 +67,58 @@ impl NodeClock {
         if self.rate == MILLION {
             return self.counted + elapsed;
         }
-        // Whole milliseconds and the rest apart: neither product overflows within 584 years.
+        // Split into whole milliseconds and a remainder, so that neither product overflows within 584 years.
         let (whole, rest) = (elapsed / MILLION, elapsed % MILLION);
         self.counted + whole * self.rate + rest * self.rate / MILLION
     }
 
-    /// The monotonic clock at true time `now`: zero when the process started.
+    /// Returns the monotonic clock at true time `now`. It is zero at process start.
     pub fn monotonic(&self, now: u64) -> Moment {
         Moment::from_nanos(self.oscillator(now) - self.origin)
     }
 
-    /// The wall clock at true time `now`.
+    /// Returns the wall clock at true time `now`.
     pub fn wall(&self, now: u64) -> UnixTime {
         UnixTime::from_nanos(self.oscillator(now).saturating_add_signed(self.wall))
     }
 
-    /// The first true time at which the monotonic clock reads `deadline` or later, if the rate stays as it is: a
-    /// timer that fires then is never early. The start of the present rate for deadlines before it.
+    /// Returns the earliest true time at which the monotonic clock reaches `deadline` at the current rate, so a timer
+    /// that fires then is never early. For deadlines before the last rate change, returns the time of that change.
     pub fn true_time_at(&self, deadline: Moment) -> u64 {
         let target = self.origin.saturating_add(deadline.as_nanos());
         let ticks = target.saturating_sub(self.counted);
         if self.rate == MILLION {
             return self.since.saturating_add(ticks);
         }
-        // Mirrors `oscillator`: whole stretches of `rate` ticks take a million true nanoseconds each.
+        // Mirrors `oscillator`: every `rate` ticks take a million true nanoseconds.
         let (whole, rest) = (ticks / self.rate, ticks % self.rate);
         self.since
             .saturating_add(whole.saturating_mul(MILLION))
             .saturating_add((rest * MILLION).div_ceil(self.rate))
     }
 
-    /// From true time `now` on, both clocks run at this rate.
+    /// Sets the drift of both clocks from true time `now` on.
     ///
     /// # Panics
-    /// When the drift is beyond [`MAX_DRIFT_PPM`].
+    /// Panics if the drift exceeds [`MAX_DRIFT_PPM`].
     pub fn set_drift(&mut self, now: u64, drift_ppm: i32) {
         self.counted = self.oscillator(now);
         self.since = now;
         self.rate = rate(drift_ppm);
     }
 
-    /// Moves the wall clock by `delta_ns`, also backwards; the monotonic clock does not notice.
+    /// Steps the wall clock forwards or backwards by `delta_ns`. The monotonic clock is unaffected.
     pub fn step(&mut self, delta_ns: i64) {
         self.wall = self.wall.saturating_add(delta_ns);
     }
 
-    /// The monotonic clock goes on from `reading` at true time `now`, as if it had stood still since; the wall clock
-    /// does not notice.
+    /// Resumes the monotonic clock from `reading` at true time `now`, as if it had been suspended. The wall clock is
+    /// unaffected.
     pub fn resume(&mut self, now: u64, reading: Moment) {
         self.origin = self.oscillator(now) - reading.as_nanos();
     }
 
-    /// A new process starts at true time `now`: its monotonic clock begins at zero, the wall clock goes on.
+    /// Resets the monotonic clock to zero for a process that starts at true time `now`. The wall clock is unaffected.
     pub fn restart(&mut self, now: u64) {
         self.origin = self.oscillator(now);
     }
@@ -127,7 +127,7 @@ impl NodeClock {
 fn rate(drift_ppm: i32) -> u64 {
     assert!(
         drift_ppm.abs() <= MAX_DRIFT_PPM,
-        "a drift of {drift_ppm} ppm is beyond {MAX_DRIFT_PPM}"
+        "drift of {drift_ppm} ppm exceeds the maximum of {MAX_DRIFT_PPM}"
     );
     MILLION.saturating_add_signed(i64::from(drift_ppm))
 }

@@ -1,53 +1,52 @@
-//! Randomness by counter: every choice is a function of what it is for, never of what was chosen before.
+//! Counter-based randomness: every choice depends only on its purpose, never on earlier choices.
 //!
-//! A sequential generator ties all choices together: drop one fault from a plan and every later packet takes another
-//! delay, so nothing that was seen can be narrowed down. Here the n-th loss draw of one link is
-//! `draw(seed, Domain::Loss, link, n)`, whatever else happened. No floating-point function of the platform is used
-//! ([`exponential`](Draws::exponential) brings its own logarithm), since libm picks its variants by processor and a
-//! replay must not depend on it.
+//! A sequential generator couples all choices: removing one fault from a plan changes the delay of every later packet,
+//! so failures cannot be shrunk. Here the n-th loss draw of a link is `draw(seed, Domain::Loss, link, n)`, regardless
+//! of other events. No platform floating-point function is used ([`exponential`](Draws::exponential) has its own
+//! logarithm), because libm selects implementations by processor and replays must not depend on that.
 
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
-/// What a random choice is for. Choices of different domains are independent. The numbers are part of what a seed
-/// means: add new ones, never renumber.
+/// The purpose of a random choice. Choices in different domains are independent. The numbers determine what a seed
+/// produces: add new ones, but never renumber.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u32)]
 pub enum Domain {
     /// Drawing a fault plan.
     Plan = 1,
-    /// How a link differs from its neighbours.
+    /// Variation between links.
     Link = 2,
     /// Loss, duplication and delay of packets.
     Packet = 3,
-    /// Loss and delay of what streams carry.
+    /// Loss and delay of stream data.
     Stream = 4,
-    /// How a stream's bytes are cut into reads and writes.
+    /// The splitting of a stream's bytes into reads and writes.
     Segment = 5,
     /// Device time.
     DiskTime = 6,
     /// Short and failing disk operations.
     DiskFault = 7,
-    /// What a power cut does to each sector, length and name.
+    /// The effect of a power cut on each sector, length and name.
     PowerCut = 8,
-    /// Which node a symbolic target means.
+    /// Resolving a symbolic target to a node.
     Target = 9,
     /// The order of simultaneous events.
     Order = 10,
-    /// Generators that nodes ask their host for.
+    /// Generators that nodes request from their host.
     Entropy = 11,
-    /// What clients do.
+    /// Client behaviour.
     Workload = 12,
-    /// Anything a scenario decides for itself.
+    /// Scenario-specific choices.
     Scenario = 13,
-    /// Tails of runs that are branched from a checkpoint.
+    /// The continuations of runs branched from a checkpoint.
     Branch = 14,
-    /// At which point of its work a machine loses power.
+    /// The point in its work at which a machine loses power.
     Instant = 15,
-    /// Who knows whom in an overlay, who comes and who goes.
+    /// Routing tables and churn in an overlay.
     Overlay = 16,
 }
 
-/// 2^64 divided by the golden ratio, odd: successive multiples are as far apart as they can be.
+/// 2^64 divided by the golden ratio, made odd. Its successive multiples are maximally spread out.
 const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A bijection of 64-bit words in which each input bit changes each output bit with probability one half.
@@ -64,7 +63,7 @@ fn key(seed: u64, domain: Domain, entity: u64) -> u64 {
     mix(seeded ^ entity.wrapping_mul(STEP).rotate_left(32))
 }
 
-/// The `n`-th choice of `entity` in `domain` under `seed`: 64 evenly distributed bits.
+/// Returns the `n`-th draw of `entity` in `domain` under `seed`: 64 uniformly distributed bits.
 #[inline]
 pub fn draw(seed: u64, domain: Domain, entity: u64, n: u64) -> u64 {
     mix(key(seed, domain, entity).wrapping_add(n.wrapping_mul(STEP)))
@@ -78,7 +77,7 @@ pub struct Draws {
 }
 
 impl Draws {
-    /// The stream of `entity` in `domain`, at its beginning.
+    /// Creates the stream of `entity` in `domain`, positioned at its start.
     pub fn new(seed: u64, domain: Domain, entity: u64) -> Self {
         Draws {
             key: key(seed, domain, entity),
@@ -86,12 +85,12 @@ impl Draws {
         }
     }
 
-    /// Replaces the draws that follow; `luck` selects them.
+    /// Reseeds subsequent draws with the seed offset `luck`.
     pub fn branch(&mut self, luck: u32) {
         self.key = key(self.key, Domain::Branch, u64::from(luck));
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 bits.
     #[inline]
     pub fn bits(&mut self) -> u64 {
         let bits = self.nth(self.n);
@@ -99,53 +98,53 @@ impl Draws {
         bits
     }
 
-    /// The `n`-th word of the stream, wherever the stream stands.
+    /// Returns the `n`-th word of the stream, regardless of the current position.
     #[inline]
     pub fn nth(&self, n: u64) -> u64 {
         mix(self.key.wrapping_add(n.wrapping_mul(STEP)))
     }
 
-    /// How many words have been drawn.
+    /// Returns the number of words drawn so far.
     pub fn drawn(&self) -> u64 {
         self.n
     }
 
-    /// A number in `[0, 1)` with 53 random bits.
+    /// Returns a number in `[0, 1)` with 53 random bits.
     #[inline]
     pub fn unit(&mut self) -> f64 {
         unit(self.bits())
     }
 
-    /// True with probability `p`; never for 0 or less, always for 1 or more. Uses one word either way.
+    /// Returns true with probability `p`: never for 0 or less, always for 1 or more. Always consumes one word.
     #[inline]
     pub fn chance(&mut self, p: f64) -> bool {
         self.unit() < p
     }
 
-    /// A number in `low..high`.
+    /// Returns a number in `low..high`.
     ///
     /// # Panics
-    /// When the range is empty.
+    /// Panics if the range is empty.
     #[inline]
     pub fn range(&mut self, low: u64, high: u64) -> u64 {
-        assert!(low < high, "a draw from the empty range {low}..{high}");
+        assert!(low < high, "cannot draw from the empty range {low}..{high}");
         low + scale(self.bits(), high - low)
     }
 
-    /// An exponentially distributed number with this mean, rounded down; at most 36.8 times the mean.
+    /// Returns an exponentially distributed number with this mean, rounded down. It is at most 36.8 times the mean.
     #[inline]
     pub fn exponential(&mut self, mean: u64) -> u64 {
         exponential(self.bits(), mean)
     }
 
-    /// A number between `low` and `high` whose logarithm is evenly distributed: each order of magnitude is as likely
-    /// as the next. Equal bounds give that bound.
+    /// Returns a log-uniform number between `low` and `high`: every order of magnitude is equally likely. Equal bounds
+    /// return that bound.
     ///
     /// # Panics
-    /// Unless `0 < low <= high`.
+    /// Panics unless `0 < low <= high`.
     pub fn magnitude(&mut self, low: u64, high: u64) -> u64 {
-        assert!(0 < low && low <= high, "no magnitude in {low}..={high}");
-        // Halving the interval at its geometric mean needs no exponential function; 20 times are precise enough.
+        assert!(0 < low && low <= high, "invalid log-uniform range {low}..={high}");
+        // Bisecting at the geometric mean needs no exponential function. 20 iterations are precise enough.
         let (mut bits, mut low, mut high) = (self.bits(), low as f64, high as f64);
         for _ in 0..20 {
             let middle = (low * high).sqrt();
@@ -158,15 +157,15 @@ impl Draws {
         low as u64
     }
 
-    /// An element of `choices`.
+    /// Returns a random element of `choices`.
     ///
     /// # Panics
-    /// When there is none.
+    /// Panics if `choices` is empty.
     pub fn pick<'a, T>(&mut self, choices: &'a [T]) -> &'a T {
         &choices[self.range(0, choices.len() as u64) as usize]
     }
 
-    /// Puts `items` into a random order.
+    /// Shuffles `items`.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.range(0, last as u64 + 1) as usize);
@@ -174,26 +173,27 @@ impl Draws {
     }
 }
 
-/// `bits` as a number in `[0, 1)`.
+/// Maps `bits` to a number in `[0, 1)`.
 #[inline]
 pub fn unit(bits: u64) -> f64 {
     (bits >> 11) as f64 * (1.0 / (1u64 << 53) as f64)
 }
 
-/// `bits` as a number below `bound`. The bias is below `bound / 2^64`, which no run is long enough to see.
+/// Maps `bits` to a number below `bound`. The bias is below `bound / 2^64`, too small for any run to detect.
 #[inline]
 fn scale(bits: u64, bound: u64) -> u64 {
     ((bits as u128 * bound as u128) >> 64) as u64
 }
 
-/// `bits` as an exponentially distributed number with this mean, rounded down.
+/// Maps `bits` to an exponentially distributed number with this mean, rounded down.
 #[inline]
 pub fn exponential(bits: u64, mean: u64) -> u64 {
     // 1 - unit is in (0, 1], where the logarithm is finite.
     (-ln(1.0 - unit(bits)) * mean as f64) as u64
 }
 
-/// The natural logarithm of a normal positive number, to about 10 digits, in operations that IEEE 754 defines exactly.
+/// Returns the natural logarithm of a normal positive number to about 10 digits, using only operations that IEEE 754
+/// defines exactly.
 #[inline]
 fn ln(x: f64) -> f64 {
     const LN_2: f64 = std::f64::consts::LN_2;
@@ -204,7 +204,7 @@ fn ln(x: f64) -> f64 {
         mantissa *= 0.5;
         exponent += 1;
     }
-    // ln m = 2 artanh((m - 1) / (m + 1)); the argument is below 0.172, so six terms of the series do.
+    // ln m = 2 artanh((m - 1) / (m + 1)); the argument is below 0.172, so six terms of the series suffice.
     let z = (mantissa - 1.0) / (mantissa + 1.0);
     let y = z * z;
     let series =
@@ -212,9 +212,10 @@ fn ln(x: f64) -> f64 {
     exponent as f64 * LN_2 + 2.0 * z * series
 }
 
-/// The `n`-th generator that `incarnation` of `node` asks for under this `purpose`.
+/// Returns the `n`-th generator that `incarnation` of `node` requests for this `purpose`.
 ///
-/// What [`Entropy::rng`](holdfast_host::Entropy::rng) promises of simulation: a function of its arguments only.
+/// The result depends only on the arguments, as [`Entropy::rng`](holdfast_host::Entropy::rng) guarantees under
+/// simulation.
 pub fn node_rng(seed: u64, node: u32, incarnation: u32, purpose: &str, n: u64) -> ChaCha8Rng {
     let process = (u64::from(node) << 32) | u64::from(incarnation);
     let mut draws = Draws::new(
@@ -229,15 +230,15 @@ pub fn node_rng(seed: u64, node: u32, incarnation: u32, purpose: &str, n: u64) -
     ChaCha8Rng::from_seed(key)
 }
 
-/// 64 bits that stand for `name` wherever a number is wanted: in entities, payloads of the trace.
+/// Hashes `name` to 64 bits, for use as an entity or a trace payload.
 pub fn name_hash(name: &str) -> u64 {
     bytes_hash(name.as_bytes())
 }
 
-/// 64 bits that stand for `bytes`. Not for adversaries: collisions can be constructed.
+/// Hashes `bytes` to 64 bits. Not cryptographic: collisions can be constructed.
 pub fn bytes_hash(bytes: &[u8]) -> u64 {
     let mut words = bytes.chunks_exact(8);
-    // Spread out, so that no last bytes undo what the length did.
+    // Mix the length into all bits, so that trailing bytes cannot cancel it out.
     let mut hash = STEP ^ (bytes.len() as u64).wrapping_mul(0xd6e8_feb8_6659_fd93);
     for word in &mut words {
         let word = u64::from_le_bytes(word.try_into().expect("chunks of eight"));

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
-/// Calls `work` with 0, 1, 2 and so on below `count`, on all processors. Returns the first result in that order, with its number.
+/// Calls `work` with each index below `count`, on all processors. Returns the result with the lowest index, and that
+/// index.
 #[allow(
     clippy::disallowed_methods,
     reason = "each run has a thread of its own anyway"
@@ -20,7 +21,7 @@ pub fn first<T: Send>(
             }
             if let Some(found) = work(place) {
                 best.fetch_min(place, Ordering::Relaxed);
-                // What this thread would take next is behind it.
+                // Any further index that this thread could take is higher.
                 return Some((place, found));
             }
         }
@@ -38,7 +39,7 @@ pub fn first<T: Send>(
     })
 }
 
-/// Calls `work` with all numbers below `count`, on all processors. Returns how often it is true.
+/// Calls `work` with each index below `count`, on all processors. Returns how many calls returned true.
 pub fn count(count: usize, work: impl Fn(usize) -> bool + Sync) -> u32 {
     let found = AtomicU32::new(0);
     first(count, |place| -> Option<()> {

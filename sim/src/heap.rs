@@ -1,29 +1,29 @@
-//! What will happen, in order of time.
+//! A queue of events in time order.
 
 use crate::draw::{Domain, draw};
 
-/// In which order events of one instant come out.
+/// The order in which simultaneous events are popped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ties {
-    /// As they went in.
+    /// Insertion order.
     Inserted,
-    /// In an order drawn from this seed: code must not rely on one.
+    /// A random order derived from this seed, so that code cannot rely on any particular one.
     Drawn {
         /// The run's seed.
         seed: u64,
     },
 }
 
-/// How many bits of a key name the slot, so that many events at most wait at once: 16 million.
+/// Number of key bits that identify the slot, which limits pending events to 16 million.
 const SLOT_BITS: u32 = 24;
-/// Bits that order events of one instant: a run has at most 10^12 of them.
+/// Number of key bits that order simultaneous events, which limits a run to 10^12 events.
 const ORDER_BITS: u32 = 64 - SLOT_BITS;
 
-/// Events ordered by (time, tie-break): a heap of four children a node over keys of 16 bytes, so that the children
-/// of one node share a cache line. Events wait in slots and move twice, in and out, however large they are.
+/// Events ordered by (time, tie-break). This is a 4-ary heap of 16-byte keys, so that a node's children share a cache
+/// line. Events are stored in slots and moved only on push and pop, regardless of their size.
 #[derive(Clone, Debug)]
 pub struct EventHeap<E> {
-    /// Time, then tie-break, then slot, from the highest bit.
+    /// Time, tie-break and slot, from the most significant bit down.
     keys: Vec<u128>,
     slots: Vec<Option<E>>,
     free: Vec<u32>,
@@ -32,7 +32,7 @@ pub struct EventHeap<E> {
 }
 
 impl<E> EventHeap<E> {
-    /// An empty heap.
+    /// Creates an empty heap.
     pub fn new(ties: Ties) -> Self {
         EventHeap {
             keys: Vec::new(),
@@ -43,24 +43,24 @@ impl<E> EventHeap<E> {
         }
     }
 
-    /// Replaces the random order of simultaneous events pushed from now on.
+    /// Reseeds the random order of simultaneous events pushed from now on.
     pub fn branch(&mut self, luck: u32) {
         if let Ties::Drawn { seed } = &mut self.ties {
             *seed = draw(*seed, Domain::Branch, 0, u64::from(luck));
         }
     }
 
-    /// How many events wait.
+    /// Returns the number of pending events.
     pub fn len(&self) -> usize {
         self.keys.len()
     }
 
-    /// Whether none waits.
+    /// Returns whether no event is pending.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty()
     }
 
-    /// When the next event is due.
+    /// Returns the time of the next event.
     pub fn next_at(&self) -> Option<u64> {
         self.keys.first().map(|key| (key >> 64) as u64)
     }
@@ -68,7 +68,7 @@ impl<E> EventHeap<E> {
     /// Adds an event due at `at`.
     ///
     /// # Panics
-    /// When 16 million events wait already: a world that floods itself is broken.
+    /// Panics if 16 million events are already pending, which indicates a runaway simulation.
     #[inline]
     pub fn push(&mut self, at: u64, event: E) {
         let slot = match self.free.pop() {
@@ -79,7 +79,7 @@ impl<E> EventHeap<E> {
             None => {
                 assert!(
                     self.slots.len() < 1 << SLOT_BITS,
-                    "too many events wait at once"
+                    "too many pending events"
                 );
                 self.slots.push(Some(event));
                 self.slots.len() as u32 - 1
@@ -124,7 +124,7 @@ impl<E> EventHeap<E> {
         }
     }
 
-    /// All waiting events in no particular order, though always the same for the same history.
+    /// Returns all pending events, in an arbitrary but deterministic order.
     pub fn iter(&self) -> impl Iterator<Item = &E> {
         self.slots.iter().flatten()
     }
@@ -141,7 +141,8 @@ impl<E> EventHeap<E> {
         self.keys[place] = key;
     }
 
-    /// Lets the hole at the top sink to a leaf and fills it with `key`, which mostly belongs near the leaves.
+    /// Moves the hole at the root down to a leaf, then sifts `key` up from there, since it usually belongs near the
+    /// leaves.
     fn sink(&mut self, key: u128) {
         let mut place = 0;
         loop {

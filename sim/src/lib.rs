@@ -1,16 +1,16 @@
 //! The deterministic simulator: one fault model and one set of checkers, in two lanes.
 //!
-//! The *fast lane* ([`fast::Cluster`]) steps pure cores by an event heap: no tasks, no futures, the whole world a
-//! `Clone` value. The *full lane* ([`full`]) runs the real asynchronous engine on madsim, over the same models of
-//! links, disks and clocks. Both take a [`plan::FaultPlan`], drawn from a seed or read from a file; both end in a
-//! trace hash, and the same seed always leads to the same one. It is a library of worlds: what runs in them, and what
-//! must hold, is said in `holdfast-scenarios`.
+//! The *fast lane* ([`fast::Cluster`]) drives pure cores from an event heap: there are no tasks or futures, and the
+//! whole world is a `Clone` value. The *full lane* ([`full`]) runs the real asynchronous engine on madsim, over the
+//! same link, disk and clock models. Both take a [`plan::FaultPlan`], generated from a seed or read from a file. Both
+//! produce a trace hash, which is always the same for the same seed. This crate provides only the simulation; workloads
+//! and their properties are defined in `holdfast-scenarios`.
 
 #[cfg(not(madsim))]
 compile_error!(
-    "the simulator needs madsim's simulation mode: build with `--cfg madsim`. Put it into .cargo/config.toml: `[build]`, and \
-     below that `rustflags = [\"--cfg=madsim\"]`. A RUSTFLAGS environment variable replaces that setting: add the flag to it, \
-     or unset it."
+    "the simulator requires madsim's simulation mode: build with `--cfg madsim`. In .cargo/config.toml, set `rustflags \
+     = [\"--cfg=madsim\"]` under `[build]`. A RUSTFLAGS environment variable overrides that setting: add the flag to \
+     it, or unset it."
 );
 
 pub mod check;

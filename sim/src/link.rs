@@ -1,9 +1,8 @@
-//! The network between endpoints: when, how often and whether a packet arrives.
+//! The network model: decides whether, when and how many times a packet arrives.
 //!
-//! [`Links`] keeps no packets. It is asked once for each and answers with arrival times; whoever asked schedules them.
-//! Endpoints are numbered nodes first, then clients. Every directed link draws from its own counters, so what happens
-//! on one link changes nothing on another, and faults are named by the caller: overlapping ones compose, and healing
-//! one leaves the others in place.
+//! [`Links`] stores no packets. It is called once per packet and returns arrival times, which the caller schedules.
+//! Endpoints are numbered nodes first, then clients. Every directed link has its own random counters, so links are
+//! independent. The caller assigns fault ids: overlapping faults compose, and healing one leaves the others in place.
 
 use crate::{
     draw::{Domain, Draws, exponential, unit},
@@ -11,23 +10,23 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// What a packet takes from an endpoint to itself, nanoseconds.
+/// The latency from an endpoint to itself, in nanoseconds.
 pub const LOOPBACK_NS: u64 = 5_000;
 
-/// How long a link's queue may get before it drops packets, nanoseconds of its bandwidth.
+/// The queue length at which a link drops packets, in nanoseconds of transmission time.
 pub const QUEUE_NS: u64 = 500_000_000;
 
-/// How long a stream waits before it sends lost bytes again, nanoseconds; doubled for each further loss.
+/// A stream's retransmission timeout in nanoseconds. It doubles with each further loss.
 pub const RETRANSMIT_NS: u64 = 200_000_000;
 
-/// How often in a row a stream finds the same bytes lost at most.
+/// Maximum number of consecutive losses of the same stream data.
 const RETRANSMISSIONS: u32 = 6;
 
-/// A fault of the network, its targets resolved to endpoints.
+/// A network fault, with its targets resolved to endpoints.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Disturbance {
-    /// Nodes inside and outside of `side` cannot talk. A client that is not named reaches both sides, as clients of
-    /// a real cluster often do: that is how a deposed leader gets asked.
+    /// Nodes inside and outside `side` cannot communicate. Unlisted clients reach both sides, as is common in real
+    /// clusters, so a deposed leader still receives requests.
     Partition {
         /// One side.
         side: Vec<u32>,
@@ -36,31 +35,31 @@ pub enum Disturbance {
     Bridge {
         /// One side.
         side: Vec<u32>,
-        /// The node between the two.
+        /// The node that reaches both sides.
         bridge: u32,
     },
-    /// Nobody, clients included, can talk with these endpoints, nor they with each other.
+    /// These endpoints cannot communicate with any other endpoint, including clients and each other.
     Isolate {
-        /// The lonely.
+        /// The isolated endpoints.
         endpoints: Vec<u32>,
     },
-    /// Nothing gets from `from` to `to`; the other direction works.
+    /// Packets from `from` to `to` are dropped; the other direction works.
     OneWay {
         /// Senders.
         from: Vec<u32>,
         /// Receivers.
         to: Vec<u32>,
     },
-    /// What `from` sends to `to` waits, then all of it arrives at once.
+    /// Packets from `from` to `to` are held, then all delivered at once.
     Hold {
         /// Senders.
         from: Vec<u32>,
         /// Receivers.
         to: Vec<u32>,
-        /// When it is let go.
+        /// The time at which they are released.
         until: u64,
     },
-    /// What `from` sends to `to` is lost with this probability, on top of the profile's.
+    /// Packets from `from` to `to` are lost with this probability, in addition to the profile's loss.
     Loss {
         /// Senders.
         from: Vec<u32>,
@@ -71,14 +70,14 @@ pub enum Disturbance {
     },
 }
 
-/// What became of a packet.
+/// The outcome of sending a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// It arrives, perhaps twice.
     Arrives,
-    /// It was lost by chance.
+    /// It was lost at random.
     Lost,
-    /// A partition or its like stood in the way.
+    /// A partition or a similar fault blocked it.
     Blocked,
     /// The link's queue was full.
     Overflowed,
@@ -87,7 +86,7 @@ pub enum Fate {
 /// The arrivals of one packet: none, one or two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deliveries {
-    /// Why there are none, if there are none.
+    /// The outcome, which gives the reason if there are no arrivals.
     pub fate: Fate,
     count: u8,
     at: [u64; 2],
@@ -110,38 +109,38 @@ impl Deliveries {
         }
     }
 
-    /// The times of arrival; the packet itself first, then its duplicate.
+    /// Returns the arrival times: the original first, then its duplicate.
     pub fn times(&self) -> &[u64] {
         &self.at[..usize::from(self.count)]
     }
 
-    /// When the packet arrives first, if it does.
+    /// Returns the arrival time of the original, if it arrives.
     pub fn first(&self) -> Option<u64> {
         self.times().first().copied()
     }
 }
 
-/// What became of bytes that were given to a stream.
+/// The outcome of sending bytes on a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamVerdict {
-    /// They arrive then, after all that the link's streams carried before.
+    /// They arrive at this time, after all earlier stream data on the link.
     Deliver(u64),
-    /// The way is cut: nothing was sent. Try again later, or give the stream up.
+    /// The link is blocked and nothing was sent. Retry later, or abandon the stream.
     Blocked,
 }
 
-/// How many packets met which fate, over all links.
+/// Packet counts by outcome, across all links.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkCounts {
-    /// Packets and pieces of streams that were sent.
+    /// Packets and stream chunks sent.
     pub sent: u64,
-    /// Lost by chance. For streams: sent again.
+    /// Lost at random. Stream data is retransmitted.
     pub lost: u64,
-    /// Arrived twice.
+    /// Delivered twice.
     pub duplicated: u64,
-    /// Stopped by a partition or its like.
+    /// Blocked by a partition or a similar fault.
     pub blocked: u64,
-    /// Kept waiting by a hold.
+    /// Delayed by a hold fault.
     pub held: u64,
     /// Dropped by a full queue.
     pub overflowed: u64,
@@ -151,7 +150,7 @@ pub struct LinkCounts {
 struct Link {
     packets: Draws,
     streams: Draws,
-    /// How many packets and pieces of streams were sent: the counters of the draws.
+    /// The numbers of packets and stream chunks sent, which index the random draws.
     packets_sent: u64,
     streams_sent: u64,
     delay_min: u64,
@@ -159,7 +158,7 @@ struct Link {
     /// Probability times 2^32.
     loss: u64,
     duplication: u64,
-    /// How many disturbances block the link.
+    /// The number of disturbances that block the link.
     blocks: u32,
     held_until: u64,
     busy_until: u64,
@@ -169,7 +168,7 @@ struct Link {
     is_steady: bool,
 }
 
-/// Words that one packet may draw: its fate, its delay, its duplicate's two.
+/// Random words reserved per packet: one for its outcome, one for its delay and two for its duplicate.
 const DRAWS_PER_PACKET: u64 = 4;
 
 /// All directed links between the endpoints of one world.
@@ -182,13 +181,13 @@ pub struct Links {
     base_loss: f64,
     duplicate_within: u64,
     order: PacketOrder,
-    /// What one byte occupies a link for, picoseconds; 0: nothing.
+    /// Transmission time per byte, in picoseconds; 0 means unlimited bandwidth.
     byte_ps: u64,
     counts: LinkCounts,
 }
 
 impl Links {
-    /// Replaces the random draws that follow; `luck` selects them.
+    /// Reseeds subsequent random draws with the seed offset `luck`.
     pub fn branch(&mut self, luck: u32) {
         for link in &mut self.links {
             link.packets.branch(luck);
@@ -196,7 +195,7 @@ impl Links {
         }
     }
 
-    /// The links between `nodes` nodes and `clients` clients, which are the endpoints after them.
+    /// Creates the links between `nodes` nodes and `clients` clients. Clients are numbered after the nodes.
     pub fn new(seed: u64, nodes: u32, clients: u32, profile: &NetworkProfile) -> Self {
         let endpoints = nodes + clients;
         let links = (0..endpoints * endpoints)
@@ -219,10 +218,10 @@ impl Links {
         links
     }
 
-    /// Sends a packet of `bytes` bytes at time `now` and says when it arrives.
+    /// Sends a packet of `bytes` bytes at time `now`, and returns its arrival times.
     ///
     /// # Panics
-    /// When an endpoint does not exist.
+    /// Panics if an endpoint does not exist.
     #[inline]
     pub fn transmit(&mut self, now: u64, from: u32, to: u32, bytes: u64) -> Deliveries {
         self.counts.sent += 1;
@@ -250,7 +249,7 @@ impl Links {
         self.counts.held += u64::from(link.held_until > now);
         let mut at = left + link.delay(link.packets.nth(n + 1));
         if self.order == PacketOrder::Sent || link.is_steady {
-            // Events of the same moment happen in any order: one that was sent later needs a later moment.
+            // Simultaneous events run in any order, so a later packet needs a strictly later time.
             at = at.max(link.last_packet + 1);
             link.last_packet = at;
         }
@@ -265,11 +264,11 @@ impl Links {
         deliveries
     }
 
-    /// Gives `bytes` bytes at time `now` to the streams from `from` to `to`, and says when they arrive: in order, and
-    /// after as many retransmissions as chance wants.
+    /// Sends `bytes` bytes of stream data from `from` to `to` at time `now`, and returns their arrival time. Data
+    /// arrives in order, after a random number of retransmissions.
     ///
     /// # Panics
-    /// When an endpoint does not exist.
+    /// Panics if an endpoint does not exist.
     pub fn stream_transmit(&mut self, now: u64, from: u32, to: u32, bytes: u64) -> StreamVerdict {
         if from == to {
             self.counts.sent += 1;
@@ -301,18 +300,18 @@ impl Links {
         StreamVerdict::Deliver(at)
     }
 
-    /// Whether nothing can get from `from` to `to` at present.
+    /// Returns whether the link from `from` to `to` is currently blocked.
     ///
     /// # Panics
-    /// When an endpoint does not exist.
+    /// Panics if an endpoint does not exist.
     pub fn blocked(&self, from: u32, to: u32) -> bool {
         from != to && self.links[self.place(from, to)].blocks > 0
     }
 
-    /// Begins a fault. A fault of the same number is replaced.
+    /// Starts a fault, replacing any fault with the same id.
     ///
     /// # Panics
-    /// When it names an endpoint that does not exist.
+    /// Panics if the fault names an endpoint that does not exist.
     pub fn disturb(&mut self, fault: u32, disturbance: Disturbance) {
         for endpoint in disturbance.endpoints() {
             assert!(endpoint < self.endpoints, "no endpoint {endpoint}");
@@ -321,15 +320,14 @@ impl Links {
         self.apply();
     }
 
-    /// Ends a fault; nothing happens when it is not on.
+    /// Ends a fault. Does nothing if it is not active.
     pub fn heal(&mut self, fault: u32) {
         if self.faults.remove(&fault).is_some() {
             self.apply();
         }
     }
 
-    /// Ends every fault, and from now on nothing is lost or duplicated: the network of the liveness phase. Delays
-    /// stay as they are.
+    /// Ends all faults and disables loss and duplication, for the liveness phase. Delays are unchanged.
     pub fn calm(&mut self) {
         self.faults.clear();
         self.base_loss = 0.0;
@@ -339,12 +337,11 @@ impl Links {
         self.apply();
     }
 
-    /// Makes the links between `endpoint` and all others as good as links can be: what is sent over them arrives in
-    /// order `delay_ns` later, and nothing is lost, doubled or slowed by what else is sent. Faults that cut a link
-    /// still do. For an endpoint that measures when others send.
+    /// Makes all links to and from `endpoint` ideal: packets arrive in order after `delay_ns`, without loss,
+    /// duplication or queueing. Faults can still block them. Intended for an endpoint that measures when others send.
     ///
     /// # Panics
-    /// When the endpoint does not exist.
+    /// Panics if the endpoint does not exist.
     pub fn steady(&mut self, endpoint: u32, delay_ns: u64) {
         for other in 0..self.endpoints {
             for place in [self.place(endpoint, other), self.place(other, endpoint)] {
@@ -357,12 +354,12 @@ impl Links {
         self.apply();
     }
 
-    /// What became of all packets so far.
+    /// Returns the packet counts so far.
     pub fn counts(&self) -> LinkCounts {
         self.counts
     }
 
-    /// How many endpoints there are.
+    /// Returns the number of endpoints.
     pub fn endpoints(&self) -> u32 {
         self.endpoints
     }
@@ -375,7 +372,8 @@ impl Links {
         (from * self.endpoints + to) as usize
     }
 
-    /// Works out the state of every link from the faults that are on. Faults are rare, so nothing is kept in step.
+    /// Recomputes the state of every link from the active faults. Faults are rare, so incremental updates are not
+    /// needed.
     fn apply(&mut self) {
         for from in 0..self.endpoints {
             for to in 0..self.endpoints {
@@ -405,7 +403,7 @@ impl Links {
 impl Link {
     fn new(seed: u64, place: u64, profile: &NetworkProfile) -> Self {
         let mut nature = Draws::new(seed, Domain::Link, place);
-        // The factor's logarithm is evenly distributed over both sides of 1.
+        // The factor is log-uniform around 1.
         let millionths = (profile.variation.max(1.0) * 1e6) as u64;
         let factor = nature.magnitude(1_000_000_000_000 / millionths, millionths) as f64 / 1e6;
         Link {
@@ -431,7 +429,7 @@ impl Link {
         self.delay_min + exponential(bits, self.delay_tail)
     }
 
-    /// How long something that takes so many picoseconds of bandwidth occupies the link, nanoseconds.
+    /// Converts a transmission time in picoseconds to the nanoseconds for which it occupies this link.
     #[inline]
     fn duration(&self, picoseconds: u64) -> u64 {
         match self.is_steady {
@@ -440,8 +438,8 @@ impl Link {
         }
     }
 
-    /// When something handed over now, which occupies the link for `duration`, has left; `None` when the queue is
-    /// longer than `limit`.
+    /// Returns the departure time of data submitted now that occupies the link for `duration`, or `None` if the queue
+    /// is longer than `limit`.
     #[inline]
     fn depart(&mut self, now: u64, duration: u64, limit: u64) -> Option<u64> {
         let mut left = now;
@@ -465,7 +463,7 @@ enum Effect {
 }
 
 impl Disturbance {
-    /// The endpoints that it names, some twice.
+    /// Returns the endpoints that the fault names, possibly with duplicates.
     pub fn endpoints(&self) -> impl Iterator<Item = u32> {
         let (some, more): (&[u32], &[u32]) = match self {
             Disturbance::Partition { side } => (side, &[]),
@@ -507,12 +505,12 @@ impl Disturbance {
     }
 }
 
-/// A probability as the number of 32-bit words for which it is met.
+/// Converts a probability to a threshold for 32-bit random words.
 fn probability(p: f64) -> u64 {
     (p.clamp(0.0, 1.0) * (1u64 << 32) as f64) as u64
 }
 
-/// An extra delay of at most `within`, each of its last 20 binary orders of magnitude as likely as the next.
+/// Returns an extra delay of at most `within`, log-uniform over the top 20 binary orders of magnitude.
 fn late_by(bits: u64, within: u64) -> u64 {
     let order = ((bits & 0xffff) * 20) >> 16;
     (unit(bits) * (within >> order) as f64) as u64

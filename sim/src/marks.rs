@@ -1,20 +1,21 @@
-//! What a scenario must have reached: a workload that never gets a leader killed proves nothing about that.
+//! Coverage marks: situations that a scenario must reach. A workload in which no leader is ever killed proves nothing
+//! about failover.
 //!
-//! A scenario declares its marks as one list. Code reports a mark by [`sometimes!`](crate::sometimes), which finds its
-//! place in the list while compiling, or by [`Marks::hit`] where the name comes from elsewhere. One that was declared
-//! and never reached in any run of a suite fails the suite.
+//! A scenario declares its marks in one list. Code reports a mark with [`sometimes!`](crate::sometimes), which resolves
+//! its index at compile time, or with [`Marks::hit`] for dynamic names. A declared mark that no run of a suite reaches
+//! fails the suite.
 
 use std::collections::BTreeMap;
 
-/// The place of one mark in its scenario's list.
+/// The index of a mark in its scenario's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark(usize);
 
 impl Mark {
-    /// Finds `name` in `names`; in a `const`, an undeclared name does not compile.
+    /// Finds `name` in `names`. In a `const` context, an undeclared name is a compile error.
     ///
     /// # Panics
-    /// When the name is not declared.
+    /// Panics if the name is not declared.
     pub const fn of(names: &[&str], name: &str) -> Mark {
         let mut place = 0;
         while place < names.len() {
@@ -23,7 +24,7 @@ impl Mark {
             }
             place += 1;
         }
-        panic!("a mark that the scenario does not declare");
+        panic!("the mark is not declared by the scenario");
     }
 }
 
@@ -41,7 +42,7 @@ const fn same(a: &[u8], b: &[u8]) -> bool {
     true
 }
 
-/// How often each declared mark was reached in one run.
+/// The hit count of each declared mark in one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Marks {
     names: &'static [&'static str],
@@ -51,7 +52,7 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// No mark reached yet.
+    /// Creates counters with no marks reached.
     pub fn new(names: &'static [&'static str]) -> Self {
         Marks {
             names,
@@ -68,16 +69,17 @@ impl Marks {
         }
     }
 
-    /// The mark was reached: one addition.
+    /// Counts a hit of the mark, at the cost of one addition.
     #[inline]
     pub fn reached(&mut self, mark: Mark) {
         self.counts[mark.0] += 1;
     }
 
-    /// The mark of this name was reached: a search in the list.
+    /// Counts a hit of the named mark, using a linear search.
     ///
     /// # Panics
-    /// When the name is not declared, unless any may be reached: a misspelt mark would never count.
+    /// Panics if the name is not declared and undeclared marks are not allowed, since a misspelt mark would never be
+    /// counted.
     pub fn hit(&mut self, name: &str) {
         match self.names.iter().position(|declared| *declared == name) {
             Some(place) => self.counts[place] += 1,
@@ -90,14 +92,14 @@ impl Marks {
         }
     }
 
-    /// How often the mark of this name was reached; `None` when it is not declared.
+    /// Returns the hit count of the named mark, or `None` if it is not declared.
     pub fn count(&self, name: &str) -> Option<u64> {
         let place = self.names.iter().position(|declared| *declared == name)?;
         Some(self.counts[place])
     }
 
-    /// All declared marks with their counts, those never reached with 0: as a
-    /// [`SeedRecord`](holdfast_record::SeedRecord) wants them.
+    /// Returns all declared marks with their counts, including zeros, in the format of a
+    /// [`SeedRecord`](holdfast_record::SeedRecord).
     pub fn counts(&self) -> BTreeMap<String, u64> {
         self.names
             .iter()

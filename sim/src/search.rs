@@ -1,4 +1,4 @@
-//! Guided search: keeps the plans that reached rare states, and varies them from the moment at which they did.
+//! Coverage-guided search: keeps the plans that reached rare states, and mutates them from the time at which they did.
 
 use crate::{
     draw::{Domain, Draws},
@@ -6,7 +6,7 @@ use crate::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
-/// How many states are drawn to choose the rarest of.
+/// The number of states sampled when choosing the rarest.
 const CANDIDATES: usize = 8;
 
 /// One plan for each state that any run has reached.
@@ -14,7 +14,7 @@ const CANDIDATES: usize = 8;
 pub struct Corpus {
     menu: Menu,
     draws: Draws,
-    /// The place of each state in `kept`.
+    /// The index of each state in `kept`.
     places: BTreeMap<u32, usize>,
     kept: Vec<Kept>,
 }
@@ -24,12 +24,12 @@ pub struct Corpus {
 struct Kept {
     plan: Arc<FaultPlan>,
     at_ns: u64,
-    /// How many runs reached the state, or were varied from it.
+    /// The number of runs that reached the state or were derived from it.
     uses: u64,
 }
 
 impl Corpus {
-    /// An empty corpus, whose variants are drawn from `menu` with `seed`.
+    /// Creates an empty corpus, whose variants are generated from `menu` with `seed`.
     pub fn new(menu: Menu, seed: u64) -> Self {
         Corpus {
             menu,
@@ -39,7 +39,7 @@ impl Corpus {
         }
     }
 
-    /// Takes in a run with its states and their first times. Returns how many of them are new.
+    /// Adds a run with the states it reached and their first times. Returns the number of new states.
     pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
         let (plan, before) = (Arc::new(plan), self.kept.len());
         for (&state, &at_ns) in states {
@@ -60,7 +60,7 @@ impl Corpus {
         self.kept.len() - before
     }
 
-    /// A plan that leads to a rare state and goes on in a new way; `None` if the corpus is empty.
+    /// Returns a plan that reaches a rare state and then continues differently, or `None` if the corpus is empty.
     pub fn variant(&mut self) -> Option<FaultPlan> {
         let count = self.kept.len();
         let drawn =

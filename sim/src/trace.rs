@@ -1,7 +1,7 @@
-//! What happened, as one number and, when asked for, as a picture.
+//! The trace of a run: a hash and, optionally, a timeline.
 //!
-//! The number is a 64-bit hash chained over every event. Two runs are the same exactly when it is: it is how the
-//! project knows that a seed means one thing only.
+//! The hash is 64 bits, chained over every event. Two runs are considered identical exactly when their hashes are
+//! equal, which is how determinism is verified.
 
 use crate::draw::bytes_hash;
 use holdfast_record::{PlannedCall, Timeline, TimelineEvent};
@@ -10,7 +10,7 @@ use std::{
     hash::{Hash, Hasher},
 };
 
-/// How many events a picture holds. A page with more cannot be looked at.
+/// Maximum number of events in a timeline. A page with more would be unusable.
 pub const TIMELINE_LIMIT: usize = 200_000;
 
 const FIRST: u64 = 0x243f_6a88_85a3_08d3;
@@ -24,25 +24,26 @@ pub struct Trace {
     recording: Option<Box<Recording>>,
 }
 
-/// The picture of a run while it is drawn.
+/// A timeline that is being recorded.
 #[derive(Clone, Debug)]
 pub struct Recording {
     lanes: Vec<String>,
     messages: VecDeque<TimelineEvent>,
-    /// All others.
+    /// All events other than messages.
     events: Vec<TimelineEvent>,
     dropped: u64,
     calls: Vec<PlannedCall>,
 }
 
 impl Recording {
-    /// Notes a call, so that a smaller plan can name it.
+    /// Records a call, so that a shrunk plan can refer to it.
     pub fn called(&mut self, call: PlannedCall) {
         self.calls.push(call);
     }
 
-    /// Adds an event; in any order, since [`Trace::finish`] sorts. When the picture is full, the oldest message makes
-    /// room: what is asked about is how a run ended. Without a message to drop, it is the new event that is.
+    /// Adds an event. The order is irrelevant, since [`Trace::finish`] sorts. When the timeline is full, the oldest
+    /// message is dropped, because the end of a run matters most. If there is no message to drop, the new event is
+    /// dropped.
     pub fn push(&mut self, event: TimelineEvent) {
         if self.messages.len() + self.events.len() == TIMELINE_LIMIT {
             self.dropped += 1;
@@ -58,7 +59,7 @@ impl Recording {
 }
 
 impl Trace {
-    /// The trace of one run of `seed`: a hash only.
+    /// Creates a trace for one run of `seed`, with a hash only.
     pub fn new(seed: u64) -> Self {
         Trace {
             hash: fold(seed ^ FIRST, SECOND),
@@ -67,7 +68,7 @@ impl Trace {
         }
     }
 
-    /// The same, and a timeline with these lanes.
+    /// Creates a trace that also records a timeline with these lanes.
     pub fn with_timeline(seed: u64, lanes: Vec<String>) -> Self {
         Trace {
             recording: Some(Box::new(Recording {
@@ -81,8 +82,8 @@ impl Trace {
         }
     }
 
-    /// Chains one event: at true time `time`, on `node`, of a `kind` that the caller numbers, with two words that
-    /// stand for its content. Order matters; so does every bit.
+    /// Chains one event into the hash: its true time `time`, its `node`, a caller-defined `kind`, and two words that
+    /// summarize its content. The order of events and every bit affect the hash.
     #[inline]
     pub fn record(&mut self, time: u64, node: u32, kind: u16, a: u64, b: u64) {
         let place = (u64::from(kind) << 32) | u64::from(node);
@@ -91,17 +92,17 @@ impl Trace {
         self.records += 1;
     }
 
-    /// The hash of everything recorded so far.
+    /// Returns the hash of all events recorded so far.
     pub fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// How many events have been recorded.
+    /// Returns the number of recorded events.
     pub fn records(&self) -> u64 {
         self.records
     }
 
-    /// Runs `draw` if there is a timeline: what it costs to describe an event is paid only by runs that are looked at.
+    /// Calls `draw` if a timeline is being recorded, so that other runs do not pay for describing events.
     #[inline]
     pub fn timeline(&mut self, draw: impl FnOnce(&mut Recording)) {
         if let Some(recording) = &mut self.recording {
@@ -109,12 +110,13 @@ impl Trace {
         }
     }
 
-    /// Whether there is a timeline to describe things for.
+    /// Returns whether a timeline is being recorded.
     pub fn is_drawn(&self) -> bool {
         self.recording.is_some()
     }
 
-    /// Takes the timeline, its events in order of time, with the plan's JSON attached; `None` if there was none.
+    /// Takes the timeline, with its events in time order and the plan's JSON attached. Returns `None` if none was
+    /// recorded.
     pub fn finish(&mut self, plan: String) -> Option<Timeline> {
         let Recording {
             lanes,
@@ -137,14 +139,14 @@ impl Trace {
     }
 }
 
-/// A word that stands for all that `value` holds, the same on every platform.
+/// Hashes `value`, with the same result on every platform.
 pub fn content_hash<T: Hash + ?Sized>(value: &T) -> u64 {
     let mut hasher = ContentHasher(FIRST);
     value.hash(&mut hasher);
     hasher.0
 }
 
-/// Folds what it is given word by word.
+/// A hasher that folds its input word by word.
 struct ContentHasher(u64);
 
 impl Hasher for ContentHasher {
@@ -173,7 +175,7 @@ impl Hasher for ContentHasher {
     }
 }
 
-/// Both halves of a 128-bit product, folded into one word.
+/// Multiplies two words, and XORs the halves of the 128-bit product.
 #[inline]
 fn fold(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);

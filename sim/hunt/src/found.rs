@@ -11,10 +11,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A failed run, shrunk. `Display` prints its story.
+/// A failed run after shrinking. `Display` prints its events.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// The broken property.
+    /// The violated property.
     pub failure: Failure,
     /// The fault plan. [`replay`](crate::replay) runs it again.
     pub plan: FaultPlan,
@@ -43,10 +43,10 @@ impl Found {
         })
     }
 
-    /// Writes plan and page into a folder. Returns the plan's file.
+    /// Writes the plan and the HTML page to a directory. Returns the path of the plan file.
     ///
     /// # Errors
-    /// When the folder cannot be written to.
+    /// Fails if the directory is not writable.
     #[allow(
         clippy::disallowed_methods,
         reason = "it is written when the run is over"
@@ -95,7 +95,7 @@ impl fmt::Display for Found {
     }
 }
 
-/// Describes the network's losses, duplicates and reordering.
+/// Describes the network's packet loss, duplication and reordering.
 fn network(plan: &FaultPlan) -> String {
     let network = &plan.network;
     let mut told = String::new();
@@ -105,7 +105,7 @@ fn network(plan: &FaultPlan) -> String {
         }
     }
     if network.order == PacketOrder::Independent {
-        told += ", in any order";
+        told += ", with reordering";
     }
     told
 }

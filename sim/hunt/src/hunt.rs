@@ -1,4 +1,4 @@
-//! Looking for a seed in which something breaks.
+//! Searches for a seed that violates a property.
 
 use crate::{
     Found,
@@ -19,29 +19,30 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The most clients in a scenario.
+/// Maximum number of clients in a scenario.
 const CLIENTS: u32 = 32;
-/// The most events in a run. One with more is reported as endless.
+/// Maximum number of events in a run. A run that exceeds it is reported as endless.
 const MAX_EVENTS: u64 = 20_000_000;
 /// The time limit for shrinking a failure.
 const SHRINKING: Duration = Duration::from_secs(20);
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(10);
-/// The time between two lines of progress.
+/// The interval between progress lines.
 const PROGRESS: Duration = Duration::from_secs(5);
-/// The environment variable with a plan to run instead of seeds.
+/// The environment variable that names a plan file to run instead of seeds.
 const PLAN: &str = "HOLDFAST_PLAN";
 
-/// Runs `scenario` with the faults of each seed until a property breaks. Returns the first failed run, shrunk, or `None`.
+/// Runs `scenario` with the faults of each seed until a property is violated. Returns the first failed run after
+/// shrinking, or `None`.
 ///
-/// The scenario creates machines, as many as [`World::plan`] says. When it returns, the run goes on until the plan's end.
-/// [`World::fail`], [`World::promise`] and every panic of a machine say that something is broken.
+/// The scenario must create as many machines as [`World::plan`] specifies. After it returns, the run continues until
+/// the plan ends. Violations are reported by [`World::fail`], [`World::promise`] and any panic on a machine.
 ///
-/// If the environment variable `HOLDFAST_PLAN` names a file with a plan, that is played, and nothing else.
+/// If the environment variable `HOLDFAST_PLAN` names a plan file, only that plan is run.
 ///
 /// # Panics
-/// When the scenario panics outside of its machines, the menu has no number of machines, or the file holds no plan of this
-/// scenario.
+/// Panics if the scenario panics outside its machines, the menu has no node counts, or the file is not a valid plan for
+/// this scenario.
 pub fn hunt<F>(
     seeds: Range<u64>,
     menu: &Menu,
@@ -53,12 +54,12 @@ where
     if let Some(file) = std::env::var_os(PLAN) {
         let plan = FaultPlan::load(file.as_ref()).unwrap_or_else(|error| panic!("{PLAN}: {error}"));
         let (of, here) = (&plan.scenario, &menu.scenario);
-        assert_eq!(of, here, "{PLAN}: the plan is one of another scenario");
+        assert_eq!(of, here, "{PLAN}: the plan belongs to a different scenario");
         return replay(&plan, scenario);
     }
     assert!(
         !menu.node_counts.is_empty(),
-        "`node_counts` says how many machines there are"
+        "`node_counts` must list at least one machine count"
     );
     let hunter = Hunter::new(scenario);
     let count = usize::try_from(seeds.end.saturating_sub(seeds.start)).unwrap_or(usize::MAX);
@@ -78,10 +79,10 @@ where
     Some(hunter.found(&plan, smaller))
 }
 
-/// Plays one plan: one that was found and kept, so that its bug does not come back. `None` if nothing breaks.
+/// Runs a single plan, typically one saved as a regression test. Returns `None` if no property is violated.
 ///
 /// # Panics
-/// When the scenario panics outside of its machines.
+/// Panics if the scenario panics outside its machines.
 pub fn replay<F>(
     plan: &FaultPlan,
     scenario: impl Fn(World) -> F + Send + Sync + 'static,
@@ -118,7 +119,7 @@ where
         let _watched = Watched::new(settings.plan.seed);
         let played = panic::catch_unwind(AssertUnwindSafe(|| {
             full::run(settings, move |world| {
-                // What machines panic about is told once, with the run in which they do.
+                // A machine's panic is reported once, together with the failing run.
                 IS_QUIET.set(true);
                 let run = scenario(world.clone());
                 async move {
@@ -129,7 +130,7 @@ where
         }));
         played.unwrap_or_else(|payload| {
             let hidden = HIDDEN.lock().unwrap_or_else(PoisonError::into_inner);
-            eprintln!("the scenario itself, outside of its machines: {hidden}");
+            eprintln!("the scenario panicked outside its machines: {hidden}");
             panic::resume_unwind(payload)
         })
     }
@@ -198,10 +199,10 @@ thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The last panic that was hidden.
+/// The last suppressed panic message.
 static HIDDEN: Mutex<String> = Mutex::new(String::new());
 
-/// Hides panics of simulated machines: they are part of what is found, and there may be thousands.
+/// Suppresses panic output from simulated machines: such panics are reported as failures, and there may be thousands.
 #[allow(
     clippy::disallowed_methods,
     reason = "the thread that looks after runs is not part of one"

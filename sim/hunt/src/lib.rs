@@ -1,13 +1,14 @@
-//! Finds bugs in distributed programs of your own.
+//! Finds bugs in your own distributed programs.
 //!
-//! Write a program against [`Host`]: its clock, network, disk, tasks and random numbers. [`hunt`] runs it on simulated
-//! machines, seed by seed, while networks are cut, processes die and power fails in the middle of writes. It stops at the
-//! first seed in which something breaks, makes that run as small as it can, and tells it in a few lines.
+//! Write a program against [`Host`], which provides its clock, network, disk, tasks and random numbers. [`hunt`] runs
+//! it on simulated machines, seed by seed, while injecting network partitions, process crashes and power failures
+//! during writes. It stops at the first seed that violates a property, shrinks that run as far as possible, and
+//! summarizes it in a few lines.
 //!
-//! [`Node`] has what most protocols begin with: messages between machines with names, a log that survives power cuts, and
-//! promises that nobody may break. `examples/two_phase_commit.rs` is a whole program with a bug, and finds it.
+//! [`Node`] provides what most protocols need: messaging between named machines, a log that survives power cuts, and
+//! invariant checks. `examples/two_phase_commit.rs` is a complete program that contains a bug and finds it.
 //!
-//! A crate that uses this one needs a file `.cargo/config.toml`:
+//! A crate that depends on this one needs the following `.cargo/config.toml`:
 //!
 //! ```toml
 //! [build]

@@ -55,7 +55,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
         }
     }
 
-    /// Adds a record, and returns when it is on the disk.
+    /// Appends a record, and returns once it is durable.
     pub async fn append(&mut self, record: &T) {
         let bytes = postcard::to_stdvec(record).expect("a record is plain data");
         let log = self.log.clone();
@@ -71,7 +71,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
 }
 
 async fn stop<T>(world: &World, node: u32, error: LogError) -> T {
-    world.note(node, || format!("stops, since its disk fails: {error}"));
+    world.note(node, || format!("exits after a disk error: {error}"));
     world.exit_process(node);
     pending().await
 }

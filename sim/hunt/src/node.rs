@@ -17,13 +17,14 @@ use std::{
 const PORT: u16 = 7;
 const LONGEST: usize = 65_507;
 
-/// A simulated machine that sends and receives messages of type `M`. They may be lost, doubled, late and out of order.
+/// A simulated machine that sends and receives messages of type `M`. Messages may be lost, duplicated, delayed and
+/// reordered.
 pub struct Node<M> {
-    /// Its name.
+    /// The machine's name.
     pub name: String,
-    /// Its number: machines are counted from 0, in the order of their creation.
+    /// The machine's number, counted from 0 in creation order.
     pub number: u32,
-    /// Its clock, network, disk, tasks and random numbers.
+    /// The machine's clock, network, disk, tasks and random numbers.
     pub host: Host,
     /// The simulated world, for notes and properties. Programs must not base decisions on it.
     pub world: World,
@@ -36,7 +37,7 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
     /// Creates a machine, and runs `program` on it now and after each restart.
     ///
     /// # Panics
-    /// When there are as many machines as the plan has nodes, or another one has the name.
+    /// Panics if all of the plan's nodes exist already, or the name is taken.
     pub fn start<F>(
         world: &World,
         name: &str,
@@ -51,10 +52,11 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         });
     }
 
-    /// Creates a machine without faults, after all others, and runs `program` on it once. Returns a future of its result.
+    /// Creates a fault-free client machine after all the plan's machines, and runs `program` on it once. Returns a
+    /// future of its result.
     ///
     /// # Panics
-    /// When the plan's machines are not all there, or another one has the name.
+    /// Panics if some of the plan's machines do not exist yet, or the name is taken.
     pub fn client<T, F>(
         world: &World,
         name: &str,
@@ -88,21 +90,21 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         }
     }
 
-    /// Sends a message to the machine called `to`, which may never get it.
+    /// Sends a message to the machine named `to`. Delivery is not guaranteed.
     ///
     /// # Panics
-    /// When there is no such machine, or the message is longer than 65,507 bytes.
+    /// Panics if there is no such machine, or the message is longer than 65,507 bytes.
     pub async fn send(&self, to: &str, message: &M) {
         let bytes = postcard::to_stdvec(&(&self.name, message)).expect("a message is plain data");
         let addresses = self.host.network.resolve(to, PORT).await;
         let Ok(addresses) = addresses else {
-            panic!("there is no machine called `{to}`");
+            panic!("machine `{to}` not found");
         };
         let sent = self.socket.send_to(&bytes, addresses[0]).await;
         let length = bytes.len();
         sent.unwrap_or_else(|error| match length > LONGEST {
-            true => panic!("a message of {length} bytes cannot be sent: the longest has {LONGEST}"),
-            false => panic!("a message of {length} bytes cannot be sent: {error}"),
+            true => panic!("cannot send a message of {length} bytes: the maximum is {LONGEST}"),
+            false => panic!("cannot send a message of {length} bytes: {error}"),
         });
     }
 
@@ -114,28 +116,28 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         postcard::from_bytes(&buffer[..length]).expect("all machines speak alike")
     }
 
-    /// Receives the next message, or returns `None` after `patience`.
+    /// Receives the next message, or returns `None` once the timeout `patience` expires.
     pub async fn receive_within(&self, patience: Duration) -> Option<(String, M)> {
         self.host.timeout(patience, self.receive()).await.ok()
     }
 
-    /// Returns a random number in the range, decided by the seed.
+    /// Returns a random number in the range, determined by the seed.
     ///
     /// # Panics
-    /// When the range is empty.
+    /// Panics if the range is empty.
     pub fn random(&self, range: Range<u64>) -> u64 {
-        assert!(!range.is_empty(), "a random number of an empty range");
+        assert!(!range.is_empty(), "cannot draw a random number from an empty range");
         let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
-        // No range is so long that the rest of this division matters.
+        // The modulo bias is negligible for ranges of practical size.
         range.start + random.next_u64() % (range.end - range.start)
     }
 
-    /// Waits, by the machine's clock.
+    /// Sleeps for `duration`, as measured by the machine's clock.
     pub async fn sleep(&self, duration: Duration) {
         self.host.sleep(duration).await;
     }
 
-    /// Opens a log, and reads the records that are in it. See [`Log`].
+    /// Opens a log and reads its existing records. See [`Log`].
     pub async fn log<T>(&self, name: &str) -> (Log<T>, Vec<T>)
     where
         T: Serialize + DeserializeOwned + Send + 'static,
@@ -143,13 +145,14 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         Log::open(&self.host, &self.world, self.number, name).await
     }
 
-    /// Records a promised value, such as a decision, a vote or an acknowledged write. Another value for the same topic breaks the
-    /// property `promise`. Call it again after each restart with what was recovered, to find forgotten promises.
+    /// Records a value that must never change, such as a decision, a vote or an acknowledged write. A different value
+    /// for the same topic violates the property `promise`. Call it again after each restart with the recovered state,
+    /// to detect lost values.
     pub fn promise(&self, topic: impl ToString, value: impl Debug) {
         self.world.promise(self.number, topic, value);
     }
 
-    /// Breaks a property if `holds` is false.
+    /// Reports a violation of `property` if `holds` is false.
     pub fn check(&self, property: &str, holds: bool, otherwise: impl Display) {
         if !holds {
             self.world

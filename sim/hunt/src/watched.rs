@@ -1,4 +1,4 @@
-//! Warns about runs that take long.
+//! Warns about long-running runs.
 
 use std::{
     collections::BTreeMap,
@@ -6,11 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Marks a run as active until it is dropped. The simulator cannot interrupt a machine that loops without waiting; the user gets a
-/// warning instead.
+/// A guard that marks a run as active until it is dropped. The simulator cannot interrupt a machine that loops without
+/// yielding, so it prints a warning instead.
 pub(crate) struct Watched(u64);
 
-/// Active runs by seed: their number, the start of the first, and whether a warning was printed.
+/// Active runs by seed: their count, the start time of the first, and whether a warning was printed.
 static WATCHED: Mutex<BTreeMap<u64, (u32, Instant, bool)>> = Mutex::new(BTreeMap::new());
 /// The duration after which a warning is printed.
 const LONG: Duration = Duration::from_secs(15);
@@ -36,7 +36,7 @@ impl Drop for Watched {
     }
 }
 
-/// Prints a warning for each run that takes long.
+/// Prints a warning for each long-running run.
 #[allow(
     clippy::disallowed_methods,
     reason = "nothing simulated runs on this thread"
@@ -49,8 +49,8 @@ pub(crate) fn watch() {
             if !*is_told && since.elapsed() > LONG {
                 *is_told = true;
                 eprintln!(
-                    "seed {seed} has been running for {} s: much happens in it, or a machine computes, or blocks its thread, \
-                     without end",
+                    "seed {seed} has been running for {} s: either it has many events, or a machine is in an infinite \
+                     loop or blocks its thread",
                     LONG.as_secs()
                 );
             }

@@ -1,4 +1,4 @@
-//! The log held against the history: nothing is in it that nobody asked for.
+//! Checks the log against the history: every change must come from a client operation.
 
 use super::{
     Violation,
@@ -6,11 +6,11 @@ use super::{
 };
 use std::collections::HashMap;
 
-/// Explains the log by the history: every change must be what some operation asked for, and no operation makes two. One
-/// that was refused made none. `history` must be whole: every operation that may have been carried out is in it.
+/// Checks that every change in the log was requested by an operation, and that no operation took effect twice. Rejected
+/// operations must have no effect. `history` must be complete: it includes every operation that may have been applied.
 pub fn explained(history: &[Operation], changes: &[Change]) -> Result<(), Violation> {
     let mut writes: HashMap<Value, &Operation> = HashMap::new();
-    // Removals carry nothing that tells them apart: those whose answer came by their revision, the others counted.
+    // Deletes carry no unique value. Match acknowledged ones by revision, and count the others.
     let mut removals: HashMap<Revision, Key> = HashMap::new();
     let mut unknown: HashMap<Key, u64> = HashMap::new();
     for operation in history {

@@ -1,8 +1,9 @@
-//! Histories of the key-value store, as clients saw them, in both lanes and against real processes alike.
+//! Client histories of the key-value store, from either lane or from real processes.
 //!
-//! Three questions are asked of a history. *Witness*: every answer carries a revision, and the committed log says what
-//! was true at each revision, so the log's order is tried as the linearization, in O(n log n). *Linearizability*: the
-//! general search, key by key, which knows nothing of the log. *Watches*: what watchers saw, held against the log.
+//! A history undergoes three checks. *Witness*: every response carries a revision, and the committed log gives the
+//! state at each revision, so the log order is verified as the linearization, in O(n log n). *Linearizability*: the
+//! general search, key by key, which does not use the log. *Watches*: the events that watchers received are compared
+//! with the log.
 
 use super::{
     Violation,
@@ -11,63 +12,63 @@ use super::{
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
-/// A key of the workload, by number.
+/// A workload key, identified by number.
 pub type Key = u32;
-/// A value; every write of a history writes another one.
+/// A value. Every write in a history uses a unique one.
 pub type Value = u64;
 /// A revision of the store.
 pub type Revision = u64;
 
-/// Steps after which the general search gives up on a key; a correct history needs a few per operation.
+/// Maximum number of search steps per key. A correct history needs a few per operation.
 const MAX_STEPS: u64 = 500_000;
 
-/// What a client asked.
+/// A client request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Call {
     /// Write a value.
     Put {
-        /// Where.
+        /// The key.
         key: Key,
-        /// What.
+        /// The value.
         value: Value,
     },
-    /// Write a value to each of several keys that follow each other, at one revision.
+    /// Write values to several consecutive keys, in one revision.
     PutMany {
-        /// The first of them.
+        /// The first key.
         from: Key,
-        /// A value for each.
+        /// One value per key.
         values: Vec<Value>,
     },
-    /// Remove a key.
+    /// Delete a key.
     Delete {
-        /// Which.
+        /// The key.
         key: Key,
     },
-    /// Write a value if the key was last changed at `expected` (0: if there is no such key).
+    /// Write a value if the key was last modified at revision `expected` (0: if the key does not exist).
     CompareAndSet {
-        /// Where.
+        /// The key.
         key: Key,
-        /// The modification revision that must be found.
+        /// The expected modification revision.
         expected: Revision,
-        /// What.
+        /// The new value.
         value: Value,
     },
     /// Read one key.
     Get {
-        /// Which.
+        /// The key.
         key: Key,
     },
     /// Read all keys in `from..to`.
     Range {
-        /// The first.
+        /// The first key, inclusive.
         from: Key,
-        /// After the last.
+        /// The end key, exclusive.
         to: Key,
     },
 }
 
 impl Call {
-    /// The keys that it puts.
+    /// Returns the range of keys that the call puts.
     fn written(&self) -> std::ops::Range<Key> {
         match self {
             Call::Put { key, .. } => *key..*key + 1,
@@ -76,7 +77,7 @@ impl Call {
         }
     }
 
-    /// The keys that it puts, each with its value.
+    /// Returns the keys that the call puts, each with its value.
     pub fn puts(&self) -> impl Iterator<Item = (Key, Value)> {
         let values = match self {
             Call::Put { value, .. } => std::slice::from_ref(value),
@@ -87,65 +88,65 @@ impl Call {
     }
 }
 
-/// What a client was told.
+/// A response to a client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Answer {
-    /// The store's revision at which it happened.
+    /// The store revision at which the operation took effect.
     pub revision: Revision,
-    /// The rest.
+    /// The call-specific result.
     pub body: Body,
 }
 
 /// A key's value and the revision that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Found {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// Its value.
+    /// The value.
     pub value: Value,
     /// The revision that wrote it.
     pub modified: Revision,
 }
 
-/// The part of an answer that depends on the call.
+/// The call-specific part of a response.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Body {
-    /// Written.
+    /// The value was written.
     Put,
-    /// Removed, or was not there.
+    /// Whether the key existed and was deleted.
     Deleted(bool),
-    /// Whether the comparison held.
+    /// Whether the comparison succeeded.
     CompareAndSet(bool),
-    /// What was read, in order of keys.
+    /// The entries read, in key order.
     Read(Vec<Found>),
 }
 
-/// One operation of a history; times are in nanoseconds of one clock that all clients share.
+/// One operation of a history. Times are in nanoseconds on a clock shared by all clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Who asked.
+    /// The client.
     pub client: u32,
-    /// When.
+    /// The invocation time.
     pub called: u64,
-    /// What.
+    /// The request.
     pub call: Call,
-    /// When the answer came, and which. `None`: the client never learned the outcome. Operations that certainly were
-    /// not carried out are not in a history.
+    /// The completion time and the response, or `None` if the outcome is indeterminate. Operations that definitely
+    /// failed are omitted from the history.
     pub returned: Option<(u64, Answer)>,
 }
 
-/// A change that the committed log made: its revision, and the key's new value (`None`: removed).
+/// A change in the committed log: its revision and the key's new value (`None` if deleted).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Change {
     /// The revision.
     pub revision: Revision,
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// Its new value.
+    /// The new value.
     pub value: Option<Value>,
 }
 
-/// Tries the log's order as the linearization of `history`. `changes` are all changes, in order of revision.
+/// Verifies that the log order is a linearization of `history`. `changes` lists all changes in revision order.
 pub fn witness(history: &[Operation], changes: &[Change]) -> Result<(), Violation> {
     exactly_once(changes)?;
     let log = Log::new(changes);
@@ -160,7 +161,7 @@ pub fn witness(history: &[Operation], changes: &[Change]) -> Result<(), Violatio
     real_time(history)
 }
 
-/// Every write of a history writes another value: one that is in the log twice was carried out twice.
+/// Checks that no write was applied twice. Written values are unique, so none may appear twice in the log.
 fn exactly_once(changes: &[Change]) -> Result<(), Violation> {
     let mut written: Vec<(Value, Revision)> = changes
         .iter()
@@ -179,7 +180,7 @@ fn exactly_once(changes: &[Change]) -> Result<(), Violation> {
     }
 }
 
-/// An operation that was called after another had returned may not come before it.
+/// Checks real-time order: an operation invoked after another completed must not be ordered before it.
 fn real_time(history: &[Operation]) -> Result<(), Violation> {
     let mut returns: Vec<(u64, usize)> = Vec::new();
     let mut calls: Vec<(u64, usize)> = Vec::new();
@@ -224,7 +225,7 @@ fn changed(operation: &Operation) -> bool {
 /// The committed changes, by key.
 struct Log<'a> {
     by_key: BTreeMap<Key, Vec<Change>>,
-    /// All changes, in order of revision.
+    /// All changes, in revision order.
     changes: &'a [Change],
     last: Revision,
 }
@@ -267,7 +268,7 @@ impl<'a> Log<'a> {
         self.expect_changes(revision, &[change])
     }
 
-    /// These are all changes of a revision.
+    /// Checks that a revision consists of exactly the `expected` changes.
     fn expect_changes(&self, revision: Revision, expected: &[Change]) -> Result<(), String> {
         let from = self.changes.partition_point(|c| c.revision < revision);
         let to = self.changes.partition_point(|c| c.revision <= revision);
@@ -315,13 +316,13 @@ impl<'a> Log<'a> {
                 if found == *expected {
                     Ok(())
                 } else {
-                    Err(format!("the key had been modified at {found}"))
+                    Err(format!("the key was last modified at revision {found}"))
                 }
             }
             (Call::CompareAndSet { key, expected, .. }, Body::CompareAndSet(false)) => {
                 let found = self.at(*key, answer.revision).map_or(0, |f| f.modified);
                 if found == *expected {
-                    Err("the comparison held".into())
+                    Err("the comparison should have succeeded".into())
                 } else {
                     Ok(())
                 }
@@ -332,7 +333,7 @@ impl<'a> Log<'a> {
             (Call::Range { from, to }, Body::Read(found)) => {
                 self.expect_read(*from, *to, answer.revision, found)
             }
-            _ => Err("that answers another question".into()),
+            _ => Err("the response does not match the request type".into()),
         }
     }
 
@@ -394,7 +395,7 @@ pub fn linearizable(history: &[Operation]) -> Result<(), Violation> {
                 let stuck = &operations[stuck];
                 let at = stuck.returned.as_ref().map_or(stuck.called, |(at, _)| *at);
                 let message = format!(
-                    "key {key}: of {} operations no more than {} can be ordered; {stuck:?} cannot come next",
+                    "key {key}: of {} operations at most {} can be linearized; {stuck:?} cannot come next",
                     operations.len(),
                     longest.len(),
                 );
@@ -404,7 +405,7 @@ pub fn linearizable(history: &[Operation]) -> Result<(), Violation> {
                 return Err(Violation::new(
                     "linearizability",
                     format!(
-                        "key {key}: no verdict on {} operations in {MAX_STEPS} steps",
+                        "key {key}: search over {} operations undecided after {MAX_STEPS} steps",
                         operations.len()
                     ),
                 ));
@@ -414,7 +415,7 @@ pub fn linearizable(history: &[Operation]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// By value: when a read that found it returned first, and the revision that it found.
+/// Returns, for each value, the earliest completion time of a read that observed it, and the revision read.
 fn first_seen(history: &[Operation]) -> HashMap<Value, (u64, Revision)> {
     let mut seen: HashMap<Value, (u64, Revision)> = HashMap::new();
     for operation in history {
@@ -432,7 +433,7 @@ fn first_seen(history: &[Operation]) -> HashMap<Value, (u64, Revision)> {
     seen
 }
 
-/// A write whose answer never came, but whose value somebody found: it happened, before that read returned.
+/// Adds a write. If it got no response but a read observed its value, it took effect before that read returned.
 fn push_write(
     by_key: &mut BTreeMap<Key, Vec<linearizability::Operation<KeyCall, KeyReturn>>>,
     key: Key,
@@ -498,7 +499,7 @@ fn push(
         let revision = answer.revision;
         (*at, KeyReturn { revision, outcome })
     });
-    // A read whose answer never came says nothing.
+    // A read without a response carries no information.
     if returned.is_none() && matches!(call, KeyCall::Get) {
         return;
     }
@@ -525,7 +526,7 @@ enum KeyCall {
 
 #[derive(Clone, Debug)]
 struct KeyReturn {
-    /// The store's revision. It belongs to what clients see: it never falls from one operation to the next.
+    /// The store revision. It is visible to clients, and never decreases from one operation to the next.
     revision: Revision,
     outcome: KeyOutcome,
 }
@@ -538,13 +539,13 @@ enum KeyOutcome {
     Deleted(bool),
 }
 
-/// The value of a write that nobody heard of and nobody read: which one it was makes no difference.
+/// Placeholder for the value of a write that was neither acknowledged nor read; the actual value is irrelevant.
 const NEVER_SEEN: Value = 0;
 
-/// The value and the revision that wrote it; a write whose answer never came has a revision that nobody knows yet.
+/// The value and the revision that wrote it. The revision is not yet known for a write without a response.
 type Held = Option<(Value, Option<Revision>)>;
 
-/// What a key holds, and the revision of the last operation that was answered.
+/// A key's value, and the revision of the last operation that got a response.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct KeyState {
     held: Held,
@@ -592,7 +593,7 @@ impl Model for OneKey {
     }
 }
 
-/// What the key holds after an operation at `revision`, which is newer than that of the last one or the same.
+/// Returns the key's value after an operation at `revision`, which is at least that of the previous operation.
 fn step_held(
     state: &Held,
     call: &KeyCall,
@@ -600,7 +601,7 @@ fn step_held(
     revision: Revision,
     is_newer: bool,
 ) -> Option<Held> {
-    // Unknown revisions may be what was expected, and may not.
+    // An unknown revision may or may not match the expected one.
     let may_match = |expected: Revision| match state {
         None => expected == 0,
         Some((_, None)) => expected != 0,
@@ -633,7 +634,7 @@ fn step_held(
         (KeyCall::Cas(expected, _), Some(KeyOutcome::Refused)) => {
             may_differ(*expected).then_some(*state)
         }
-        // Not carried out is covered by never being taken.
+        // The case where it had no effect is covered by never linearizing it.
         (KeyCall::Cas(expected, _), None) => {
             may_match(*expected).then_some(Some((NEVER_SEEN, None)))
         }
@@ -641,19 +642,19 @@ fn step_held(
     }
 }
 
-/// What one watcher saw, from the revision that it asked for.
+/// The events that one watcher received from its start revision on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watch {
-    /// The first revision that it asked for.
+    /// The requested start revision.
     pub from: Revision,
-    /// What it was told, in order.
+    /// The events received, in order.
     pub seen: Vec<Change>,
-    /// It was told that everything before this revision has been delivered.
+    /// The revision before which all events were reported as delivered.
     pub complete_before: Revision,
 }
 
-/// Ordered, unique, reliable, resumable (the watch guarantees of the etcd v3 API): exactly the log's changes from the
-/// revision asked for up to the one delivered, in order, each once.
+/// Checks the watch guarantees of the etcd v3 API (ordered, unique, reliable, resumable): each watcher receives exactly
+/// the log's changes from its start revision up to the delivered one, in order and without duplicates.
 pub fn watches(watches: &[Watch], changes: &[Change]) -> Result<(), Violation> {
     for (i, watch) in watches.iter().enumerate() {
         let expected: Vec<Change> = changes

@@ -1,9 +1,9 @@
-//! Is a history linearizable? Wing and Gong's search (1993) with Lowe's memory of configurations seen (2017).
+//! A linearizability checker: Wing and Gong's search (1993) with Lowe's memoization of visited configurations (2017).
 //!
-//! A history is linearizable when every operation can be given one instant between its call and its return such
-//! that, taken in the order of these instants, each returned what a sequential object would have returned. The
-//! property is local (Herlihy and Wing 1990, theorem 1): a history over many independent objects is linearizable
-//! exactly when each object's part is, so callers split by key first, which makes the exponential search small.
+//! A history is linearizable if every operation can be assigned an instant between its call and its return such that,
+//! in the order of these instants, each operation returns what a sequential object would return. The property is local
+//! (Herlihy and Wing 1990, theorem 1): a history over independent objects is linearizable exactly when each object's
+//! subhistory is. Callers therefore split by key first, which keeps the exponential search small.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -13,18 +13,18 @@ use std::{
 
 /// A sequential object.
 pub trait Model {
-    /// What an operation asks.
+    /// An operation's request.
     type Call: Debug;
-    /// What it returned.
+    /// An operation's result.
     type Return: Debug;
     /// The object's state.
     type State: Clone + Eq + Hash + Debug;
 
-    /// The state before the first operation.
+    /// Returns the state before the first operation.
     fn initial(&self) -> Self::State;
 
-    /// The state after `call`, or `None` when the object in `state` could not have returned `returned`. `None` for
-    /// `returned` is an operation whose client never heard: every return is possible.
+    /// Returns the state after `call`, or `None` if the object in `state` could not have returned `returned`. If
+    /// `returned` is `None`, the client got no response and any result is possible.
     fn step(
         &self,
         state: &Self::State,
@@ -32,54 +32,54 @@ pub trait Model {
         returned: Option<&Self::Return>,
     ) -> Option<Self::State>;
 
-    /// Where an answer says that its operation stands among all others: none comes after one of a higher rank. Where
-    /// answers say no such thing all have the same rank.
+    /// Returns the position that a response claims for its operation: no operation may be ordered after one of a higher
+    /// rank. If responses carry no such position, all have the same rank.
     fn rank(&self, _returned: &Self::Return) -> u64 {
         0
     }
 
-    /// Whether an operation with this result never changes the state. The search takes such reads as soon as they fit, and does not
-    /// backtrack over them.
+    /// Returns whether an operation with this result never changes the state. The search linearizes such reads as early
+    /// as possible, and does not backtrack over them.
     fn is_read(&self, _call: &Self::Call, _returned: &Self::Return) -> bool {
         false
     }
 
-    /// Whether two calls whose clients never heard have the same effect in every state. The search then tries the
-    /// earlier one only: it can go wherever the later one can.
+    /// Returns whether two calls without responses have the same effect in every state. The search then tries only the
+    /// earlier one, which fits wherever the later one does.
     fn are_interchangeable(&self, _a: &Self::Call, _b: &Self::Call) -> bool {
         false
     }
 }
 
-/// One operation of a history. Times are in any unit that orders them.
+/// One operation of a history. Times may be in any unit that preserves their order.
 #[derive(Clone, Debug)]
 pub struct Operation<C, R> {
-    /// When it was called.
+    /// The invocation time.
     pub called: u64,
-    /// When it returned and what; `None`: its client never heard, so it may take effect at any time after the call,
-    /// or not at all.
+    /// The completion time and the result. `None` if the client got no response: the operation may take effect at any
+    /// time after the call, or never.
     pub returned: Option<(u64, R)>,
-    /// What it asked.
+    /// The request.
     pub call: C,
 }
 
-/// What the search found.
+/// The result of the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// There is an order.
+    /// A linearization exists.
     Linearizable,
-    /// There is none.
+    /// No linearization exists.
     Violation {
-        /// The longest order that could be found, as positions in the history.
+        /// The longest valid order found, as indexes into the history.
         longest: Vec<usize>,
-        /// An operation that had to come next and could not: the search failed at its return.
+        /// An operation that had to come next but could not: the search failed at its return.
         stuck: usize,
     },
-    /// The search gave up after the steps that it was allowed.
+    /// The search reached its step limit.
     Undecided,
 }
 
-/// Searches for an order, trying at most `max_steps` steps of the model.
+/// Searches for a linearization, using at most `max_steps` steps of the model.
 pub fn check<M: Model>(
     model: &M,
     history: &[Operation<M::Call, M::Return>],
@@ -88,16 +88,16 @@ pub fn check<M: Model>(
     Search::new(model, history).run(max_steps)
 }
 
-/// Calls and returns in order of time, as a list from which operations are lifted and put back.
+/// Calls and returns in time order, as a linked list from which operations are removed and restored.
 struct Search<'a, M: Model> {
     model: &'a M,
     history: &'a [Operation<M::Call, M::Return>],
     events: Vec<Event>,
     next: Vec<usize>,
     previous: Vec<usize>,
-    /// By operation: the event of its call and of its return.
+    /// For each operation, the indexes of its call and return events.
     places: Vec<(usize, usize)>,
-    /// Ranks of the operations that were answered and not yet taken: how many there are of each.
+    /// For each rank, the number of completed operations not yet linearized.
     ranks: BTreeMap<u64, usize>,
 }
 
@@ -109,8 +109,8 @@ struct Event {
 
 const HEAD: usize = 0;
 
-/// Which operations are tried. Reads come first, since no order needs them later than they fit. Those
-/// without an answer come last: they could go nearly anywhere, and mostly are not needed.
+/// The class of operations being tried. Reads come first, since delaying a read never helps. Operations without a
+/// response come last: they fit almost anywhere and are rarely needed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Reads,
@@ -135,12 +135,12 @@ impl<'a, M: Model> Search<'a, M> {
             let end = operation.returned.as_ref().map_or(u64::MAX, |(at, _)| *at);
             assert!(
                 end >= operation.called,
-                "an operation returns after its call"
+                "an operation must not return before its call"
             );
             order.push((operation.called, false, i));
             order.push((end, true, i));
         }
-        // At one instant calls come before returns: such operations overlap.
+        // At equal times, calls sort before returns, so such operations overlap.
         order.sort_unstable();
         let count = order.len() + 1;
         let mut events = vec![Event {
@@ -181,12 +181,12 @@ impl<'a, M: Model> Search<'a, M> {
         let mut steps = 0;
         let mut state = self.model.initial();
         let mut taken = Taken::default();
-        // What was gone on from in vain. What is on the stack cannot be met again further on.
+        // Configurations already explored without success. Those on the stack cannot recur deeper in the search.
         let mut failed: HashSet<(Taken, M::State), BuildHasherDefault<WordHasher>> =
             HashSet::default();
         let mut stack: Vec<(usize, M::State)> = Vec::new();
         let (mut longest, mut stuck): (Vec<usize>, _) = (Vec::new(), None);
-        // How much of that the stack still begins with: copying all of it each time would take for ever.
+        // Length of the prefix that `longest` shares with the stack. Copying all of it each time would be too slow.
         let mut common = 0;
         let mut pass = Pass::Reads;
         let mut at = self.next[HEAD];
@@ -227,14 +227,14 @@ impl<'a, M: Model> Search<'a, M> {
                 at = self.next[HEAD];
                 continue;
             }
-            // A return that is reached before its operation was taken, or the end: the last choice was wrong.
+            // Reached the end, or the return of an operation that is not linearized yet: backtrack.
             if stuck.is_none() || stack.len() > longest.len() {
                 longest.truncate(common);
                 longest.extend(stack[common..].iter().map(|(operation, _)| *operation));
                 common = stack.len();
                 stuck = Some(event.operation);
             }
-            // To take a read was no choice.
+            // Reads are not choice points, so backtrack past them.
             let operation = loop {
                 let Some((operation, before)) = stack.pop() else {
                     let stuck = stuck.expect("set above");
@@ -269,7 +269,7 @@ impl<'a, M: Model> Search<'a, M> {
             .is_some_and(|(_, returned)| self.model.is_read(call, returned))
     }
 
-    /// Whether the operation called at `place` may be tried in this pass.
+    /// Returns whether the operation called at `place` may be tried in this pass.
     fn is_candidate(&self, place: usize, pass: Pass) -> bool {
         match &self.history[self.events[place].operation].returned {
             Some((_, returned)) => {
@@ -285,8 +285,8 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Whether operations without answers, taken one after the other, lead back to a state that was there before the
-    /// first of them or in between: those on the way might as well not have happened.
+    /// Returns whether a sequence of operations without responses leads back to a state that occurred before or within
+    /// that sequence. The operations in between are then redundant.
     fn is_detour(&self, stack: &[(usize, M::State)], state: &M::State, after: &M::State) -> bool {
         let unheard = stack
             .iter()
@@ -295,7 +295,7 @@ impl<'a, M: Model> Search<'a, M> {
         after == state || unheard.into_iter().any(|(_, before)| before == after)
     }
 
-    /// Whether an interchangeable operation without an answer comes before the one called at `place`.
+    /// Returns whether an interchangeable operation without a response precedes the one called at `place`.
     fn has_earlier_twin(&self, place: usize) -> bool {
         let call = &self.history[self.events[place].operation].call;
         let mut at = self.next[HEAD];
@@ -346,7 +346,7 @@ impl<'a, M: Model> Search<'a, M> {
 struct Taken(u128);
 
 impl Taken {
-    /// Puts an operation in, or takes it out.
+    /// Adds an operation to the set, or removes it.
     fn toggle(&mut self, i: usize) {
         let (low, high) = (scatter(i as u64), scatter(!(i as u64)));
         self.0 ^= u128::from(high) << 64 | u128::from(low);
@@ -366,7 +366,7 @@ fn scatter(i: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-/// A fast hasher without a random key: the set is only ever asked for membership.
+/// A fast unkeyed hasher. The set is only used for membership tests.
 #[derive(Default)]
 struct WordHasher(u64);
 

@@ -1,4 +1,4 @@
-//! Checkers: plain structs named after what they watch, holding the least that they must remember.
+//! Checkers: plain structs, named after what they check, that keep minimal state.
 
 #[cfg(feature = "engine")]
 pub mod explained;
@@ -15,21 +15,22 @@ mod words;
 
 use std::fmt;
 
-/// A property that does not hold, and what was seen.
+/// A violated property and the evidence for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The property's name as it appears in reports, e.g. `election-safety`.
     pub property: &'static str,
-    /// What was seen, for a person.
+    /// A human-readable description of what was observed.
     pub message: String,
-    /// The node at which it was seen, counted from 0, when one can be named.
+    /// The node on which it was observed, counted from 0, if there is one.
     pub node: Option<u32>,
-    /// When it happened, in simulated nanoseconds, if that is not when it was noticed: histories are checked at the end.
+    /// The time of the violation in simulated nanoseconds, if it was detected later. Histories are checked at the end
+    /// of a run.
     pub at_ns: Option<u64>,
 }
 
 impl Violation {
-    /// A violation that names no node.
+    /// Creates a violation that is not attributed to a node.
     pub fn new(property: &'static str, message: impl Into<String>) -> Self {
         Violation {
             property,
@@ -39,7 +40,7 @@ impl Violation {
         }
     }
 
-    /// The same, of something that happened at `at_ns`.
+    /// Sets the time of the violation to `at_ns`.
     pub fn when(self, at_ns: u64) -> Self {
         Violation {
             at_ns: Some(at_ns),
@@ -47,7 +48,7 @@ impl Violation {
         }
     }
 
-    /// The same, seen at `node`.
+    /// Attributes the violation to `node`.
     pub fn at(self, node: u32) -> Self {
         Violation {
             node: Some(node),

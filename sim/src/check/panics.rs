@@ -1,4 +1,4 @@
-//! A core that fails an assertion ends its run and nothing else: what it said becomes a violation.
+//! Turns a failed assertion in a core into a violation, so that it ends only its own run.
 
 use super::Violation;
 use std::{
@@ -8,12 +8,12 @@ use std::{
 };
 
 thread_local! {
-    /// What the panic of this thread's run said and where; `None` outside of a run.
+    /// The message and location of the panic in this thread's run; `None` outside a run.
     static LAST: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs `run`. A panic becomes a violation of `no-panic`, and whatever `run` was changing stays as it was at that
-/// moment: enough to be looked at, not to go on with.
+/// Calls `run` and converts a panic into a violation of `no-panic`. State that `run` was modifying is left as it was at
+/// the panic: it can be inspected, but the run cannot continue.
 pub fn without_panic(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), Violation> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -1,29 +1,29 @@
-//! Raft's safety properties (Ongaro and Ousterhout 2014, figure 3), checked as things happen.
+//! Checks Raft's safety properties (Ongaro and Ousterhout 2014, figure 3) online, as events occur.
 
 use super::Violation;
 use bytes::Bytes;
 use holdfast_raft::{Entry, HardState, Index, NodeId, Term};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a replica of the group is seen to do; the checker remembers the least that shows a contradiction.
+/// Observes the replicas of a group, keeping the minimum state needed to detect a violation.
 #[derive(Clone, Debug, Default)]
 pub struct RaftChecker {
-    /// Election safety: who led each term.
+    /// Election safety: the leader of each term.
     leaders: BTreeMap<Term, NodeId>,
-    /// Log matching: by index (position 0 is index 1), every entry that was ever seen there; mostly one.
+    /// Log matching: every entry ever seen at each index (position 0 is index 1); usually just one.
     entries: Vec<Vec<Seen>>,
-    /// State-machine safety: what was applied at each index; position 0 is index 1.
+    /// State-machine safety: the entry applied at each index; position 0 is index 1.
     applied: Vec<Applied>,
-    /// Monotonic commit: by node, the highest commit index and term since its last start.
+    /// Monotonic commit: each node's highest commit index and term since its last start.
     progress: Vec<Option<(Index, Term)>>,
 }
 
-/// An entry in somebody's log.
+/// An entry seen in some node's log.
 #[derive(Clone, Debug)]
 struct Seen {
     term: Term,
     payload: Bytes,
-    /// The term of the entry before, where that was known.
+    /// The term of the preceding entry, if known.
     before: Option<Term>,
 }
 
@@ -31,29 +31,29 @@ struct Seen {
 struct Applied {
     term: Term,
     payload: Bytes,
-    /// The term that the first node to apply it was in: no earlier than the one in which it was committed.
+    /// The current term of the first node that applied the entry: an upper bound on the term in which it was committed.
     committed_in: Term,
 }
 
 impl RaftChecker {
-    /// Forgets what is true of an incarnation only.
+    /// Clears the state that is valid for only one incarnation of the node.
     pub fn restarted(&mut self, node: NodeId) {
         if let Some(progress) = self.progress.get_mut(node as usize) {
             *progress = None;
         }
     }
 
-    /// The highest index that any replica has applied.
+    /// Returns the highest index that any replica has applied.
     pub fn applied(&self) -> Index {
         self.applied.len() as Index
     }
 
-    /// How many terms had a leader.
+    /// Returns the number of terms that had a leader.
     pub fn terms_led(&self) -> usize {
         self.leaders.len()
     }
 
-    /// Election safety, and leader completeness: `term_at` is the new leader's log.
+    /// Checks election safety and leader completeness. `term_at` reads the new leader's log.
     pub fn leader(
         &mut self,
         node: NodeId,
@@ -65,23 +65,23 @@ impl RaftChecker {
         {
             return Err(Violation::new(
                 "election-safety",
-                format!("nodes {other} and {node} both lead in term {term}"),
+                format!("nodes {other} and {node} are both leaders in term {term}"),
             )
             .at(node as u32 - 1));
         }
-        // A candidate may learn late that it had won; what later terms committed meanwhile it need not have. Log
-        // matching makes the last entry stand for all before it.
+        // A candidate may learn late that it won, and need not have entries committed in later terms meanwhile. By log
+        // matching, checking the last entry covers all earlier ones.
         let last = self.applied.iter().rposition(|a| a.committed_in < term);
         if let Some(at) = last {
             let (index, expected) = (at as Index + 1, self.applied[at].term);
             let found = term_at(index);
             if found != Some(expected) {
-                let found = found.map_or("none".into(), |term| format!("one of term {term}"));
+                let found = found.map_or("none".into(), |term| format!("an entry of term {term}"));
                 return Err(Violation::new(
                     "leader-completeness",
                     format!(
-                        "node {node} leads in term {term} without the committed entry {index} of term {expected}; \
-                         it has {found} there"
+                        "node {node} is leader in term {term} but lacks committed entry {index} of term {expected}; it \
+                         has {found} at that index"
                     ),
                 )
                 .at(node as u32 - 1));
@@ -90,8 +90,8 @@ impl RaftChecker {
         Ok(())
     }
 
-    /// Log matching: `entries` are about to be in `node`'s log, after an entry of term `before` (`None` when that
-    /// is not in the log any more).
+    /// Checks log matching for `entries` about to be appended to `node`'s log after an entry of term `before` (`None`
+    /// if that entry is no longer in the log).
     pub fn appended(
         &mut self,
         node: NodeId,
@@ -122,7 +122,7 @@ impl RaftChecker {
                 return Err(Violation::new(
                     "log-matching",
                     format!(
-                        "entry {} of term {} at node {node} differs from the one seen elsewhere",
+                        "entry {} of term {} on node {node} differs from the copy seen earlier",
                         entry.index, entry.term
                     ),
                 )
@@ -133,7 +133,7 @@ impl RaftChecker {
         Ok(())
     }
 
-    /// State-machine safety: `node`, in term `current`, applied `entries`.
+    /// Checks state-machine safety when `node`, in term `current`, applies `entries`.
     pub fn apply<'a>(
         &mut self,
         node: NodeId,
@@ -148,7 +148,7 @@ impl RaftChecker {
                         return Err(Violation::new(
                             "state-machine-safety",
                             format!(
-                                "node {node} applied {} before anybody had {at}",
+                                "node {node} applied entry {} before any node applied entry {at}",
                                 entry.index
                             ),
                         )
@@ -167,7 +167,7 @@ impl RaftChecker {
                     return Err(Violation::new(
                         "state-machine-safety",
                         format!(
-                            "at index {} node {node} applied an entry of term {}, another one of term {}",
+                            "at index {}, node {node} applied an entry of term {}, but another node applied one of term {}",
                             entry.index, entry.term, expected.term
                         ),
                     )
@@ -178,9 +178,9 @@ impl RaftChecker {
         Ok(())
     }
 
-    /// A leader of `term` has moved its commit index to an entry of term `committed`: by counting replicas it may do so
-    /// for entries of its own term only (section 5.4.2). What goes wrong otherwise takes a coincidence of crashes to
-    /// be seen (figure 8); that the rule is kept is seen at once.
+    /// Checks a leader of `term` that advanced its commit index to an entry of term `committed`: it may commit by
+    /// counting replicas only for entries of its own term (section 5.4.2). The resulting data loss needs a rare
+    /// sequence of crashes (figure 8), but a violation of the rule is visible at once.
     pub fn committed_by_leader(
         &self,
         node: NodeId,
@@ -193,13 +193,13 @@ impl RaftChecker {
         Err(Violation::new(
             "commit-in-own-term",
             format!(
-                "node {node} leads in term {term} and commits up to an entry of term {committed:?}"
+                "node {node} is leader in term {term} but committed up to an entry of term {committed:?}"
             ),
         )
         .at(node as u32 - 1))
     }
 
-    /// Monotonic commit and term within one incarnation.
+    /// Checks that the commit index and the term are monotonic within one incarnation.
     pub fn progress(
         &mut self,
         node: NodeId,
@@ -228,8 +228,8 @@ impl RaftChecker {
     }
 }
 
-/// A promise that leaves a node must be on its platter: a vote, and an acknowledged entry. An acknowledgement of a term
-/// that the node has left since is not judged: what it spoke of was durable in that term and may have been replaced.
+/// Checks that a granted vote or an acknowledged entry is durable before the message is sent. An acknowledgement from
+/// an earlier term is not checked: its entries were durable in that term and may have been overwritten since.
 pub fn durable_promise(
     message: &holdfast_raft::Message,
     durable: HardState,
@@ -254,26 +254,27 @@ pub fn durable_promise(
     Err(Violation::new(
         "durable-promise",
         format!(
-            "{:?} of term {} leaves node {} while its platter says {durable:?} and index {durable_index}",
+            "{:?} of term {} was sent by node {}, whose durable state is only {durable:?} and index {durable_index}",
             message.body, message.term, message.from
         ),
     )
     .at(message.from as u32 - 1))
 }
 
-/// The commit index that is stored with a vote is not ahead of the log on the platter. If it were, a torn tail would look like damage.
+/// Checks that the commit index stored with a vote is not ahead of the durable log. Otherwise a torn tail would look
+/// like corruption.
 pub fn durable_commit(node: NodeId, commit: Index, durable: Index) -> Result<(), Violation> {
     if commit <= durable {
         return Ok(());
     }
     let message = format!(
-        "node {node} stores that entry {commit} is committed; its platter has the log up to {durable}"
+        "node {node} persists commit index {commit}, but its log is durable only up to {durable}"
     );
     Err(Violation::new("durable-commit", message).at(node as u32 - 1))
 }
 
-/// Term and vote survive a crash whole: what a start finds was written, and nothing that was durable is missing.
-/// `written` are the terms and votes that the node has ever wanted to be durable.
+/// Checks that term and vote survive a crash atomically: the recovered pair was written, and no durable state was lost.
+/// `written` holds every term and vote that the node has tried to persist.
 pub fn recovered_vote(
     node: NodeId,
     found: HardState,
@@ -288,25 +289,26 @@ pub fn recovered_vote(
     }
     Err(Violation::new(
         "hard-state-atomicity",
-        format!("node {node} starts with {found:?}; what was last durable is {durable:?}"),
+        format!("node {node} recovered {found:?}, but its last durable state was {durable:?}"),
     )
     .at(node as u32 - 1))
 }
 
-/// What was synced survives a crash: a start finds the log up to `found`; up to `promised` it was durable.
+/// Checks that synced entries survive a crash: the log was durable up to `promised`, and recovery found it up to
+/// `found`.
 pub fn recovered_log(node: NodeId, found: Index, promised: Index) -> Result<(), Violation> {
     if found >= promised {
         return Ok(());
     }
     Err(Violation::new(
         "durable-log",
-        format!("node {node} finds its log up to {found}; it was on the platter up to {promised}"),
+        format!("node {node} recovered its log up to {found}, but it was durable up to {promised}"),
     )
     .at(node as u32 - 1))
 }
 
-/// An acknowledged prefix is the leader's: `own` and `leader` are the terms of the entry at index `matched`, where they
-/// are still in memory.
+/// Checks that an acknowledged prefix matches the leader's log. `own` and `leader` are the terms of the entry at index
+/// `matched`, if it is still in memory.
 pub fn acknowledged_prefix(
     node: NodeId,
     matched: Index,
@@ -317,7 +319,7 @@ pub fn acknowledged_prefix(
         (Some(own), Some(leader)) if own != leader => Err(Violation::new(
             "acknowledged-prefix",
             format!(
-                "node {node} acknowledges entry {matched}, which is of term {own} there and of term {leader} at the leader"
+                "node {node} acknowledges entry {matched}, which has term {own} locally but term {leader} on the leader"
             ),
         )
         .at(node as u32 - 1)),
@@ -325,7 +327,7 @@ pub fn acknowledged_prefix(
     }
 }
 
-/// Replicas of one simulated world mostly share a payload's bytes: then there is nothing to compare.
+/// Compares two payloads. Replicas in one simulation usually share the buffer, so pointer equality is tried first.
 fn is_same(one: &Bytes, other: &Bytes) -> bool {
     (one.as_ptr() == other.as_ptr() && one.len() == other.len()) || one == other
 }

@@ -1,14 +1,14 @@
-//! What nodes keep for others, modelled: for each honest node and target what it must have stored, by the queries that
-//! have reached it and by the rules of BEP 5 and BEP 44 alone; and every answer is held against that.
+//! A reference model of DHT storage. For each honest node and target, it derives what must be stored from the queries
+//! received and the rules of BEP 5 and BEP 44 alone, and checks every response against that.
 //!
-//! - *token*: what was given to an address for a target is good for it, in its period of five minutes and the next, and
-//!   nowhere else and no longer;
-//! - *register*: an item is replaced by a signed one of a higher sequence number alone. With a `cas` that is not the
-//!   number that is stored the answer is 301, below that number or at it with another value 302, with a wrong signature
-//!   206; and the item stays what it was;
-//! - *item-told*, *peers-told*, *samples*: what is told is what is stored, all of it where the datagram has room, and
-//!   nothing that has expired, was announced at port 0 or never came;
-//! - *store-state*: what the node has in memory is what the model has, after each put and again from time to time.
+//! - *token*: a token is valid only for the address and target it was issued for, and only in its five-minute period
+//!   and the next;
+//! - *register*: an item is replaced only by a signed item with a higher sequence number. A `cas` that differs from the
+//!   stored number yields error 301; a lower number, or the same number with a different value, 302; an invalid
+//!   signature, 206. The item is then unchanged;
+//! - *item-told*, *peers-told*, *samples*: responses contain what is stored, all of it if the datagram has room, and
+//!   nothing that has expired, was announced with port 0 or was never received;
+//! - *store-state*: the node's in-memory state matches the model, after each put and periodically.
 
 use crate::draw::bytes_hash;
 use holdfast_kademlia::{
@@ -23,32 +23,32 @@ use holdfast_kademlia::{
 };
 use std::{collections::BTreeMap, net::SocketAddrV4, ops::RangeInclusive};
 
-/// Tokens that are remembered, and signatures of which is known whether they are right, before old ones are forgotten.
+/// Number of cached tokens, or of signature verification results, at which old ones are evicted.
 const MOST: usize = 50_000;
-/// Number of peers that always fit into an answer.
+/// Number of peers that always fit into a response.
 const ROOM_FOR_PEERS: usize = 30;
 
-/// A property that broke, and what was seen.
+/// A violated property and the evidence for it.
 pub type Broken = (&'static str, String);
 
 fn broken<T>(property: &'static str, message: String) -> Result<T, Broken> {
     Err((property, message))
 }
 
-/// A word that stands for some bytes, one after another.
+/// Hashes a sequence of byte strings.
 pub fn word(parts: &[&[u8]]) -> u64 {
     parts.iter().fold(parts.len() as u64, |word, part| {
         word.rotate_left(23).wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ bytes_hash(part)
     })
 }
 
-/// One version of an item. Values are kept as words that stand for them.
+/// One version of an item. Values are stored as hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version {
-    /// Of a mutable one.
+    /// The sequence number of a mutable item.
     pub sequence: Option<i64>,
     value: u64,
-    /// Key and signature; of an immutable one nothing.
+    /// Hash of the key and signature; 0 for an immutable item.
     signed: u64,
 }
 
@@ -62,7 +62,7 @@ impl Version {
         }
     }
 
-    /// `None` for an item without a value.
+    /// Returns `None` for an item without a value.
     fn of_item(item: &Item<'_>) -> Option<Version> {
         Some(Version {
             sequence: item.sequence,
@@ -75,7 +75,7 @@ impl Version {
     }
 }
 
-/// What a node must have under a target.
+/// The item that a node must store under a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stored {
     version: Version,
@@ -89,7 +89,7 @@ struct Peer {
     expires: u64,
 }
 
-/// What an honest node was asked last, and has to answer next.
+/// The last query that an honest node received, which it must respond to next.
 #[derive(Clone, Copy, Debug)]
 struct Due {
     node: u32,
@@ -123,32 +123,32 @@ enum What {
     Sample,
 }
 
-/// How often what was seen.
+/// Counts of observed outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// Puts that were done.
+    /// Successful puts.
     pub put: u64,
     /// Puts that replaced an item.
     pub replaced: u64,
-    /// Puts that were refused because another version is stored than the one that they name.
+    /// Puts rejected because their `cas` did not match the stored version.
     pub cas_refused: u64,
-    /// Puts that were refused because a newer version is stored.
+    /// Puts rejected because a newer version is stored.
     pub old_refused: u64,
-    /// Puts that were refused because their signature is wrong.
+    /// Puts rejected because of an invalid signature.
     pub unsigned_refused: u64,
-    /// Tokens of the period before that were taken.
+    /// Accepted tokens from the previous period.
     pub old_tokens: u64,
-    /// Tokens that were refused.
+    /// Rejected tokens.
     pub bad_tokens: u64,
-    /// Peers that were announced.
+    /// Announced peers.
     pub announced: u64,
-    /// Answers with an item.
+    /// Responses with an item.
     pub items: u64,
-    /// Answers with peers.
+    /// Peers returned in responses.
     pub peers: u64,
-    /// Answers with samples.
+    /// Responses with samples.
     pub samples: u64,
-    /// Answers with filters of peers.
+    /// Responses with Bloom filters of peers.
     pub scrapes: u64,
 }
 
@@ -157,24 +157,24 @@ pub struct Seen {
 pub struct Registers {
     item_lifetime: u64,
     peer_lifetime: u64,
-    /// Most peers of a torrent at one address.
+    /// Maximum number of peers per torrent at one IP address.
     per_address: usize,
-    /// By node, who was given it, and a word for target and token: the last period in which it was.
+    /// The last period in which each token was issued, keyed by issuer, recipient, and a hash of target and token.
     tokens: BTreeMap<(u32, u32, u64), u64>,
-    /// Whether a signature is right, by a word for all that it is over and itself.
+    /// Signature verification results, keyed by a hash of the signed data and the signature.
     signatures: BTreeMap<u64, bool>,
     items: BTreeMap<(u32, Id), Stored>,
     /// Peers by address, by node and torrent.
     torrents: BTreeMap<(u32, Id), BTreeMap<SocketAddrV4, Peer>>,
     due: Option<Due>,
-    /// What has just been put where.
+    /// The node and target of the most recent put.
     touched: Option<(u32, Id)>,
     /// Counts of what was checked.
     pub seen: Seen,
 }
 
 impl Registers {
-    /// Of nodes that have stored nothing and keep things for so long.
+    /// Creates the model for nodes with empty stores and the given limits.
     pub fn new(items: &ItemLimits, peers: &PeerLimits) -> Self {
         Registers {
             item_lifetime: items.lifetime,
@@ -190,7 +190,7 @@ impl Registers {
         }
     }
 
-    /// A node begins, or begins anew: it has nothing.
+    /// Clears a node's state when it starts or restarts.
     pub fn began(&mut self, node: u32) {
         let here = (node, Id::ZERO)..=(node, Id::MAX);
         let given = (node, 0, 0)..=(node, u32::MAX, u64::MAX);
@@ -199,13 +199,13 @@ impl Registers {
         clear(&mut self.tokens, given);
     }
 
-    /// What `node` has under `target`, if it has something.
+    /// Returns the item that `node` stores under `target`, if any.
     pub fn item(&self, at: u64, node: u32, target: Id) -> Option<Version> {
         let stored = self.items.get(&(node, target))?;
         (at < stored.expires).then_some(stored.version)
     }
 
-    /// The peers of a torrent that `node` has.
+    /// Returns the peers that `node` stores for a torrent.
     pub fn peers(&self, at: u64, node: u32, info_hash: Id) -> Vec<SocketAddrV4> {
         let live = self.live(at, node, info_hash);
         live.map(|peer| peer.address).collect()
@@ -217,7 +217,7 @@ impl Registers {
         peers.filter(move |peer| at < peer.expires)
     }
 
-    /// Nothing is due any more: the node does something else. What it had to answer it has not.
+    /// Clears the pending query when the node moves on to other work. Fails if a write got no response.
     pub fn turn(&mut self) -> Result<(), Broken> {
         self.touched = None;
         match self.due.take() {
@@ -227,7 +227,7 @@ impl Registers {
                 match writes {
                     true => broken(
                         "unanswered",
-                        format!("node {from} is told nothing: {what:?}"),
+                        format!("node {from} got no response to {what:?}"),
                     ),
                     false => Ok(()),
                 }
@@ -235,7 +235,7 @@ impl Registers {
         }
     }
 
-    /// A query of `from` reaches `node`.
+    /// Records that a query from `from` reached `node`.
     pub fn asked(
         &mut self,
         at: u64,
@@ -324,8 +324,8 @@ impl Registers {
         *self.signatures.entry(name).or_insert_with(verify)
     }
 
-    /// A node answers what it was asked just now. Whether it was shown one of its tokens, and has stored something: so
-    /// somebody is where he says, since the token was sent there.
+    /// Checks a node's response to the query it just received. Returns whether the node accepted one of its tokens and
+    /// stored something. That verifies the sender's address, since the token was sent there.
     pub fn answered(
         &mut self,
         at: u64,
@@ -349,7 +349,7 @@ impl Registers {
                 self.check_reply(at, &due, datagram, reply)?;
                 Ok(false)
             }
-            (what, _) => broken("answers", format!("{what:?} is refused: {refused:?}")),
+            (what, _) => broken("answers", format!("{what:?} was rejected: {refused:?}")),
         }
     }
 
@@ -373,9 +373,9 @@ impl Registers {
         if is_granted != (refused != Some(ErrorCode::Protocol)) {
             let from = due.from;
             let message = match is_granted {
-                true => format!("the token that node {from} was given for {of} is refused"),
+                true => format!("the valid token issued to node {from} for {of} was rejected"),
                 false => format!(
-                    "node {from} was given no such token for {of} lately, and is told {refused:?}"
+                    "node {from} has no such recent token for {of}, but the response was {refused:?}"
                 ),
             };
             return broken("token", message);
@@ -389,7 +389,7 @@ impl Registers {
                 info_hash, peer, ..
             } => {
                 if refused.is_some() {
-                    return broken("announce", format!("{peer:?} is refused: {refused:?}"));
+                    return broken("announce", format!("{peer:?} was rejected: {refused:?}"));
                 }
                 self.seen.announced += 1;
                 let torrent = self.torrents.entry((due.node, info_hash)).or_default();
@@ -418,8 +418,8 @@ impl Registers {
                 let allowed = outcomes(stored, version, cas, is_signed);
                 if !allowed.contains(&refused) {
                     let message = format!(
-                        "{target} is {stored:?}; {version:?} with cas {cas:?}, signed {is_signed}: \
-                         {refused:?} is none of {allowed:?}"
+                        "{target} is {stored:?}; put of {version:?} with cas {cas:?}, signed {is_signed}: got \
+                         {refused:?}, expected one of {allowed:?}"
                     );
                     return broken("register", message);
                 }
@@ -475,7 +475,7 @@ impl Registers {
             _ => return Ok(()),
         };
         let Some(token) = reply.token else {
-            return broken("token", format!("node {} is given none for {of}", due.from));
+            return broken("token", format!("node {} was issued no token for {of}", due.from));
         };
         let period = at / TOKEN_PERIOD;
         if self.tokens.len() >= MOST {
@@ -499,13 +499,13 @@ impl Registers {
             (None, told_version) => told_version.is_none() && told.sequence.is_none(),
             (Some(stored), Some(told)) => stored == told,
             (Some(stored), None) => match told.sequence {
-                // Its number alone, for who knows it already.
+                // Only the sequence number is returned to a client that already has this version.
                 Some(sequence) => stored.sequence == Some(sequence) && known >= stored.sequence,
                 None => false,
             },
         };
         if !is_right {
-            let message = format!("of {target} is told {told:?}, and stored is {stored:?}");
+            let message = format!("get of {target} returned {told:?}, but {stored:?} is stored");
             return broken("item-told", message);
         }
         self.seen.items += u64::from(told.value.is_some());
@@ -530,18 +530,18 @@ impl Registers {
         told.sort_unstable();
         let is_told = |peer: &SocketAddrV4| live.binary_search(peer).is_ok();
         if let Some(peer) = told.iter().find(|peer| !is_told(peer)) {
-            let message = format!("{peer} is told, and is no peer of {info_hash}: {live:?}");
+            let message = format!("{peer} was returned, but is not a peer of {info_hash}: {live:?}");
             return broken("peers-told", message);
         }
         if live.len() <= ROOM_FOR_PEERS && told != live {
-            let message = format!("of {info_hash} are told {told:?} of {live:?}");
+            let message = format!("peers returned for {info_hash} were {told:?}, expected {live:?}");
             return broken("peers-told", message);
         }
         self.seen.peers += told.len() as u64;
         Ok(())
     }
 
-    /// The filters are those of the seeds and of the others, bit by bit (BEP 33).
+    /// Checks that the Bloom filters exactly match the stored seeds and other peers (BEP 33).
     fn check_scrape(
         &mut self,
         at: u64,
@@ -563,7 +563,7 @@ impl Registers {
             }
         };
         if !is_right {
-            let message = format!("filters of {info_hash} are not those of its {count} peers");
+            let message = format!("the Bloom filters of {info_hash} do not match its {count} peers");
             return broken("peers-told", message);
         }
         self.seen.scrapes += u64::from(count > 0);
@@ -572,9 +572,9 @@ impl Registers {
 
     fn check_sample(&mut self, at: u64, due: &Due, reply: &Reply<'_>) -> Result<(), Broken> {
         let Some(samples) = reply.samples else {
-            return broken("samples", format!("node {} is told none", due.from));
+            return broken("samples", format!("the response to node {} has no samples", due.from));
         };
-        // What has expired is dropped once a minute.
+        // Expired entries are removed once a minute.
         let lives = |since: u64| {
             let here = (due.node, Id::ZERO)..=(due.node, Id::MAX);
             let torrents = self.torrents.range(here);
@@ -591,21 +591,21 @@ impl Registers {
             && told <= SAMPLE_LIMIT
             && (told > 0) == (samples.total > 0);
         if !is_right {
-            let message = format!("{told} of {} torrents, of {least}", samples.total);
+            let message = format!("{told} samples of a reported {} torrents, but {least} are live", samples.total);
             return broken("samples", message);
         }
         let mut known: Vec<Id> = lives(at.saturating_sub(SWEEP_INTERVAL)).collect();
         known.sort_unstable();
         let mut ids = samples.ids.iter();
         if let Some(id) = ids.find(|id| known.binary_search(id).is_err()) {
-            let message = format!("{id} is told, and has no peers here");
+            let message = format!("{id} was sampled, but has no peers on this node");
             return broken("samples", message);
         }
         self.seen.samples += u64::from(told > 0);
         Ok(())
     }
 
-    /// The node has done what there was to do: of what was put just now it has what it must have.
+    /// Checks, after a node has handled a query, that it stores the expected version of the item just put.
     pub fn acted(&mut self, at: u64, node: u32, core: &Node<SocketAddrV4>) -> Result<(), Broken> {
         match self.touched.take() {
             Some((touched, target)) if touched == node => self.check_stored(at, target, node, core),
@@ -613,7 +613,7 @@ impl Registers {
         }
     }
 
-    /// A node has all items that it must have, and in the version that it must have.
+    /// Checks that a node stores every expected item in the expected version.
     pub fn check_all(&self, at: u64, node: u32, core: &Node<SocketAddrV4>) -> Result<(), Broken> {
         let here = (node, Id::ZERO)..=(node, Id::MAX);
         let mut items = self.items.range(here);
@@ -634,13 +634,13 @@ impl Registers {
             true => Ok(()),
             false => broken(
                 "store-state",
-                format!("{target} is {stored:?}, and should be {expected:?}"),
+                format!("{target} is {stored:?}, expected {expected:?}"),
             ),
         }
     }
 }
 
-/// Forgets what is in a range.
+/// Removes all entries in a range.
 fn clear<K: Ord + Copy, V>(map: &mut BTreeMap<K, V>, range: RangeInclusive<K>) {
     let gone: Vec<K> = map.range(range).map(|(key, _)| *key).collect();
     for key in gone {
@@ -648,7 +648,7 @@ fn clear<K: Ord + Copy, V>(map: &mut BTreeMap<K, V>, range: RangeInclusive<K>) {
     }
 }
 
-/// What a put is stored under.
+/// Returns the target under which a put is stored.
 fn target_of(put: &Put<'_>) -> Id {
     match put.mutable {
         None => item::immutable_target(put.value),
@@ -656,8 +656,8 @@ fn target_of(put: &Put<'_>) -> Id {
     }
 }
 
-/// What a node may answer to a put with a good token, `None` being that it is done (BEP 44, "put message", "CAS",
-/// "Errors"). More than one where more than one thing is wrong.
+/// Returns the permitted responses to a put with a valid token, where `None` means success (BEP 44, "put message",
+/// "CAS", "Errors"). There are several if several errors apply.
 fn outcomes(
     stored: Option<Version>,
     put: Version,
@@ -671,7 +671,7 @@ fn outcomes(
             wrong.push(Some(ErrorCode::CasMismatch));
         }
         let is_same = stored.sequence == put.sequence && stored.value == put.value;
-        // A put whose `cas` is off learns that first: it must read again.
+        // A `cas` mismatch takes precedence: the client must read again.
         if is_expected && put.sequence <= stored.sequence && !is_same {
             wrong.push(Some(ErrorCode::SequenceTooLow));
         }
@@ -685,7 +685,7 @@ fn outcomes(
     wrong
 }
 
-/// The peers of a reply as they are written, those included that cannot be.
+/// Returns the peers in a reply exactly as encoded, including invalid ones.
 fn told_peers(datagram: &[u8]) -> Vec<SocketAddrV4> {
     read_peers(datagram).unwrap_or_default()
 }
@@ -714,7 +714,7 @@ fn read_peers(datagram: &[u8]) -> Option<Vec<SocketAddrV4>> {
     Some(peers)
 }
 
-/// The value of a key of the dictionary that was entered.
+/// Returns the value of a key in the current dictionary.
 fn entry<'a>(decoder: &mut Decoder<'a>, wanted: &[u8]) -> Option<Value<'a>> {
     while let Some(key) = decoder.key().ok()? {
         let value = decoder.value().ok()?;

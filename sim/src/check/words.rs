@@ -1,4 +1,4 @@
-//! Operations in words, as reports show them.
+//! Formats operations for reports.
 
 use super::kv::{Answer, Body, Call, Found, Operation};
 use std::fmt;
@@ -13,7 +13,7 @@ impl fmt::Display for Call {
                 key,
                 expected,
                 value,
-            } => write!(f, "put {key} = {value} if of rev {expected}"),
+            } => write!(f, "put {key} = {value} if mod rev is {expected}"),
             Call::Get { key } => write!(f, "get {key}"),
             Call::Range { from, to } => write!(f, "range {from}..{to}"),
         }
@@ -27,7 +27,7 @@ impl fmt::Display for Found {
             value,
             modified,
         } = self;
-        write!(f, "{key} = {value} of rev {modified}")
+        write!(f, "{key} = {value} (mod rev {modified})")
     }
 }
 
@@ -36,10 +36,10 @@ impl fmt::Display for Answer {
         match &self.body {
             Body::Put => write!(f, "done")?,
             Body::Deleted(true) => write!(f, "removed")?,
-            Body::Deleted(false) => write!(f, "was not there")?,
-            Body::CompareAndSet(true) => write!(f, "done, it was")?,
-            Body::CompareAndSet(false) => write!(f, "not done, it was not")?,
-            Body::Read(found) if found.is_empty() => write!(f, "nothing there")?,
+            Body::Deleted(false) => write!(f, "not found")?,
+            Body::CompareAndSet(true) => write!(f, "comparison succeeded")?,
+            Body::CompareAndSet(false) => write!(f, "comparison failed")?,
+            Body::Read(found) if found.is_empty() => write!(f, "no keys")?,
             Body::Read(found) => {
                 let found: Vec<String> = found.iter().map(Found::to_string).collect();
                 write!(f, "{}", found.join(", "))?;
@@ -52,12 +52,12 @@ impl fmt::Display for Answer {
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |ns: u64| ns as f64 / 1e9;
-        // Clients are counted from 0 and named from 1, as nodes are.
+        // Clients, like nodes, are indexed from 0 and displayed from 1.
         let (client, called) = (self.client + 1, seconds(self.called));
         write!(f, "client {client} at {called:.6} s: {}", self.call)?;
         match &self.returned {
             Some((at, answer)) => write!(f, " -> {answer} at {:.6} s", seconds(*at)),
-            None => write!(f, ", never answered"),
+            None => write!(f, ", no response"),
         }
     }
 }

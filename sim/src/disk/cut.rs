@@ -1,4 +1,4 @@
-//! What a power cut decides: a fate for every sector, length and change of names that no sync has covered.
+//! Decides the outcome of a power cut for every unsynced sector, file length and directory change.
 
 use crate::{
     draw::{Domain, Draws, unit},
@@ -6,7 +6,7 @@ use crate::{
 };
 use std::fmt;
 
-/// How thoroughly one cut does its work.
+/// Whether a cut loses all unsynced data, keeps all of it, or decides for each item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     LoseAll,
@@ -22,56 +22,56 @@ pub(super) struct Cut {
     entity: u64,
 }
 
-/// What becomes of one sector that was not synced.
+/// The outcome for one unsynced sector.
 pub(super) enum SectorFate {
-    /// The platter has what it had.
+    /// The old contents remain.
     Lost,
-    /// The platter has the new bytes.
+    /// The new contents are persisted.
     Kept,
-    /// The platter has so many of the new bytes, then old ones.
+    /// A torn write: this many new bytes, followed by old ones.
     TornAfter(usize),
-    /// The platter has so many of the old bytes, then new ones.
+    /// A torn write: this many old bytes, followed by new ones.
     TornBefore(usize),
-    /// Where old and new bytes differ, the platter has these.
+    /// Bytes that were changed are replaced with garbage from this stream.
     Garbage(Draws),
 }
 
-/// What power cuts did, in numbers.
+/// Counts of the effects of power cuts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CutCounts {
-    /// Sectors that were written after all.
+    /// Unsynced sectors that were persisted.
     pub kept: u64,
-    /// Sectors that were not.
+    /// Unsynced sectors that were lost.
     pub lost: u64,
-    /// Sectors that were written in part.
+    /// Sectors that were partially written.
     pub torn: u64,
-    /// Sectors with garbage.
+    /// Sectors that contain garbage.
     pub garbled: u64,
-    /// Files whose length is another than the process saw.
+    /// Files whose length differs from the one the process saw.
     pub lengths_lost: u64,
-    /// Changes of names that were lost.
+    /// Directory changes that were lost.
     pub names_lost: u64,
 }
 
-/// For a person: what is gone of what was not synced.
+/// Describes which unsynced data was lost.
 impl fmt::Display for CutCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts = [
             (self.lost, "sectors lost"),
             (self.torn, "sectors torn"),
             (self.garbled, "sectors garbled"),
-            (self.lengths_lost, "lengths of files lost"),
-            (self.names_lost, "names of files lost"),
+            (self.lengths_lost, "file lengths lost"),
+            (self.names_lost, "directory changes lost"),
         ];
         let some = counts.iter().filter(|(count, _)| *count > 0);
         let words: Vec<String> = some
             .map(|(count, what)| format!("{count} {what}"))
             .collect();
         match words.is_empty() {
-            true => f.write_str("the power cut comes; the disk keeps all that had reached it"),
+            true => f.write_str("the power cut loses no written data"),
             false => write!(
                 f,
-                "the power cut comes, and takes what was not synced: {}",
+                "the power cut loses unsynced data: {}",
                 words.join(", ")
             ),
         }
@@ -89,7 +89,7 @@ impl CutCounts {
     }
 }
 
-/// What the streams of one cut are about: the upper bits of a draw's number.
+/// The purpose of each random stream of a cut, encoded in the upper bits of the draw index.
 #[derive(Clone, Copy)]
 enum About {
     Mode = 0,
@@ -101,7 +101,7 @@ enum About {
 }
 
 impl Cut {
-    /// The `number`-th cut of the disk of `node`.
+    /// Creates the `number`-th power cut of the disk of `node`.
     pub(super) fn new(seed: u64, node: u32, number: u32, profile: &PowerCutProfile) -> Self {
         let mut cut = Cut {
             profile: profile.clone(),
@@ -118,7 +118,7 @@ impl Cut {
         cut
     }
 
-    /// One word for one thing: what is drawn for one sector or name does not depend on the others.
+    /// Returns the random word for one item. Draws for different sectors and names are independent.
     fn bits(&self, about: About, owner: u32, place: u64) -> u64 {
         self.draws(about, owner, place).nth(0)
     }
@@ -162,8 +162,8 @@ impl Cut {
         }
     }
 
-    /// The length of a file that was `durable` when last synced and is `new` now, and meanwhile between `least` and
-    /// `most`.
+    /// Chooses the length of a file that was `durable` at the last sync, is `new` now, and has ranged from `least` to
+    /// `most` in between.
     pub(super) fn length(&self, inode: u32, durable: u64, new: u64, least: u64, most: u64) -> u64 {
         match self.mode {
             Mode::LoseAll => return durable,
@@ -181,7 +181,7 @@ impl Cut {
         }
     }
 
-    /// Which of `count` changes of a directory were written, in their order.
+    /// Chooses which of a directory's `count` pending changes were persisted, in order.
     pub(super) fn names(&self, directory: u32, count: usize) -> Vec<bool> {
         match self.mode {
             Mode::LoseAll => return vec![false; count],

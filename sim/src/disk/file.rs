@@ -1,55 +1,55 @@
-//! The bytes of one file, twice: as the process sees them and as the platter has them.
+//! The contents of one file, both cached (as the process sees them) and durable.
 
 use super::cut::{Cut, CutCounts, SectorFate};
 use std::{io, sync::Arc};
 
-/// Bytes that a disk writes at once.
+/// The size of a disk sector, in bytes.
 pub const SECTOR: usize = 512;
-/// Bytes that the page cache keeps together. Small, since logs are mostly appended to: a page that is full is shared with
-/// the platter and never copied again.
+/// The size of a cache page, in bytes. It is small because logs are mostly appended to: a full page is shared with the
+/// durable copy and never copied again.
 const PAGE: usize = 512;
 const SECTORS: usize = PAGE / SECTOR;
-/// All sectors of a page, a bit each.
+/// Bit mask of all sectors in a page.
 const ALL: u8 = u8::MAX >> (8 - SECTORS);
-/// The longest file: 1 GiB.
+/// Maximum file size: 1 GiB.
 pub const MAX_FILE: u64 = 1 << 30;
 
 type Page = [u8; PAGE];
-/// What a page that was never written reads as.
+/// The contents of a page that was never written.
 static ZEROS: Page = [0; PAGE];
 
-/// One page in the cache and on the platter; absent: zeros. Both share their bytes while nothing is written.
+/// The cached and durable copies of one page; `None` means zeros. The two share memory until the page is written.
 #[derive(Clone, Debug, Default)]
 struct Slot {
     cache: Option<Arc<Page>>,
     platter: Option<Arc<Page>>,
-    /// Sectors of the cache that no completed sync has covered, a bit each.
+    /// Bit mask of the cached sectors that no completed sync has covered.
     dirty: u8,
 }
 
-/// Whether a sector that is overwritten before its sync was written back meanwhile.
+/// Whether an unsynced sector was written back before being overwritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteBack {
-    /// Its former content is on the platter now.
+    /// Its previous contents are now durable.
     Happened,
-    /// The platter has what it had.
+    /// The durable contents are unchanged.
     Not,
 }
 
-/// The bytes of one file.
+/// The contents of one file.
 ///
-/// Past `len` the cache holds zeros only. While no sync has failed, a sector that is not dirty is the same in the
-/// cache and on the platter.
+/// Past `len` the cache holds only zeros. Unless a sync has failed, the cached and durable copies of a clean sector are
+/// equal.
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
     slots: Vec<Slot>,
     len: u64,
     durable_len: u64,
-    /// The least length since the last sync.
+    /// The minimum length since the last sync.
     least_len: u64,
-    /// Pages with dirty sectors, in the order in which they became so.
+    /// Pages with dirty sectors, in the order in which they were dirtied.
     dirty: Vec<u32>,
-    /// Whether a sync has failed: clean sectors may then differ from the platter's.
+    /// Whether a sync has failed. Clean sectors may then differ from their durable copies.
     deceived: bool,
 }
 
@@ -64,7 +64,7 @@ fn page_ref(page: &Option<Arc<Page>>) -> &Page {
     }
 }
 
-/// The sectors that hold the bytes `from..to` of a page, a bit each.
+/// Returns the bit mask of the sectors that hold bytes `from..to` of a page.
 fn sectors(from: usize, to: usize) -> u8 {
     debug_assert!(from < to && to <= PAGE);
     let (first, last) = (from / SECTOR, (to - 1) / SECTOR);
@@ -76,7 +76,7 @@ fn pages(len: u64) -> usize {
 }
 
 impl Slot {
-    /// Copies these sectors from the cache to the platter.
+    /// Copies these sectors from the cache to durable storage.
     fn write_through(&mut self, sectors: u8) {
         if self.cache.is_none() && self.platter.is_none() {
             return;
@@ -91,12 +91,12 @@ impl Slot {
         }
     }
 
-    /// Makes cache and platter one page.
+    /// Makes the durable copy share the cached page.
     fn share(&mut self) {
         self.platter = self.cache.clone();
     }
 
-    /// Sectors of the platter as a cut leaves them.
+    /// Applies a power cut to the page's dirty sectors.
     fn cut(&mut self, page: usize, cut: &Cut, inode: u32, counts: &mut CutCounts) {
         let mut rest = self.dirty;
         while rest != 0 {
@@ -112,7 +112,7 @@ impl Slot {
                 SectorFate::TornAfter(bytes) => &new[..bytes],
                 SectorFate::TornBefore(bytes) => &new[bytes..],
                 SectorFate::Garbage(mut noise) => {
-                    // Only bytes that changed: a sync covered the others.
+                    // Garble only the bytes that changed; a sync covered the others.
                     let platter = &mut page_mut(&mut self.platter)[at];
                     for (old, new) in platter.iter_mut().zip(new) {
                         let random = noise.bits() as u8;
@@ -137,7 +137,7 @@ impl File {
         self.len
     }
 
-    /// Reads what there is at `offset`; the number of bytes read.
+    /// Reads the available bytes at `offset`. Returns the number of bytes read.
     pub(super) fn read(&self, offset: u64, buffer: &mut [u8]) -> usize {
         let available = self.len.saturating_sub(offset).min(buffer.len() as u64) as usize;
         let mut done = 0;
@@ -155,7 +155,7 @@ impl File {
         available
     }
 
-    /// Writes all of `bytes`; `FileTooLarge` past [`MAX_FILE`]. A gap before `offset` reads as zeros.
+    /// Writes all of `bytes`. Fails with `FileTooLarge` past [`MAX_FILE`]. A gap before `offset` reads as zeros.
     pub(super) fn write(
         &mut self,
         offset: u64,
@@ -201,12 +201,12 @@ impl File {
         slot.dirty |= sectors;
     }
 
-    /// Cuts or extends the file; `FileTooLarge` past [`MAX_FILE`].
+    /// Truncates or extends the file. Fails with `FileTooLarge` past [`MAX_FILE`].
     pub(super) fn set_len(&mut self, len: u64) -> io::Result<()> {
         if len > MAX_FILE {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
-        // Everything past the new end becomes zeros, and dirty where it may not have been.
+        // Zero everything past the new end, and mark it dirty if it may have held data.
         let (first, within) = ((len / PAGE as u64) as usize, len as usize % PAGE);
         for page in first..self.slots.len() {
             let slot = &mut self.slots[page];
@@ -228,19 +228,19 @@ impl File {
         Ok(())
     }
 
-    /// How many sectors a sync would write.
+    /// Returns the number of sectors that a sync would write.
     pub(super) fn dirty_sectors(&self) -> u32 {
         let count = |page: &u32| self.slots[*page as usize].dirty.count_ones();
         self.dirty.iter().map(count).sum()
     }
 
-    /// Bytes and length reach the platter.
+    /// Makes the contents and the length durable.
     pub(super) fn sync(&mut self) {
         let whole = (self.len / PAGE as u64) as usize;
         for page in self.dirty.drain(..) {
             let slot = &mut self.slots[page as usize];
-            // A page below the end is seldom written again: both sides share it. The last one would be copied at
-            // the next append, and only a few sectors of it are new.
+            // A full page is seldom rewritten, so both copies share it. The last page is not shared: the next append
+            // would copy it, and only a few of its sectors are new.
             let complete = (page as usize) < whole && !self.deceived;
             match complete || slot.cache.is_none() && slot.dirty == ALL {
                 true => slot.share(),
@@ -252,12 +252,12 @@ impl File {
         self.durable_len = self.len;
         self.least_len = self.len;
         if self.deceived {
-            // What was rewritten since the failed sync is on the platter after all.
+            // Sectors rewritten since the failed sync are now durable.
             self.deceived = !self.is_durable();
         }
     }
 
-    /// Whether the platter has what the cache has.
+    /// Returns whether the durable contents equal the cached contents.
     pub(super) fn is_durable(&self) -> bool {
         let synced = self.dirty.is_empty() && self.len == self.durable_len;
         let same = |at: usize, slot: &Slot| {
@@ -268,8 +268,8 @@ impl File {
         synced && (!self.deceived || slots.all(|(at, slot)| same(at, slot)))
     }
 
-    /// A sync that fails: of the dirty sectors some are written, some are dropped from the cache, and some look
-    /// clean in the cache and are on no platter. No later sync will write them.
+    /// Simulates a failed sync. Each dirty sector is either written, dropped from the cache, or marked clean without
+    /// being written. No later sync will write it.
     pub(super) fn fail_sync(&mut self, mut draw: impl FnMut() -> u64) {
         for page in std::mem::take(&mut self.dirty) {
             let slot = &mut self.slots[page as usize];
@@ -293,12 +293,12 @@ impl File {
         self.clear_past_end();
     }
 
-    /// Whether power can be cut without any effect on this file.
+    /// Returns whether a power cut would leave this file unchanged.
     pub(super) fn is_settled(&self) -> bool {
         self.dirty.is_empty() && self.len == self.durable_len && !self.deceived
     }
 
-    /// Power is cut: the file is what the platter has.
+    /// Applies a power cut: the file reverts to its durable contents.
     pub(super) fn cut(&mut self, cut: &Cut, inode: u32, counts: &mut CutCounts) {
         for page in std::mem::take(&mut self.dirty) {
             self.slots[page as usize].cut(page as usize, cut, inode, counts);
@@ -325,7 +325,7 @@ impl File {
         }
     }
 
-    /// Restores the rule that the cache holds zeros past the end.
+    /// Restores the invariant that the cache holds zeros past the end.
     fn clear_past_end(&mut self) {
         let (page, within) = ((self.len / PAGE as u64) as usize, self.len as usize % PAGE);
         for (at, slot) in self.slots.iter_mut().enumerate().skip(page) {
@@ -336,7 +336,7 @@ impl File {
         }
     }
 
-    /// Changes bits of one byte in both places, as rot does. False when the file ends before.
+    /// Simulates bit rot by flipping bits of one byte in both copies. Returns false if `offset` is past the end.
     pub(super) fn rot(&mut self, offset: u64, mask: u8) -> bool {
         if offset >= self.len {
             return false;

@@ -1,13 +1,13 @@
-//! The disk of one machine: page cache and platter apart.
+//! The simulated disk of one machine, which models the page cache and durable storage separately.
 //!
-//! What it does: a write goes to the page cache, at a sync it reaches the platter. A killed process loses nothing. A
-//! power cut decides for every 512-byte sector that was not synced whether it was written, was not, was written in
-//! part, or is garbage; for every length and every change of names not synced, whether it was written. Operations
-//! may be short, fail, and take time. What it never does: touch a byte, length or name that a completed sync covers
-//! (rot, by [`SimDisk::rot`], apart); make a lost write reappear; tear a rename within one directory.
+//! A write goes to the page cache, and a sync makes it durable. Killing a process loses nothing. A power cut decides
+//! whether each unsynced 512-byte sector is written, lost, torn or garbled, and whether each unsynced file length and
+//! directory change is persisted. Operations take time, and may be short or fail. The disk never changes a byte, length
+//! or name that a completed sync covers (except for bit rot injected with [`SimDisk::rot`]), never resurrects a lost
+//! write, and never tears a rename within one directory.
 //!
-//! The whole disk is a plain value. Pages are shared between cache, platter and clones until written, so that a clone
-//! costs a counter for each page and a sync copies only sectors that changed.
+//! The whole disk is a plain value. Pages are copy-on-write and shared between the cache, durable storage and clones,
+//! so a clone costs one reference count per page and a sync copies only changed sectors.
 
 mod cut;
 mod file;
@@ -31,47 +31,47 @@ use std::{
     path::Path,
 };
 
-/// How many files may be open at once.
+/// Maximum number of open files.
 pub const MAX_OPEN_FILES: usize = 4_096;
 
-/// How many slots a [`FileId`] can name: its low bits; the rest counts openings.
+/// Number of low bits of a [`FileId`] that hold the slot. The remaining bits count opens.
 const HANDLE_BITS: u32 = MAX_OPEN_FILES.trailing_zeros();
 
-/// An error that the next operation it applies to will meet.
+/// An error injected into the next matching operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskFault {
     /// A read fails.
     Read,
-    /// A write or a change of length fails and changes nothing.
+    /// A write or a length change fails and has no effect.
     Write,
-    /// A sync of a file or directory fails. What it should have covered may be on the platter or not, may be as
-    /// written or as before when it is read, and no later sync will write it.
+    /// A sync of a file or directory fails. The data it should have covered may or may not be durable, reads may return
+    /// the old or the new contents, and no later sync will write it.
     Sync,
 }
 
-/// Whether there is room for more bytes and names.
+/// Whether the disk has room for more data and files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Space {
-    /// There is.
+    /// Space is available.
     Free,
-    /// Writes past the end of a file and new files are refused as `StorageFull`.
+    /// Writes past the end of a file and file creation fail with `StorageFull`.
     Full,
 }
 
-/// What a disk was asked for so far.
+/// Counts of disk operations so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskCounts {
     /// Reads.
     pub reads: u64,
     /// Writes.
     pub writes: u64,
-    /// Bytes that writes brought.
+    /// Bytes written.
     pub bytes_written: u64,
     /// Syncs of files and directories.
     pub syncs: u64,
-    /// Operations that an injected fault or a rate of the profile let fail.
+    /// Operations that failed because of an injected fault or the profile's error rates.
     pub errors: u64,
-    /// Reads and writes that were cut short.
+    /// Short reads and writes.
     pub short: u64,
 }
 
@@ -96,13 +96,13 @@ pub struct SimDisk {
     node: u32,
     profile: DiskProfile,
     names: Names,
-    /// By number; a number is not used again.
+    /// Indexed by inode number. Numbers are never reused.
     inodes: Vec<Option<Inode>>,
     handles: Vec<Option<Handle>>,
     opened: u64,
-    /// Whether a file may have lost its last name since dead files were last looked for.
+    /// Whether a file may have lost its last link since the last garbage collection.
     has_litter: bool,
-    /// Whether any rate of the profile is above zero: mostly not, and then nothing need be drawn.
+    /// Whether any fault rate in the profile is above zero. Usually none is, and no random draws are needed.
     unreliable: bool,
     injected: Vec<DiskFault>,
     space: Space,
@@ -113,16 +113,16 @@ pub struct SimDisk {
     cuts: u32,
     counts: DiskCounts,
     cut_counts: CutCounts,
-    /// How many operations are left until power fails, when it is going to.
+    /// Number of operations left until a scheduled power failure.
     power_left: Option<u64>,
-    /// Whether an operation was asked for after that.
+    /// Whether an operation was attempted after the power failed.
     power_failed: bool,
-    /// Files that the present process has written to and no sync may have covered since.
+    /// Files that the current process has written to and that may not have been synced since.
     unsettled: Vec<u32>,
 }
 
 impl SimDisk {
-    /// The empty disk of `node`.
+    /// Creates an empty disk for `node`.
     pub fn new(seed: u64, node: u32, profile: &DiskProfile) -> Self {
         let rates = [
             profile.short_io,
@@ -156,27 +156,27 @@ impl SimDisk {
         }
     }
 
-    /// Replaces the random draws that follow; `luck` selects them.
+    /// Reseeds subsequent random draws with the seed offset `luck`.
     pub fn branch(&mut self, luck: u32) {
         self.seed = crate::draw::draw(self.seed, Domain::Branch, 0, u64::from(luck));
         self.time.branch(luck);
         self.chances.branch(luck);
     }
 
-    /// The process using the disk ends: its files are closed and its locks given up; what it wrote stays.
+    /// Simulates the end of the process: closes its files and releases its locks. Written data is kept.
     pub fn kill(&mut self) {
         self.handles.iter_mut().for_each(|handle| *handle = None);
         for inode in self.inodes.iter_mut().flatten() {
             inode.locked = false;
         }
         self.elapsed = 0;
-        // Whatever it left unsynced is not for the syncs of the next process to cover, unless that writes it again.
+        // The next process is not responsible for syncing this data, unless it writes it again.
         self.unsettled.clear();
         self.has_litter = true;
         self.bury();
     }
 
-    /// The process ends, and in the disk's place there is a new one: empty.
+    /// Ends the process and replaces the disk with an empty one.
     pub fn replace(&mut self) {
         self.kill();
         self.power_left = None;
@@ -186,8 +186,8 @@ impl SimDisk {
         self.bury();
     }
 
-    /// The machine loses power: the process ends, and of what was not synced there is left what chance leaves. Says
-    /// what this cut did.
+    /// Simulates a power cut: ends the process and loses a random part of the unsynced data. Returns the effects of
+    /// this cut.
     pub fn power_cut(&mut self) -> CutCounts {
         self.kill();
         self.power_left = None;
@@ -218,32 +218,32 @@ impl SimDisk {
         counts
     }
 
-    /// Power fails in the middle of what the process does next: after `operations` more operations every one fails and
-    /// does nothing, until [`power_cut`](SimDisk::power_cut) decides what is left. A sync that fails in this way leaves
-    /// to the cut which of its sectors were written.
+    /// Schedules a power failure: after `operations` more operations, every operation fails without effect until
+    /// [`power_cut`](SimDisk::power_cut) decides what survives. If a sync fails this way, the cut decides which of its
+    /// sectors were written.
     pub fn cut_after(&mut self, operations: u64) {
         self.power_left = Some(operations);
     }
 
-    /// Takes [`cut_after`](SimDisk::cut_after) back: the power stays.
+    /// Cancels [`cut_after`](SimDisk::cut_after).
     pub fn keep_power(&mut self) {
         self.power_left = None;
         self.power_failed = false;
     }
 
-    /// Whether power is about to fail or has failed.
+    /// Returns whether power is about to fail or has failed.
     pub fn awaits_cut(&self) -> bool {
         self.power_left.is_some()
     }
 
-    /// Whether an operation has met a machine without power.
+    /// Returns whether an operation was attempted after the power failed.
     pub fn power_failed(&self) -> bool {
         self.power_failed
     }
 
-    /// What a power cut could take of the file `path` or of the directory `path` and the files in it: a new name, or a
-    /// file with bytes or a length, from the present process, that is not on the platter. Removals do not count. Costs
-    /// next to nothing while everything is synced.
+    /// Returns the name of a file that a power cut could affect, checking the file `path` or the files in the directory
+    /// `path`: a new name, or data or a length written by the current process, that is not yet durable. Removals are
+    /// ignored. Very cheap when everything is synced.
     pub fn unsynced(&self, path: &Path) -> Option<String> {
         if self.unsettled.is_empty() && self.names.are_synced() {
             return None;
@@ -268,14 +268,14 @@ impl SimDisk {
         }
     }
 
-    /// Every operation begins here: without power none does.
+    /// Fails if the power is off. Called at the start of every operation.
     #[inline]
     fn powered(&mut self) -> io::Result<()> {
         match &mut self.power_left {
             None => Ok(()),
             Some(0) => {
                 self.power_failed = true;
-                Err(Error::other("the machine has lost its power"))
+                Err(Error::other("the machine lost power"))
             }
             Some(left) => {
                 *left -= 1;
@@ -284,38 +284,38 @@ impl SimDisk {
         }
     }
 
-    /// The simulated device time, in nanoseconds, that operations took since this was last asked or the process
-    /// ended.
+    /// Returns the simulated device time in nanoseconds that operations used since the last call or the end of the
+    /// process.
     pub fn take_elapsed(&mut self) -> u64 {
         std::mem::take(&mut self.elapsed)
     }
 
-    /// From now on everything takes `factor` times as long; 1 is normal.
+    /// Makes all later operations take `factor` times as long; 1 is normal speed.
     ///
     /// # Panics
-    /// For 0.
+    /// Panics if `factor` is 0.
     pub fn set_slowness(&mut self, factor: u32) {
-        assert!(factor > 0, "a disk that takes no time is not slow");
+        assert!(factor > 0, "the slowdown factor must be positive");
         self.slowness = u64::from(factor);
     }
 
-    /// Whether there is room from now on.
+    /// Sets whether the disk has free space.
     pub fn set_space(&mut self, space: Space) {
         self.space = space;
     }
 
-    /// Takes back injected faults that have not struck yet.
+    /// Cancels injected faults that have not been triggered yet.
     pub fn repair(&mut self) {
         self.injected.clear();
     }
 
-    /// The next operation that `fault` applies to meets it; several wait for one operation each.
+    /// Injects `fault` into the next matching operation. Each queued fault affects one operation.
     pub fn inject(&mut self, fault: DiskFault) {
         self.injected.push(fault);
     }
 
-    /// Flips the bits of `mask` in one byte of a file, in the cache and on the platter. `InvalidInput` when the file
-    /// ends before `offset`.
+    /// Flips the bits of `mask` in one byte of a file, in both the cached and the durable copy. Fails with
+    /// `InvalidInput` if `offset` is past the end.
     pub fn rot(&mut self, path: &Path, offset: u64, mask: u8) -> io::Result<()> {
         let Location { directory, name } = self.names.locate(path)?;
         match self.names.lookup(directory, name) {
@@ -328,7 +328,7 @@ impl SimDisk {
         }
     }
 
-    /// Every file's path and length, for whoever looks for a victim.
+    /// Returns every file's path and length, for choosing a fault target.
     pub fn files(&self) -> Vec<(String, u64)> {
         let len = |inode: u32| {
             let inode = self.inodes[inode as usize].as_ref();
@@ -338,12 +338,12 @@ impl SimDisk {
         files.map(|(path, inode)| (path, len(inode))).collect()
     }
 
-    /// What the disk was asked for so far.
+    /// Returns the counts of operations so far.
     pub fn counts(&self) -> DiskCounts {
         self.counts
     }
 
-    /// What all power cuts so far did.
+    /// Returns the cumulative effects of all power cuts.
     pub fn cut_counts(&self) -> CutCounts {
         self.cut_counts
     }
@@ -362,7 +362,7 @@ impl SimDisk {
         }
     }
 
-    /// The inode behind a file that was opened for writing.
+    /// Returns the inode of a file that was opened for writing.
     fn writable(&self, file: FileId) -> io::Result<u32> {
         let handle = self.handle(file)?;
         match handle.mode {
@@ -375,7 +375,7 @@ impl SimDisk {
         self.elapsed += nanos * self.slowness;
     }
 
-    /// Whether this operation fails: because somebody wants it to, or by chance.
+    /// Decides whether this operation fails, because of an injected fault or at random.
     fn fails(&mut self, fault: DiskFault) -> bool {
         if let Some(place) = self.injected.iter().position(|waiting| *waiting == fault) {
             self.injected.remove(place);
@@ -395,7 +395,7 @@ impl SimDisk {
         failed
     }
 
-    /// How many of `wanted` bytes are moved.
+    /// Decides how many of the `wanted` bytes are transferred.
     fn moved(&mut self, wanted: usize) -> usize {
         if !self.unreliable || wanted < 2 || !self.chances.chance(self.profile.short_io) {
             return wanted;
@@ -424,7 +424,7 @@ impl SimDisk {
         Ok(id)
     }
 
-    /// Lets files go that have no name and that nobody has open.
+    /// Frees files that have no links and no open handles.
     fn bury(&mut self) {
         if !std::mem::take(&mut self.has_litter) {
             return;
@@ -449,7 +449,7 @@ impl SimDisk {
 }
 
 fn stale() -> Error {
-    Error::new(ErrorKind::InvalidInput, "this file is not open")
+    Error::new(ErrorKind::InvalidInput, "the file is not open")
 }
 
 fn device_error() -> Error {
@@ -578,7 +578,7 @@ impl Disk for SimDisk {
             (Entry::File(_), Some(Entry::Directory(_))) => {
                 return Err(ErrorKind::IsADirectory.into());
             }
-            // Directories are made once and stay: nothing in the house moves one.
+            // Directories are created once and never moved, so renaming one is not supported.
             (Entry::Directory(_), _) => return Err(ErrorKind::Unsupported.into()),
         }
         if (from.directory, from.name) == (to.directory, to.name) {

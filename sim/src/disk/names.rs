@@ -1,4 +1,4 @@
-//! Directories, twice: the names that processes see and those on the platter.
+//! Directory entries, both cached (as processes see them) and durable.
 
 use super::cut::{Cut, CutCounts};
 use std::{
@@ -7,28 +7,28 @@ use std::{
     path::{Component, Path},
 };
 
-/// How many changes of one directory wait for a sync; the oldest is written back then.
+/// Maximum number of unsynced changes per directory. Beyond it, the oldest is written back.
 const MAX_PENDING: usize = 4_096;
 
-/// What a name stands for.
+/// The target of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Entry {
-    /// The file of this number.
+    /// A file, by inode number.
     File(u32),
-    /// The directory of this number.
+    /// A directory, by number.
     Directory(u32),
 }
 
-/// A change that is written whole or not at all: names and what they stand for then; `None`: nothing.
+/// An atomic directory change: names and their new targets, where `None` removes the name.
 type Change = Vec<(String, Option<Entry>)>;
 
 #[derive(Clone, Debug, Default)]
 struct Directory {
     cache: BTreeMap<String, Entry>,
     platter: BTreeMap<String, Entry>,
-    /// Changes of the cache that the platter lacks, in order.
+    /// Changes that are cached but not yet durable, in order.
     pending: Vec<Change>,
-    /// Whether a sync has failed: the cache may then have names that no sync will write.
+    /// Whether a sync has failed. The cache may then have names that no sync will persist.
     deceived: bool,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct Location<'a> {
     pub(super) name: &'a str,
 }
 
-/// The names on the way of a path. `InvalidInput` for `..` and for what is not UTF-8.
+/// Returns the components of a path. Yields `InvalidInput` for `..` and for names that are not UTF-8.
 fn components(path: &Path) -> impl Iterator<Item = io::Result<&str>> {
     path.components().filter_map(|component| match component {
         Component::RootDir | Component::CurDir => None,
@@ -77,18 +77,18 @@ impl Names {
         }
     }
 
-    /// The directory at `path`.
+    /// Resolves the directory at `path`.
     pub(super) fn directory(&self, path: &Path) -> io::Result<u32> {
-        // Refused as a whole before anything is looked up.
+        // Validate the whole path before any lookup.
         let names = components(path).collect::<io::Result<Vec<_>>>()?;
         names.iter().try_fold(0, |at, name| self.step(at, name))
     }
 
-    /// The directory that `path` lies in, which must be there, and its last name, which need not.
+    /// Resolves `path` to its parent directory, which must exist, and its last component, which need not.
     pub(super) fn locate<'a>(&self, path: &'a Path) -> io::Result<Location<'a>> {
         let mut names = components(path).collect::<io::Result<Vec<_>>>()?;
         let Some(name) = names.pop() else {
-            // The root is no file.
+            // The root is not a file.
             return Err(ErrorKind::IsADirectory.into());
         };
         let directory = names.iter().try_fold(0, |at, name| self.step(at, name))?;
@@ -102,7 +102,7 @@ impl Names {
             .copied()
     }
 
-    /// Changes a directory at once in the cache, and on the platter when it is synced.
+    /// Applies a change to the cached directory. It becomes durable when the directory is synced.
     pub(super) fn change(&mut self, directory: u32, change: Change) {
         let directory = &mut self.directories[directory as usize];
         apply(&mut directory.cache, &change);
@@ -112,7 +112,7 @@ impl Names {
         }
     }
 
-    /// Makes a directory and its parents, at once on the platter too.
+    /// Creates a directory and its parents. They are durable immediately.
     pub(super) fn create(&mut self, path: &Path) -> io::Result<()> {
         let names = components(path).collect::<io::Result<Vec<_>>>()?;
         let mut at = 0;
@@ -134,20 +134,20 @@ impl Names {
         Ok(())
     }
 
-    /// The names in a directory, sorted by bytes.
+    /// Returns the names in a directory, in byte order.
     pub(super) fn list(&self, directory: u32) -> Vec<String> {
         let directory = &self.directories[directory as usize];
         directory.cache.keys().cloned().collect()
     }
 
-    /// Whether every name is on the platter.
+    /// Returns whether all directory entries are durable.
     pub(super) fn are_synced(&self) -> bool {
         self.directories
             .iter()
             .all(|d| d.pending.is_empty() && !d.deceived)
     }
 
-    /// Whether what `name` stands for now would be lost with the directory's changes: the name, then.
+    /// Returns `name` if its current entry is not yet durable.
     pub(super) fn unsynced_name(&self, directory: u32, name: &str) -> Option<String> {
         let directory = &self.directories[directory as usize];
         let entry = directory.cache.get(name);
@@ -155,7 +155,7 @@ impl Names {
         is_new.then(|| name.to_owned())
     }
 
-    /// A name in a directory that is not on the platter, or that of a file which is `loose`.
+    /// Returns a name in the directory whose entry is not durable, or whose file satisfies `is_loose`.
     pub(super) fn unsynced(
         &self,
         directory: u32,
@@ -179,7 +179,7 @@ impl Names {
         found.map(|(name, _)| name.clone())
     }
 
-    /// The names of a directory reach the platter.
+    /// Makes a directory's entries durable.
     pub(super) fn sync(&mut self, directory: u32) {
         let directory = &mut self.directories[directory as usize];
         for change in std::mem::take(&mut directory.pending) {
@@ -190,14 +190,14 @@ impl Names {
         }
     }
 
-    /// A sync of a directory that fails: its changes stay visible and are on no platter, nor will be.
+    /// Simulates a failed directory sync: the pending changes stay visible but never become durable.
     pub(super) fn fail_sync(&mut self, directory: u32) {
         let directory = &mut self.directories[directory as usize];
         directory.pending.clear();
         directory.deceived = true;
     }
 
-    /// Power is cut: the names are those on the platter.
+    /// Applies a power cut: directories revert to their durable entries.
     pub(super) fn cut(&mut self, cut: &Cut, counts: &mut CutCounts) {
         for (number, directory) in self.directories.iter_mut().enumerate() {
             let pending = std::mem::take(&mut directory.pending);
@@ -213,7 +213,7 @@ impl Names {
         }
     }
 
-    /// Files that have a name, or may have one after a power cut.
+    /// Returns the files that have a name, or may have one after a power cut.
     pub(super) fn reachable(&self) -> BTreeSet<u32> {
         let mut files = BTreeSet::new();
         let mut add = |entry: &Entry| {
@@ -232,7 +232,7 @@ impl Names {
         files
     }
 
-    /// Every file's path and number, directory by directory, sorted by name within each.
+    /// Returns every file's path and inode number, grouped by directory and sorted by name within each.
     pub(super) fn files(&self) -> Vec<(String, u32)> {
         let mut files = Vec::new();
         let mut waiting = vec![(String::new(), 0)];

@@ -1,4 +1,4 @@
-//! Schedules the calls of clients, as the seed draws them or as the plan says.
+//! Schedules client calls, drawn from the seed or taken from the plan.
 
 use super::{
     cluster::{Cluster, Event},
@@ -10,21 +10,21 @@ use crate::{
 };
 use holdfast_record::PlannedCall;
 
-/// How long a client waits for an answer with [`Twist::LongWaits`], nanoseconds.
+/// The client timeout under [`Twist::LongWaits`], in nanoseconds.
 const LONG_WAIT_NS: u64 = 10_000_000_000;
-/// The length of the periods of which every third has no new calls then, nanoseconds.
+/// The period length for idle phases under that option, in nanoseconds. One period in three has no new calls.
 const LULL_NS: u64 = 3_000_000_000;
-/// The entity of [`Domain::Scenario`] that draws which.
+/// The entity of [`Domain::Scenario`] that selects the idle periods.
 const LULLS: u64 = 1 << 44;
 
 impl<W: Workload> Cluster<W> {
-    /// When clients make no new calls any more.
+    /// Returns the time at which clients stop making new calls.
     pub(super) fn quiesces_at(&self) -> u64 {
         let plan = &self.setup.plan;
         plan.horizon_ns + plan.liveness_ns / 2
     }
 
-    /// When a client gives up an attempt that begins now.
+    /// Returns the deadline of an attempt that begins now.
     pub(super) fn gives_up_at(&self) -> u64 {
         let plan = &self.setup.plan;
         let usual = self.now + self.setup.clients.attempt_timeout;
@@ -34,7 +34,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// When clients make new calls again; now, outside of a lull.
+    /// Returns the end of the current idle period, or the current time outside one.
     fn lull_ends_at(&self) -> u64 {
         let (plan, period) = (&self.setup.plan, self.now / LULL_NS);
         let is_lull = plan.has(Twist::LongWaits)
@@ -45,23 +45,23 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Schedules the next call of a client that is free: after a drawn pause, or as the plan says.
+    /// Schedules an idle client's next call: after a random delay, or at the planned time.
     pub(super) fn schedule_call(&mut self, client: u32, attempt: u64) {
         let at = match (self.calls.next(client), self.calls.are_planned()) {
             (Some(next), _) if !self.quiescing => {
                 next.at_ns.min(self.quiesces_at() + 1).max(self.now)
             }
-            // In the end it asks until it knows what it has to.
+            // At the end of the run, the client still makes its final calls.
             (None, true) if !self.quiescing => self.quiesces_at() + 1,
             _ => self.lull_ends_at() + self.workload.pause(client),
         };
         self.heap.push(at, Event::Client { client, attempt });
     }
 
-    /// The next call of a client.
+    /// Generates a client's next call.
     pub(super) fn draw_call(&mut self, client: u32) -> W::Call {
         if let Some(planned) = self.calls.take(client) {
-            // What the plan leaves out is drawn, so that the rest is what it was.
+            // Draw and discard the calls that the plan omits, so that the remaining calls are unchanged.
             while self.clients[client as usize].drawn < planned.number {
                 self.workload.pause(client);
                 self.workload.call(client);

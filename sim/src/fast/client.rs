@@ -1,34 +1,35 @@
 use super::workload::{Operation, Workload};
 use holdfast_replica::{Rejection, Session};
 
-/// How clients behave; times in simulated nanoseconds.
+/// Client settings. Times are in simulated nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientOptions {
-    /// How many there are.
+    /// The number of clients.
     pub clients: u32,
-    /// How long one attempt may take.
+    /// The timeout of one attempt.
     pub attempt_timeout: u64,
-    /// How many attempts a call has.
+    /// Maximum number of attempts per call.
     pub attempts: u32,
-    /// How long to wait before another attempt.
+    /// The delay before a retry.
     pub retry_pause: u64,
 }
 
-/// A client: one call at a time, attempts through one node after another until it is answered or out of attempts.
+/// A client. It makes one call at a time, and tries one node after another until it gets a response or runs out of
+/// attempts.
 #[derive(Clone, Debug)]
 pub(super) struct Client<W: Workload> {
     pub id: u32,
     session: Option<Session>,
     pub state: ClientState<W>,
-    /// Rises with every attempt, and names it: late answers to earlier attempts are recognised.
+    /// The current attempt number, used to detect late responses to earlier attempts.
     pub attempt: u64,
-    /// Which node is asked next.
+    /// The node to contact next.
     pub node: u32,
-    /// Whether a command of it was answered that it called after the faults had ended.
+    /// Whether a command invoked after the faults ended has succeeded.
     pub has_written: bool,
-    /// The same of a linearizable read.
+    /// Whether a linearizable read invoked after the faults ended has succeeded.
     pub has_read: bool,
-    /// How many of its calls were drawn.
+    /// The number of calls drawn so far.
     pub drawn: u32,
 }
 
@@ -38,7 +39,7 @@ pub(super) enum ClientState<W: Workload> {
     Idle,
     /// Between attempts.
     Waiting(Pending<W>),
-    /// An attempt is under way.
+    /// An attempt is in flight.
     Asking(Pending<W>),
     /// No more calls: the run is ending.
     Finished,
@@ -49,28 +50,28 @@ pub(super) struct Pending<W: Workload> {
     pub call: W::Call,
     pub called: u64,
     attempts_left: u32,
-    /// An attempt may have been carried out although no answer came.
+    /// Whether an attempt may have been applied without a response.
     maybe_applied: bool,
 }
 
-/// What a node answers.
+/// A node's response.
 #[derive(Clone, Debug)]
 pub(super) enum Reply<A> {
     Answer(A),
     Rejected(Rejection),
-    /// It was carried out before, and its outcome is too large to be kept.
+    /// The command was applied earlier, and its result was too large to cache.
     NotKept,
-    /// An outcome that cannot be that of the call.
+    /// A result that does not match the call.
     Nonsense(String),
 }
 
-/// What follows from an attempt's end.
+/// The next step after an attempt ends.
 pub(super) enum Next<W: Workload> {
-    /// The call is over.
+    /// The call is complete.
     Over(Operation<W::Call, W::Answer>),
-    /// The call was certainly not carried out; it belongs in no history.
+    /// The call definitely failed, and is omitted from the history.
     Refused(W::Call),
-    /// Try again after the pause.
+    /// Retry after the delay.
     Retry,
 }
 
@@ -91,17 +92,17 @@ impl<W: Workload> Client<W> {
         }
     }
 
-    /// What it is doing, for a person.
+    /// Describes the client's current state.
     pub fn describe(&self) -> String {
         match &self.state {
             ClientState::Idle => "between calls".into(),
-            ClientState::Waiting(pending) => format!("about to try again: {}", pending.call),
+            ClientState::Waiting(pending) => format!("about to retry: {}", pending.call),
             ClientState::Asking(pending) => format!("asking: {}", pending.call),
             ClientState::Finished => "finished".into(),
         }
     }
 
-    /// The call that is under way, as one whose outcome is unknown.
+    /// Returns the call in flight as an operation with an indeterminate outcome.
     pub fn unfinished(&self) -> Option<Operation<W::Call, W::Answer>> {
         let (ClientState::Waiting(pending) | ClientState::Asking(pending)) = &self.state else {
             return None;
@@ -132,13 +133,13 @@ impl<W: Workload> Client<W> {
         });
     }
 
-    /// Begins an attempt; the call, for the message.
+    /// Begins an attempt. Returns the call to send.
     pub fn ask(&mut self, nodes: u32) -> W::Call {
         self.attempt += 1;
         let ClientState::Waiting(mut pending) =
             std::mem::replace(&mut self.state, ClientState::Idle)
         else {
-            panic!("an attempt begins while waiting for it");
+            panic!("an attempt can only begin while the client is waiting");
         };
         if pending.attempts_left != 0 {
             pending.attempts_left -= 1;
@@ -149,7 +150,7 @@ impl<W: Workload> Client<W> {
         call
     }
 
-    /// An answer came, or (`None`) the time of the attempt is over.
+    /// Handles a response, or a timeout if `reply` is `None`.
     pub fn attempt_ended(
         &mut self,
         now: u64,
@@ -159,7 +160,7 @@ impl<W: Workload> Client<W> {
         let ClientState::Asking(mut pending) =
             std::mem::replace(&mut self.state, ClientState::Idle)
         else {
-            panic!("an attempt ends while it is under way");
+            panic!("an attempt can only end while it is in flight");
         };
         let rejection = match reply {
             Some(Reply::Answer(answer)) => {
@@ -176,13 +177,13 @@ impl<W: Workload> Client<W> {
                 pending.attempts_left = 0;
                 None
             }
-            Some(Reply::Nonsense(_)) => panic!("such a reply is a violation"),
+            Some(Reply::Nonsense(_)) => panic!("a mismatched reply must be reported as a violation"),
             None => None,
         };
         self.node += 1;
         let definite = !is_command || rejection.is_some_and(Rejection::is_definite);
         pending.maybe_applied |= !definite;
-        // Without a session a second attempt could apply the command a second time.
+        // Without a session, a retry could apply the command twice.
         let may_retry = !pending.maybe_applied || self.session.is_some();
         if may_retry && rejection != Some(Rejection::TooLarge) && pending.attempts_left > 0 {
             self.state = ClientState::Waiting(pending);
@@ -194,7 +195,7 @@ impl<W: Workload> Client<W> {
             }
             return Next::Refused(pending.call);
         }
-        // Whether the session has begun at all is not known: the next command begins another.
+        // The session may not have been created, so the next command starts a new one.
         if let Some(session) = &mut self.session {
             session.client += 1;
             session.sequence = 0;

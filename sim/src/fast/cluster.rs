@@ -18,30 +18,30 @@ use holdfast_record::TimelineEvent;
 use holdfast_replica::{Message, Settings, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a world is made of.
+/// The configuration of a simulated cluster.
 #[derive(Clone, Debug)]
 pub struct Setup<M> {
-    /// What befalls it; its seed is the world's.
+    /// The fault plan, which also provides the seed.
     pub plan: FaultPlan,
-    /// How replicas behave; ids are filled in.
+    /// The replica settings. Ids are filled in per node.
     pub settings: Settings,
-    /// Bytes after which a log begins a new segment.
+    /// The size in bytes at which a log starts a new segment.
     pub segment_bytes: u64,
-    /// Bytes in which snapshots are sent.
+    /// The snapshot chunk size, in bytes.
     pub snapshot_chunk_bytes: usize,
     /// The state machine before the first entry.
     pub machine: M,
-    /// How clients behave.
+    /// The client settings.
     pub clients: ClientOptions,
-    /// Mean nanoseconds between two orders to hand leadership over, while faults fly; `None`: nobody gives any.
+    /// Mean interval in nanoseconds between leadership transfer requests during the safety phase; `None` disables them.
     pub transfers_every: Option<u64>,
-    /// Nanoseconds without a request after which the group rests; `None`: it never does.
+    /// Idle time in nanoseconds after which the group quiesces; `None` disables quiescence.
     pub rest_after: Option<u64>,
-    /// The marks that the scenario declares; [`MARKS`] must be among them.
+    /// The coverage marks that the scenario declares. They must include [`MARKS`].
     pub marks: &'static [&'static str],
 }
 
-/// The marks that a world of replicas reports.
+/// The coverage marks that a simulated cluster reports.
 pub const MARKS: &[&str] = &[
     "append-conflict-repaired",
     "duplicate-suppressed",
@@ -71,14 +71,14 @@ pub const MARKS: &[&str] = &[
     "news-came-late",
 ];
 
-/// Something that is going to happen.
+/// A scheduled event.
 #[derive(Clone, Debug)]
 pub(super) enum Event<W: Workload> {
     /// A message reaches its receiver.
     Arrive(Parcel<W::Call, W::Answer>),
     /// A replica's timer.
     Timer { node: u32, generation: u32 },
-    /// A process has read what its disk kept.
+    /// A process has finished reading its state from disk.
     Started {
         node: u32,
         incarnation: u32,
@@ -90,21 +90,21 @@ pub(super) enum Event<W: Workload> {
         incarnation: u32,
         generation: u32,
     },
-    /// A client begins a call or an attempt, or gives one up.
+    /// A client begins a call or an attempt, or an attempt times out.
     Client { client: u32, attempt: u64 },
-    /// A leader that was ambushed dies.
+    /// A newly elected leader is killed by an ambush fault.
     Assassinate { node: u32, incarnation: u32 },
-    /// A process that stopped by itself is started again.
+    /// A process that exited on its own is restarted.
     Restart { node: u32 },
-    /// A power cut that waits for an operation of its machine's disk has waited long enough.
+    /// The deadline of a power cut that was waiting for a disk operation.
     CutPower { node: u32 },
-    /// Somebody wants another node to lead, for the `n`-th time.
+    /// The `n`-th leadership transfer request.
     Transfer { n: u64 },
-    /// Somebody wants the group to have other members, for the `n`-th time.
+    /// The `n`-th membership change request.
     Regroup { n: u64 },
-    /// A node of version 1 is upgraded.
+    /// A node running version 1 is upgraded.
     Upgrade { node: u32 },
-    /// A candidate that was cut off is connected again.
+    /// An isolated candidate is reconnected.
     Reconnect { node: u32 },
     /// A step of the plan.
     Fault(Step),
@@ -112,11 +112,11 @@ pub(super) enum Event<W: Workload> {
     Fork,
     /// The safety phase is over.
     Heal,
-    /// Clients make no new calls.
+    /// Clients stop making new calls.
     Quiesce,
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Parcel<C, A> {
     pub from: u32,
@@ -138,22 +138,22 @@ pub(super) enum ParcelBody<C, A> {
     },
 }
 
-/// What a run counted.
+/// The counters of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
     /// Messages between replicas that were handled.
     pub messages: u64,
-    /// Calls that were answered.
+    /// Calls that got a response.
     pub answered: u64,
-    /// Calls whose outcome their client never learned.
+    /// Calls with an indeterminate outcome.
     pub unknown: u64,
-    /// Calls that certainly were not carried out.
+    /// Calls that definitely failed.
     pub refused: u64,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<&'static str, u64>,
 }
 
-/// A world of replicas of one group and their clients, stepped by an event heap.
+/// A simulation of one replica group and its clients, driven by an event heap.
 #[derive(Clone)]
 pub struct Cluster<W: Workload> {
     pub(super) setup: Setup<W::Machine>,
@@ -166,18 +166,18 @@ pub struct Cluster<W: Workload> {
     pub(super) links: Links,
     pub(super) trace: Trace,
     pub(super) checker: RaftChecker,
-    /// What the committed log leads to, applied once more, outside all nodes.
+    /// The reference state: the committed log, applied independently of all nodes.
     pub(super) reference: State<W::Machine>,
     history: Vec<Operation<W::Call, W::Answer>>,
     pub(super) counts: Counts,
     marks: Marks,
     pub(super) violation: Option<(u64, Violation)>,
-    /// The properties that count; `None`: all.
+    /// The properties to check; `None` means all.
     heeded: Option<&'static [&'static str]>,
     pub(super) quiescing: bool,
-    /// When the committed log changed the group last.
+    /// The time of the last committed membership change.
     pub(super) regrouped: u64,
-    /// What each fault of the plan struck, while it lasts.
+    /// The resolved targets of each fault of the plan while it is active.
     pub(super) strikes: Vec<Option<Struck>>,
     pub(super) spoilers: Spoilers,
     /// The votes that were sent: term, candidate, voter.
@@ -186,7 +186,7 @@ pub struct Cluster<W: Workload> {
 }
 
 impl<W: Workload> Cluster<W> {
-    /// A world before its first event.
+    /// Creates a cluster before its first event.
     pub fn new(setup: Setup<W::Machine>, workload: W, timeline: bool) -> Self {
         let plan = &setup.plan;
         let seed = plan.seed;
@@ -252,61 +252,61 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    // ---- What a run says of itself ----
+    // ---- Results of a run ----
 
-    /// Simulated time, nanoseconds.
+    /// Returns the simulated time in nanoseconds.
     pub fn now(&self) -> u64 {
         self.now
     }
 
-    /// What was counted.
+    /// Returns the run's counters.
     pub fn counts(&self) -> &Counts {
         &self.counts
     }
 
-    /// What the clients have become.
+    /// Returns the current workload state.
     pub fn workload(&self) -> &W {
         &self.workload
     }
 
-    /// What clients saw, in the order of their calls' ends.
+    /// Returns the client operations, in completion order.
     pub fn history(&self) -> &[Operation<W::Call, W::Answer>] {
         &self.history
     }
 
-    /// The state that the committed log leads to.
+    /// Returns the state produced by the committed log.
     pub fn reference(&self) -> &State<W::Machine> {
         &self.reference
     }
 
-    /// The first property that broke, and when.
+    /// Returns the first violation and its time.
     pub fn violation(&self) -> Option<&(u64, Violation)> {
         self.violation.as_ref()
     }
 
-    /// The chained hash of everything that happened.
+    /// Returns the chained hash of all events.
     pub fn hash(&self) -> u64 {
         self.trace.hash()
     }
 
-    /// How many terms have had a leader so far.
+    /// Returns the number of terms that have had a leader.
     pub fn terms_led(&self) -> usize {
         self.checker.terms_led()
     }
 
-    /// How often each declared mark was reached.
+    /// Returns the hit count of each declared mark.
     pub fn marks(&self) -> &Marks {
         &self.marks
     }
 
-    /// What the report's page shows, with the plan beside it.
+    /// Returns the timeline for the report page, with the plan attached.
     pub fn finish_timeline(&mut self, plan: String) -> Option<holdfast_record::Timeline> {
         let mut timeline = self.trace.finish(plan)?;
         timeline.nodes = self.side_by_side();
         Some(timeline)
     }
 
-    /// A property broke that can be judged only afterwards.
+    /// Records a violation that can only be detected after the run.
     pub fn fail(&mut self, violation: Violation) {
         self.violate(violation);
     }
@@ -319,7 +319,7 @@ impl<W: Workload> Cluster<W> {
         *self.counts.faults.entry(kind).or_default() += 1;
     }
 
-    /// Lets only these properties count: what the others see does not end the run.
+    /// Checks only these properties. Violations of others do not end the run.
     pub fn heed_only(&mut self, properties: &'static [&'static str]) {
         self.heeded = Some(properties);
     }
@@ -345,7 +345,7 @@ impl<W: Workload> Cluster<W> {
 
     // ---- Stepping ----
 
-    /// Runs to the end of the liveness phase, or to the first violation, and judges how the run ended.
+    /// Runs to the end of the liveness phase, or to the first violation, and checks the final state.
     pub fn run(&mut self) {
         let end = self.setup.plan.horizon_ns + self.setup.plan.liveness_ns;
         self.run_until(end);
@@ -361,13 +361,13 @@ impl<W: Workload> Cluster<W> {
         self.sum_up();
     }
 
-    /// Does everything that is due up to then, or up to the first violation.
+    /// Processes all events due by `until`, stopping at the first violation.
     pub fn run_until(&mut self, until: u64) {
         while self.violation.is_none() {
             let Some((at, event)) = self.heap.pop_due(until) else {
                 break;
             };
-            assert!(at >= self.now, "time does not go back");
+            assert!(at >= self.now, "time must not go backwards");
             self.now = at;
             match self.held_until(&event) {
                 Some(until) => self.heap.push(until, event),
@@ -376,7 +376,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// What the run leaves behind goes into its hash and its counts.
+    /// Adds the final state to the run's hash and counters.
     fn sum_up(&mut self) {
         for node in 0..self.nodes.len() as u32 {
             if let Some(running) = &self.nodes[node as usize].running {
@@ -419,7 +419,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Until when an event has to wait because the process that it is for is stopped.
+    /// Returns the time until which an event is deferred because its process is paused.
     fn held_until(&self, event: &Event<W>) -> Option<u64> {
         let node = match event {
             Event::Arrive(parcel) => parcel.to,
@@ -486,9 +486,9 @@ impl<W: Workload> Cluster<W> {
         if state.attempt != attempt {
             return;
         }
-        // An attempt that its client has given up may be answered with anything; this one may not.
+        // Only the response to the current attempt is validated; responses to abandoned attempts may be anything.
         if let Reply::Nonsense(outcome) = &reply {
-            let message = format!("{} was answered with {outcome}", pending.call);
+            let message = format!("{} got the mismatched response {outcome}", pending.call);
             return self.violate(Violation::new("session", message));
         }
         self.attempt_ended(client, Some(reply));
@@ -501,7 +501,7 @@ impl<W: Workload> Cluster<W> {
         };
         let is_command = self.workload.is_command(call);
         let next = state.attempt_ended(self.now, reply, is_command);
-        // Names the wait, so that the timer of the attempt that ended is stale.
+        // Advance the attempt number to invalidate the timer of the attempt that just ended.
         state.attempt += 1;
         let attempt = state.attempt;
         match next {
@@ -562,7 +562,7 @@ impl<W: Workload> Cluster<W> {
         self.history.push(operation);
     }
 
-    /// Whether some client waits for the outcome of a command.
+    /// Returns whether any client is waiting for the outcome of a command.
     pub(super) fn writes_wait(&self) -> bool {
         self.clients.iter().any(|client| match &client.state {
             ClientState::Asking(pending) => self.workload.is_command(&pending.call),
@@ -578,7 +578,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Adds a note to the timeline, if there is one and `label` has something to say.
+    /// Adds a note to the timeline, if one is being recorded and `label` returns one.
     pub(super) fn note(&mut self, node: u32, label: impl FnOnce() -> Option<String>) {
         let at = self.now;
         self.trace.timeline(|t| {

@@ -1,4 +1,4 @@
-//! The plan's faults, as they strike this world.
+//! Injects the plan's faults into the cluster.
 
 use super::{
     cluster::{Cluster, Event},
@@ -15,23 +15,23 @@ use holdfast_raft::Body;
 use holdfast_record::TimelineEvent;
 use holdfast_replica::{Message, Mutant};
 
-/// How long a power cut waits for its machine to be in the middle of an operation, nanoseconds.
+/// Maximum time in nanoseconds that a power cut waits for its machine to start a disk operation.
 const WAIT_FOR_OPERATION_NS: u64 = 50_000_000;
-/// How long after a change of the group all its members know of it for certain.
+/// Time after a membership change by which all members are certain to know of it.
 const SETTLED_NS: u64 = 2_000_000_000;
-/// How long it waits for a term or a vote to be written.
+/// Maximum time that a power cut waits for a term or a vote to be written.
 const WAIT_FOR_VOTE_NS: u64 = 2_000_000_000;
-/// At which of the disk operations to come it strikes, at the latest; the first ones are the likeliest.
+/// Maximum number of disk operations before a power cut takes effect. Lower counts are more likely.
 const WAIT_FOR_OPERATIONS: u64 = 20;
-/// The same for a node that recovers, which does more at once.
+/// The same limit for a recovering node, which performs more operations at once.
 const WAIT_FOR_RECOVERY: u64 = 100;
-/// The share of seeds in which orders may come late, and the share of orders that do.
+/// The fraction of seeds in which leadership transfer messages may be delayed, and the fraction of messages that are.
 const LATE: (f64, f64) = (1.0 / 8.0, 1.0 / 2.0);
-/// The entity of [`Domain::Packet`] that draws them.
+/// The entity of [`Domain::Packet`] that draws these delays.
 const ORDERS: u64 = u64::MAX;
-/// The longest time that an order is under way, and the longest time after a fault at which it arrives.
+/// Maximum time in flight of a leadership transfer message, and its maximum arrival time after a fault.
 const MOST_LATE: (u64, u64) = (10_000_000_000, 200_000_000);
-/// Above the numbers of all faults: what keeps each outcast apart.
+/// The first disturbance id used to isolate outcasts; above all fault ids.
 const OUTCASTS: u32 = u32::MAX - crate::plan::MAX_NODES;
 
 impl<W: Workload> Cluster<W> {
@@ -42,8 +42,8 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// When a message arrives that is held up on its way: right after the next fault has begun. That befalls messages that are
-    /// sent once. They are so few that one which is late by chance never meets a fault.
+    /// Returns the arrival time of a deliberately delayed message: just after the next fault begins. This applies to
+    /// messages that are sent only once. They are so rare that a random delay would never coincide with a fault.
     pub(super) fn late_until(&self, message: &Message) -> Option<u64> {
         let Message::Raft(message) = message else {
             return None;
@@ -61,9 +61,9 @@ impl<W: Workload> Cluster<W> {
         is_late.then(|| next + draws.magnitude(1, MOST_LATE.1))
     }
 
-    /// Who leads, if anybody does.
+    /// Returns the current leader, if any.
     pub(super) fn leader(&self) -> Option<u32> {
-        // A deposed leader that does not know it yet leads an older term.
+        // A deposed leader that has not stepped down yet has an older term.
         let leaders = self.nodes.iter().enumerate().filter(|(_, n)| n.is_leader());
         leaders
             .max_by_key(|(_, n)| n.running.as_ref().map(|r| r.replica.raft().term()))
@@ -98,15 +98,15 @@ impl<W: Workload> Cluster<W> {
         self.count_fault(fault.kind.name());
     }
 
-    /// Does it, and says whether that was something: whether there was a process to end, a clock to move. What a fault
-    /// of the network, a failing sync or an ambush does is seen later.
+    /// Applies a fault. Returns whether it had an immediate effect, such as killing a process or stepping a clock.
+    /// Network faults, sync errors and ambushes are counted later.
     fn strike_falls(&mut self, fault: &Fault, strike: Strike, until: u64) -> bool {
         match strike {
             Strike::Network(disturbance) => {
                 self.links.disturb(fault.id, disturbance);
                 false
             }
-            // Elections are seen as they happen.
+            // Ambushes are triggered by elections.
             Strike::Ambush { .. } => false,
             Strike::LateNews | Strike::CutCandidates { .. } => {
                 self.spoilers.begin(&strike, until);
@@ -181,12 +181,13 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Whether a majority is left that has lost nothing, also while the group changes and when others stay unwell.
+    /// Returns whether a majority with intact disks would remain, allowing for membership changes and permanently
+    /// faulty nodes.
     fn may_lose(&self, node: u32) -> bool {
         let (group, members) = (self.reference.group(), self.reference.members());
         let is_settled = self.now >= self.regrouped + SETTLED_NS;
         let nodes = 0..self.nodes.len() as u32;
-        // The old program takes an empty disk for a new member's.
+        // Version 1 treats an empty disk as that of a new member.
         let is_mixed = nodes.into_iter().any(|node| self.is_old(node));
         if members.has_work(group) || !is_settled || is_mixed {
             return false;
@@ -206,7 +207,7 @@ impl<W: Workload> Cluster<W> {
         self.mark("disk-lost");
     }
 
-    /// Cuts power now or, as often, in the middle of what the machines do next with their disks.
+    /// Cuts power either now or, with equal probability, during the machines' next disk operations.
     fn cut_power(&mut self, fault: &Fault, nodes: &[u32], until: u64) {
         if nodes.len() == self.nodes.len() {
             self.mark("all-nodes-lost-power");
@@ -222,7 +223,8 @@ impl<W: Workload> Cluster<W> {
                 self.crash(node, Crash::Power);
                 continue;
             }
-            // Term and vote are in one file and entries in another: what lies between is worth waiting for.
+            // Term and vote are in one file and entries in another, so the window between the two writes is worth
+            // waiting for.
             let wait = match at_a_vote {
                 true => WAIT_FOR_VOTE_NS,
                 false => WAIT_FOR_OPERATION_NS,
@@ -236,7 +238,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// A power cut that waited for an operation waits no longer.
+    /// Executes a power cut that was still waiting for a disk operation.
     pub(super) fn power_goes(&mut self, node: u32) {
         let machine = &self.nodes[node as usize];
         if machine.cut_at_vote.is_some() || machine.disk.awaits_cut() {
@@ -244,10 +246,10 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Power comes back and, perhaps, fails once more while the node recovers.
+    /// Restores power, and sometimes cuts it again during recovery.
     fn power_returns(&mut self, fault: u32, nodes: Vec<u32>) {
         let seed = self.setup.plan.chance();
-        // Beside the cuts, which are entities of this domain by their numbers.
+        // Use entities distinct from those of the cuts, which are identified by their fault ids.
         let mut draws = Draws::new(seed, Domain::Instant, (1 << 32) | u64::from(fault));
         let again = draws.chance(0.3);
         for node in nodes {
@@ -267,7 +269,7 @@ impl<W: Workload> Cluster<W> {
         nodes.iter().any(|node| self.nodes[*node as usize].is_up())
     }
 
-    /// How many packets faults of the network have stopped so far.
+    /// Returns the number of packets that network faults have stopped so far.
     fn stopped_packets(&self) -> u64 {
         let counts = self.links.counts();
         counts.blocked + counts.held + counts.lost
@@ -287,7 +289,7 @@ impl<W: Workload> Cluster<W> {
                     self.bring_up(node);
                 }
             }
-            // A paused process goes on by itself: its events were put off until then.
+            // A paused process resumes on its own: its events were deferred until now.
             Strike::Pause(nodes) => {
                 for node in nodes {
                     let node = &mut self.nodes[node as usize];
@@ -316,7 +318,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// A fault of the network counts when something was sent into it.
+    /// Counts a network fault if it affected any packet.
     fn count_stopped(&mut self, place: usize, struck: &Struck) {
         let is_network = matches!(struck.strike, Strike::Network(_));
         if is_network && self.stopped_packets() > struck.stopped {
@@ -324,7 +326,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// The run ends: what still lasts is counted, and what links and disks did.
+    /// Counts the faults still active at the end of the run, and the effects on links and disks.
     pub(super) fn count_damage(&mut self) {
         for place in 0..self.strikes.len() {
             if let Some(struck) = self.strikes[place].take() {
@@ -353,7 +355,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// A disk is as slow as the worst of the faults that are on it.
+    /// Sets a disk's slowdown to the largest factor among its active faults.
     fn slow_down(&mut self, node: u32) {
         let lasting = self.strikes.iter().flatten().map(|struck| &struck.strike);
         let factors = lasting.filter_map(|strike| match strike {
@@ -364,7 +366,7 @@ impl<W: Workload> Cluster<W> {
         self.set_slowness(node, factor);
     }
 
-    /// A clock runs as the last fault that is on it has it, or as it usually does.
+    /// Sets a clock's drift to that of its last active fault, or to its default.
     fn adjust_clock(&mut self, node: u32) {
         let lasting = self.strikes.iter().flatten().map(|struck| &struck.strike);
         let mut drifts = lasting.filter_map(|strike| match strike {
@@ -376,7 +378,7 @@ impl<W: Workload> Cluster<W> {
         self.set_drift(node, drift_ppm);
     }
 
-    /// A node was elected: whoever lies in wait for that strikes soon.
+    /// Schedules the kill of a newly elected leader for each active ambush.
     pub(super) fn elected(&mut self, node: u32) {
         let incarnation = self.nodes[node as usize].incarnation;
         for struck in self.strikes.iter().flatten() {
@@ -429,7 +431,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// The safety phase is over: every fault has ended, and what is down comes back, the plan's outcasts excepted.
+    /// Ends the safety phase: all faults end and all nodes are restarted, except for the plan's outcasts.
     pub(super) fn heal(&mut self) {
         self.links.calm();
         let now = self.now;
@@ -447,8 +449,8 @@ impl<W: Workload> Cluster<W> {
         self.healed();
     }
 
-    /// One of the outcasts stays unwell. Where nothing keeps a node that is half connected from disturbing the others,
-    /// it is cut off instead: such a cluster need not settle.
+    /// Applies an outcast's permanent fault. Without pre-vote and check-quorum, a partially connected node can disrupt
+    /// the cluster indefinitely, so it is fully partitioned instead.
     fn cast_out(&mut self, outcast: &Outcast) {
         let node = outcast.node;
         let raft = &self.setup.settings.raft;
@@ -474,7 +476,7 @@ impl<W: Workload> Cluster<W> {
         self.links.disturb(OUTCASTS + node, disturbance);
     }
 
-    /// Whether the plan has this node down for good.
+    /// Returns whether the plan keeps this node down permanently.
     pub(super) fn is_given_up(&self, node: u32) -> bool {
         let mut outcasts = self.setup.plan.outcasts.iter();
         let is_down = outcasts.any(|o| o.node == node && o.kind == Affliction::Down);
@@ -500,15 +502,15 @@ impl<W: Workload> Cluster<W> {
     }
 }
 
-/// What a fault of the plan does while it lasts.
+/// The state of an active fault.
 #[derive(Clone, Debug)]
 pub(super) struct Struck {
     pub strike: Strike,
-    /// How many packets had been stopped when it began.
+    /// The number of stopped packets when the fault began.
     stopped: u64,
 }
 
-/// How a process ends.
+/// The way in which a process ends.
 #[derive(Clone, Copy)]
 pub(super) enum Crash {
     Kill,

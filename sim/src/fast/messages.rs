@@ -12,7 +12,7 @@ use crate::check::Violation;
 use holdfast_record::TimelineEvent;
 use holdfast_replica::{Consistency, Message, RequestId};
 
-/// Messages after which a run is taken to have lost itself: ordinary ones have half a million at most.
+/// Message count at which a run is considered livelocked. Normal runs have at most half a million.
 const MOST_MESSAGES: u64 = 5_000_000;
 
 impl<W: Workload> Cluster<W> {
@@ -43,9 +43,9 @@ impl<W: Workload> Cluster<W> {
                 label: words::message(&body),
             });
         });
-        // Clients talk over connections, which lose nothing but themselves and repeat nothing.
+        // Clients use connections, which can break but never duplicate messages.
         let connected = !matches!(body, ParcelBody::Peer(_));
-        // When the faults have ended none of them goes on by what it had sent on its way.
+        // No duplicate is delivered after the faults have ended.
         if let [_, second] = arrivals
             && !connected
             && *second < self.setup.plan.horizon_ns
@@ -87,7 +87,7 @@ impl<W: Workload> Cluster<W> {
                     self.drain(to);
                     if self.counts.messages == MOST_MESSAGES {
                         let message = format!(
-                            "{MOST_MESSAGES} messages: nodes answer each other without end"
+                            "{MOST_MESSAGES} messages: the nodes are in an endless message loop"
                         );
                         self.violate(Violation::new("busy-loop", message));
                     }
@@ -152,7 +152,7 @@ impl<W: Workload> Cluster<W> {
         self.drain(to);
     }
 
-    /// A node answers the client behind `request`.
+    /// Sends a node's response to the client that made `request`.
     pub(super) fn answer(
         &mut self,
         node: u32,
@@ -173,7 +173,8 @@ impl<W: Workload> Cluster<W> {
         let applied = running.replica.state().applied();
         if matches!(outcome, Ok(None)) && applied < floor {
             let message = format!(
-                "{call} is answered from the state after entry {applied}; when it was asked, {floor} were committed"
+                "stale read: {call} was served from the state after entry {applied}, but {floor} entries were \
+                 committed when it was received"
             );
             return self.violate(Violation::new("read-recency", message).at(node));
         }
@@ -201,7 +202,7 @@ impl<W: Workload> Cluster<W> {
     }
 }
 
-/// A few words of a message that identify it, for the trace.
+/// Hashes the identifying fields of a message for the trace.
 fn digest(message: &Message) -> u64 {
     use holdfast_raft::Body;
     let mix = |a: u64, b: u64| a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b;

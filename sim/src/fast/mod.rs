@@ -1,7 +1,7 @@
-//! The fast lane: replicas and their clients as one value, stepped by an event heap.
+//! The fast lane: replicas and their clients as a single value, driven by an event heap.
 //!
-//! Nothing here runs by itself: no tasks, no futures, no threads. A [`Cluster`] holds every node's disk, clock and
-//! process and every message under way, and `Clone` copies all of it, so that a run can be kept, branched and rewound.
+//! There are no tasks, futures or threads. A [`Cluster`] holds every node's disk, clock and process and every message
+//! in flight. `Clone` copies all of it, so a run can be saved, branched and rewound.
 
 mod calls;
 mod client;

@@ -25,7 +25,7 @@ use std::{
     path::Path,
 };
 
-/// Takes a file, or all files of a directory, from a disk.
+/// Removes a file, or all files in a directory, from a disk.
 pub(super) fn take_from(disk: &mut SimDisk, loss: Loss) {
     let path = Path::new(match loss {
         Loss::Everything => return disk.replace(),
@@ -35,47 +35,47 @@ pub(super) fn take_from(disk: &mut SimDisk, loss: Loss) {
     let names = disk.list(path).unwrap_or_default();
     let inside = names.iter().map(|name| path.join(name));
     for file in inside.chain([path.to_path_buf()]) {
-        // Of a directory only what is in it goes.
+        // The directory itself stays; only its contents are removed.
         let _ = disk.remove(&file);
     }
 }
 
-/// A machine: its disk and clock stay, processes come and go.
+/// A machine. Its disk and clock outlive its processes.
 #[derive(Clone)]
 pub(super) struct Node<W: Workload> {
     pub incarnation: u32,
     pub disk: SimDisk,
     pub clock: NodeClock,
-    /// A process that reads what its disk has kept; it takes part when it is done with that.
+    /// A process that is still recovering from disk. It joins the group when recovery completes.
     pub starting: Option<Box<Starting<W>>>,
     pub running: Option<Running<W>>,
-    /// Until then the process is stopped: nothing reaches it.
+    /// The time until which the process is paused and receives no events.
     pub paused_until: u64,
-    /// The time at which the monotonic clock stands still, if a planted bug has stopped it.
+    /// The reading at which the monotonic clock is frozen, if a planted bug has stopped it.
     pub clock_stopped: Option<Moment>,
-    /// By how much its device is slower than usual.
+    /// The slowdown factor of its disk.
     pub slowness: u64,
-    /// After how many operations power fails in the next batch that has a term or a vote in it.
+    /// The number of operations after which power fails in the next batch that contains a term or a vote.
     pub cut_at_vote: Option<u64>,
     /// Failed disk operations that have stopped a process.
     pub errors_seen: u64,
-    /// Every term and vote that its replica wanted to be durable, and what was at last.
+    /// Every term and vote that its replica tried to persist, and the last one that became durable.
     pub votes: BTreeSet<(Term, Option<NodeId>)>,
     pub durable: HardState,
-    /// Up to here the log is on the platter, by what the store said, and nothing has replaced it since.
+    /// The index up to which the store has reported the log as durable, excluding entries overwritten since.
     pub promised: Index,
-    /// The newest snapshot that its replica knew of.
+    /// The index of the newest snapshot known to its replica.
     pub snapshot: Index,
-    /// What is taken from the disk before the next start: a process must refuse to go on with the rest.
+    /// Files to remove before the next start. The process must then refuse to start.
     pub missing: Option<Loss>,
 }
 
-/// A process that recovers: what it will begin with.
+/// A recovering process and its initial state.
 #[derive(Clone)]
 pub(super) struct Starting<W: Workload> {
     pub store: Store<W::Machine>,
     pub recovered: Recovered<W::Machine>,
-    /// The reading: the one batch of its device.
+    /// The recovery reads, modelled as a single device batch.
     pub device: Device,
 }
 
@@ -85,32 +85,32 @@ pub(super) struct Running<W: Workload> {
     pub replica: Replica<W::Machine>,
     pub store: Store<W::Machine>,
     pub queue: VecDeque<StoreCommand<W::Machine>>,
-    /// What its device is doing.
+    /// The state of its storage device.
     pub device: Device,
-    /// The client, attempt and call behind each request that waits.
+    /// The client, attempt and call of each pending request.
     pub waiting: BTreeMap<u64, Waiting<W::Call>>,
-    /// The term in which it led when it was last looked at, and its commit index then.
+    /// Its term and commit index at the last check, if it was leader then.
     led: Option<(Term, Index)>,
-    /// Entries up to here have been held against those of other nodes.
+    /// The index up to which entries have been compared with those of other nodes.
     checked: u64,
-    /// The timer event that counts, and its time; others are stale.
+    /// The generation and time of the current timer event. All others are stale.
     timer: (u32, u64),
-    /// The replica's deadline for which that was set.
+    /// The replica deadline for which that timer was set.
     deadline: u64,
-    /// Whether it campaigns because a leader asked it to.
+    /// Whether it is campaigning because of a leadership transfer.
     is_ordered: bool,
 }
 
-/// The device of a process, one batch after the other.
+/// The storage device of a process, which handles one batch at a time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Device {
-    /// Whether a batch is under way.
+    /// Whether a batch is in flight.
     pub is_busy: bool,
-    /// How many there were.
+    /// The number of batches so far.
     pub batches: u64,
-    /// When this one will be done.
+    /// The completion time of the current batch.
     pub due: u64,
-    /// The event that says so; others are stale.
+    /// The generation of the current completion event. All others are stale.
     pub generation: u32,
 }
 
@@ -139,7 +139,7 @@ pub(super) struct Waiting<C> {
     pub client: u32,
     pub attempt: u64,
     pub call: C,
-    /// What a linearizable read has to see: everything that was committed when it was asked.
+    /// The minimum index that a linearizable read must observe: the commit index when it was received.
     pub floor: Index,
 }
 
@@ -164,14 +164,14 @@ impl<W: Workload> Node<W> {
         }
     }
 
-    /// Whether it has no stored term.
+    /// Returns whether the node has no stored term.
     pub fn is_blank(&self) -> bool {
         self.durable.term == 0
     }
 
-    /// The disk is gone, or will have lost something when the next process starts, and with it all that was promised.
+    /// Loses the disk now, or some of its files at the next start, and resets the expected durable state.
     pub fn lose(&mut self, loss: Loss) {
-        // Before there was a term there is nothing to miss.
+        // Without a stored term, missing files cannot be detected.
         self.missing = Some(loss).filter(|loss| *loss != Loss::Everything && !self.is_blank());
         if self.missing.is_none() {
             self.disk.replace();
@@ -182,12 +182,12 @@ impl<W: Workload> Node<W> {
         self.snapshot = 0;
     }
 
-    /// Whether there is a process, recovering or running.
+    /// Returns whether a process exists, recovering or running.
     pub fn is_up(&self) -> bool {
         self.running.is_some() || self.starting.is_some()
     }
 
-    /// Whether an operation has failed that no process has ended over.
+    /// Returns whether a disk operation has failed without stopping a process.
     pub fn has_new_errors(&self) -> bool {
         self.disk.counts().errors > self.errors_seen
     }
@@ -219,7 +219,7 @@ impl<W: Workload> Cluster<W> {
         self.drain(node);
     }
 
-    /// Carries out what the replica wants, then looks at what it has become.
+    /// Processes the replica's outputs, then checks its state.
     pub(super) fn drain(&mut self, node: u32) {
         while let Some(running) = &mut self.nodes[node as usize].running {
             let Some(output) = running.replica.poll_output() else {
@@ -256,7 +256,7 @@ impl<W: Workload> Cluster<W> {
                 | Output::InstallOnDisk { .. }
                 | Output::TakeWholeSnapshot { .. }
                 | Output::DropWholeSnapshot => {
-                    // No node of this lane has a machine on the disk.
+                    // No node in this lane has an on-disk state machine.
                 }
                 Output::Event(event) => self.event(node, event),
             }
@@ -266,7 +266,7 @@ impl<W: Workload> Cluster<W> {
         self.arm(node);
     }
 
-    /// Checks what a replica wants to store, and queues it for its disk.
+    /// Checks a replica's storage command and queues it for the disk.
     fn queue_for_disk(&mut self, node: u32, command: StoreCommand<W::Machine>) {
         if let StoreCommand::Persist { entries, .. } = &command {
             self.check(self.check_readable(node, entries));
@@ -296,7 +296,7 @@ impl<W: Workload> Cluster<W> {
         self.check(checked);
     }
 
-    /// Holds an acknowledgement that `node` sends against the log of the leader that it is for, while both are in its
+    /// Checks an acknowledgement sent by `node` against the receiving leader's log, if both are still in the message's
     /// term.
     fn check_acknowledgement(
         &self,
@@ -360,11 +360,11 @@ impl<W: Workload> Cluster<W> {
             }
             Event::GroupChanged => self.mark("group-changed"),
             Event::Newcomer { .. } => self.mark("newcomer-met"),
-            // The leader rests last.
+            // The leader quiesces last.
             Event::Rests if self.leader() == Some(node) => self.mark("all-rested"),
             Event::Contradiction { index } => {
                 let message =
-                    format!("entry {index} was committed here, and the leader has another one");
+                    format!("entry {index} was committed on this node, but the leader has a different entry");
                 self.violate(Violation::new("committed-entries", message).at(node));
             }
             Event::SnapshotWanted
@@ -445,7 +445,8 @@ impl<W: Workload> Cluster<W> {
         self.trace.record(now, node, 7, index, term);
     }
 
-    /// The next command is not before the last one, so all replicas must agree when that was.
+    /// Checks that replicas agree on the time of the last command, which is the lower bound for the next command's
+    /// time.
     fn check_time(&self, node: u32) -> Result<(), Violation> {
         let running = self.nodes[node as usize].running.as_ref();
         let state = running.expect("a running node").replica.state();
@@ -454,13 +455,13 @@ impl<W: Workload> Cluster<W> {
             return Ok(());
         }
         let message = format!(
-            "after entry {} the last command was at {found}, the log says at {expected}",
+            "after entry {} the time of the last command is {found}, but the log gives {expected}",
             state.applied()
         );
         Err(Violation::new("equal-state", message).at(node))
     }
 
-    /// What must hold after every step.
+    /// Checks the invariants that must hold after every step.
     fn observe(&mut self, node: u32) {
         let Some(running) = &self.nodes[node as usize].running else {
             return;
@@ -486,7 +487,7 @@ impl<W: Workload> Cluster<W> {
         self.check(checked);
     }
 
-    /// The clock's rate has changed: the timer is set anew.
+    /// Resets the timer after a change of the clock rate.
     pub(super) fn rearm(&mut self, node: u32) {
         if let Some(running) = &mut self.nodes[node as usize].running {
             running.timer.1 = u64::MAX;
@@ -495,7 +496,7 @@ impl<W: Workload> Cluster<W> {
         self.arm(node);
     }
 
-    /// Sets the timer. One that fires too early costs a look; a new event for every heartbeat would cost more.
+    /// Sets the timer. An early wake-up is cheaper than scheduling a new event for every heartbeat.
     fn arm(&mut self, node: u32) {
         let now = self.now;
         let machine = &mut self.nodes[node as usize];
@@ -505,7 +506,7 @@ impl<W: Workload> Cluster<W> {
         let Some(deadline) = running.replica.timeout() else {
             return;
         };
-        // What is due no earlier than the timer that is set can wait for it.
+        // The existing timer covers any deadline that is not earlier.
         if deadline >= running.deadline {
             return;
         }
@@ -522,7 +523,7 @@ impl<W: Workload> Cluster<W> {
     }
 }
 
-/// A word that stands for all that these entries hold.
+/// Hashes the contents of these entries.
 fn contents(entries: &[Entry]) -> u64 {
     entries.iter().fold(0, |sum, entry| {
         content_hash(&(sum, entry.term, bytes_hash(&entry.payload)))

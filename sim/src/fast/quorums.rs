@@ -1,4 +1,5 @@
-//! Checks across all nodes that Raft's quorums are real. They see a gap before a rare order of faults loses data through it.
+//! Cluster-wide checks of Raft's quorum invariants. They detect a violation before a rare sequence of faults turns it
+//! into data loss.
 
 use super::{cluster::Cluster, workload::Workload};
 use crate::check::Violation;
@@ -8,7 +9,7 @@ use holdfast_raft::{
 };
 
 impl<W: Workload> Cluster<W> {
-    /// The running replicas, each with its monotonic time.
+    /// Returns the running replicas, each with its monotonic time.
     fn replicas(&self) -> impl Iterator<Item = (&Raft, u64)> + Clone {
         self.nodes.iter().filter_map(|node| {
             let raft = node.running.as_ref()?.replica.raft();
@@ -16,7 +17,8 @@ impl<W: Workload> Cluster<W> {
         })
     }
 
-    /// The replicas of which `holds` is true, if they are a majority. Never in a run whose members change.
+    /// Returns the replicas that satisfy `holds`, if they form a majority. Always `None` in a run with membership
+    /// changes.
     fn majority(&self, holds: impl Fn(&Raft, u64) -> bool + Clone) -> Option<Vec<NodeId>> {
         let those = self.replicas().filter(move |(raft, now)| holds(raft, *now));
         let is_majority =
@@ -24,7 +26,7 @@ impl<W: Workload> Cluster<W> {
         is_majority.then(|| those.map(|(raft, _)| raft.id()).collect())
     }
 
-    /// A new leader has the votes of a quorum in its own term, and no earlier leader still holds a lease.
+    /// Checks that a new leader has a quorum of votes in its term, and that no earlier leader still holds a lease.
     pub(super) fn check_election(&self, node: u32, term: u64) -> Result<(), Violation> {
         let id = u64::from(node) + 1;
         let voted = |voter| Some(voter == id || self.votes.contains(&(term, id, voter)));
@@ -33,12 +35,12 @@ impl<W: Workload> Cluster<W> {
                 && joint_vote_result(raft.configuration().halves(), voted) != VoteResult::Won
             {
                 let message =
-                    format!("node {id} leads in term {term}, in which no quorum voted for it");
+                    format!("node {id} is leader in term {term} without a quorum of votes");
                 return Err(Violation::new("elected-by-quorum", message).at(node));
             }
             if raft.term() < term && raft.holds_lease(now) {
                 let message = format!(
-                    "node {id} is elected while node {} holds a lease",
+                    "node {id} was elected while node {} holds a lease",
                     raft.id()
                 );
                 return Err(Violation::new("lease", message).at(node));
@@ -47,7 +49,7 @@ impl<W: Workload> Cluster<W> {
         Ok(())
     }
 
-    /// While a leader reads by its lease, no majority is free to elect another one.
+    /// Checks that no majority can elect another leader while this one serves lease reads.
     pub(super) fn check_lease(&self, node: u32) -> Result<(), Violation> {
         let id = u64::from(node) + 1;
         let Some(free) =
@@ -56,12 +58,12 @@ impl<W: Workload> Cluster<W> {
             return Ok(());
         };
         let message = format!(
-            "node {id} reads by its lease while the nodes {free:?} are free to elect another"
+            "node {id} serves a lease read while nodes {free:?} are free to elect another leader"
         );
         Err(Violation::new("lease", message).at(node))
     }
 
-    /// No majority may vote and lacks a committed entry.
+    /// Checks that no majority of nodes that may vote lacks a committed entry.
     pub(super) fn check_voters(&self) -> Result<(), Violation> {
         let committed = (self.reference.applied_term(), self.reference.applied());
         let votes_without = |raft: &Raft, _| {
@@ -73,7 +75,7 @@ impl<W: Workload> Cluster<W> {
             return Ok(());
         };
         let message = format!(
-            "the nodes {voters:?} can elect a leader, and all lack the committed entry {}",
+            "nodes {voters:?} can elect a leader, but all lack committed entry {}",
             committed.1
         );
         Err(Violation::new("committed-in-every-quorum", message))

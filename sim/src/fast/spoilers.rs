@@ -1,4 +1,4 @@
-//! Faults that read Raft's messages, to strike at moments that chance rarely hits.
+//! Faults that inspect Raft messages, to hit timing windows that random faults rarely do.
 
 use super::{
     cluster::{Cluster, Event},
@@ -12,7 +12,7 @@ use holdfast_raft::{Body, Role};
 use holdfast_record::TimelineEvent;
 use holdfast_replica::Message;
 
-/// The number of the disturbance that cuts off node 0 as a candidate: above those of faults, below those of outcasts.
+/// The disturbance id that isolates candidate node 0: above the fault ids and below those of outcasts.
 const CANDIDATES: u32 = u32::MAX - 2 * MAX_NODES;
 
 /// The state of these faults. Times are simulated nanoseconds.
@@ -21,7 +21,7 @@ pub(super) struct Spoilers {
     news_held_until: u64,
     candidates_cut_until: u64,
     cut_ns: u64,
-    /// The candidates that are cut off now.
+    /// The candidates that are currently isolated.
     cut_off: Vec<u32>,
 }
 
@@ -36,13 +36,13 @@ impl Spoilers {
         }
     }
 
-    /// Whether any message may be spoiled at this time.
+    /// Returns whether any of these faults is active at this time.
     pub fn are_on(&self, now: u64) -> bool {
         now < self.news_held_until.max(self.candidates_cut_until)
     }
 }
 
-/// The fate of a message that has reached its node.
+/// The handling of a message that has reached its node.
 pub(super) enum Fate {
     Handled,
     Lost,
@@ -51,7 +51,7 @@ pub(super) enum Fate {
 
 impl<W: Workload> Cluster<W> {
     pub(super) fn spoil(&mut self, to: u32, message: &Message) -> Fate {
-        // Votes that were under way are lost, too.
+        // Votes already in flight are also lost.
         if self.spoilers.cut_off.contains(&to) {
             return Fate::Lost;
         }
@@ -97,7 +97,7 @@ impl<W: Workload> Cluster<W> {
                 until: Some(until),
                 lanes: vec![node],
                 fault: "cut_candidates".into(),
-                detail: format!("node {} gets its first vote, and is cut off", node + 1),
+                detail: format!("node {} is isolated after receiving its first vote", node + 1),
             });
         });
     }

@@ -1,18 +1,18 @@
-//! The state of a whole cluster: as one number for the search, and as a table for people.
+//! The state of a whole cluster: as a number for the guided search, and as a table for reports.
 
 use super::{cluster::Cluster, node::Node, workload::Workload};
 use holdfast_raft::{Raft, Role};
 use std::collections::BTreeMap;
 
-/// The bits of a state's number above those for running nodes.
+/// State bits above those used for running nodes.
 const DOWN: u32 = 1 << 24;
 const REGROUPING: u32 = 1 << 25;
-/// How many of a log's last terms the table shows.
+/// The number of most recent log terms shown in the table.
 const TERMS: usize = 4;
 
 impl<W: Workload> Cluster<W> {
-    /// The states that the cluster was in, each with the first time. A state says which kinds of node there are: by role, by
-    /// whether their term is the newest, and by how their log relates to the committed one.
+    /// Returns the cluster states visited, each with the time it was first reached. A state is the set of node kinds
+    /// present, classified by role, by whether the term is the newest, and by how the log relates to the committed log.
     pub fn states(&self) -> &BTreeMap<u32, u64> {
         &self.states
     }
@@ -31,7 +31,7 @@ impl<W: Workload> Cluster<W> {
         self.states.entry(state).or_insert(self.now);
     }
 
-    /// The kind of a running node, below 24.
+    /// Classifies a running node as a number below 24.
     fn kind(&self, raft: &Raft, newest_term: u64) -> u32 {
         let role = match raft.role() {
             Role::Follower => 0,
@@ -48,7 +48,7 @@ impl<W: Workload> Cluster<W> {
         role * 8 + log * 2 + u32::from(raft.term() < newest_term)
     }
 
-    /// All nodes side by side. The first row has the headings.
+    /// Returns a table of all nodes. The first row holds the headings.
     pub(super) fn side_by_side(&self) -> Vec<Vec<String>> {
         let headings = [
             "node",
@@ -59,7 +59,7 @@ impl<W: Workload> Cluster<W> {
             "applied",
             "log",
             "members",
-            "on its disk",
+            "durable state",
         ];
         let mut rows = vec![headings.map(String::from).to_vec()];
         rows.extend(
@@ -90,18 +90,18 @@ fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
     );
     let (term, voted) = (node.durable.term, vote(node.durable.vote));
     row.push(format!(
-        "term {term}, vote for {voted}, log to {}",
+        "term {term}, voted for {voted}, log up to {}",
         node.promised
     ));
     row
 }
 
-/// The end of a log, term by term: `1..7 of term 1, 8..9 of term 3`.
+/// Formats the tail of a log by term: `1..7 of term 1, 8..9 of term 3`.
 fn log(raft: &Raft) -> String {
     let entries: Vec<_> = raft.entries(0, raft.last_index()).collect();
     let terms = entries.chunk_by(|a, b| a.term == b.term);
     let mut parts = Vec::from_iter(
-        (raft.first_index() > 1).then(|| format!("snapshot to {}", raft.first_index() - 1)),
+        (raft.first_index() > 1).then(|| format!("snapshot up to {}", raft.first_index() - 1)),
     );
     parts.extend(terms.map(|of| {
         format!(

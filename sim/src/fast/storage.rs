@@ -1,4 +1,4 @@
-//! How processes begin and end, and what happens between them and their disks.
+//! Starts and stops processes, and performs their disk I/O.
 
 use super::{
     cluster::{Cluster, Event},
@@ -17,22 +17,23 @@ use holdfast_host::Disk;
 use holdfast_replica::{Mutant, Replica, Store, StoreCommand, StoreError, StoreOptions};
 use std::path::Path;
 
-/// Where a replica keeps its files on its machine's disk.
+/// The replica's data directory on its machine's disk.
 const DIRECTORY: &str = "/data";
 pub(super) const LOG: &str = "/data/log";
-/// Its term and vote.
+/// The file that holds the term and vote.
 pub(super) const HARD_STATE: &str = "/data/hard-state";
-/// After a sync nothing of these may be at risk.
+/// Paths that must be fully durable after a sync.
 const SYNCED: [&str; 2] = [LOG, HARD_STATE];
 
-/// After how long a process that stopped by itself is started again, nanoseconds.
+/// The delay in nanoseconds before a process that exited on its own is restarted.
 pub(super) const RESTART_NS: u64 = 500_000_000;
 
-/// Set in the entities of [`Domain::DiskTime`] that stand for a process; disks are entities by their node's number.
+/// The bit that marks an entity of [`Domain::DiskTime`] as a process. Disk entities are plain node numbers.
 const PROCESS: u64 = 1 << 63;
 
 impl<W: Workload> Cluster<W> {
-    /// Starts a process on a machine that has none: it recovers, and takes part when its device has read everything.
+    /// Starts a process on a machine that has none. It recovers, and joins the group once its device has finished
+    /// reading.
     pub(super) fn start_node(&mut self, node: u32) {
         let now = self.now;
         let mut settings = self.setup.settings.clone();
@@ -69,15 +70,15 @@ impl<W: Workload> Cluster<W> {
             machine.disk.replace();
             machine.errors_seen = machine.disk.counts().errors;
             if opened.is_ok() && is_undisturbed {
-                let message = "a replica starts though files of its log, or its vote, are missing";
+                let message = "a replica started although its log files or its vote are missing";
                 return self.violate(Violation::new("recovery", message).at(node));
             }
-            // Whoever looks after the node reads why it does not start, and gives it an empty disk.
+            // The operator sees why the node does not start, and gives it an empty disk.
             return self.heap.push(now + RESTART_NS, Event::Restart { node });
         }
         let (store, recovered) = match opened {
             Err(error) if !machine.disk.power_failed() && !machine.has_new_errors() => {
-                let message = format!("a replica cannot start after a crash: {error}");
+                let message = format!("a replica failed to start after a crash: {error}");
                 return self.violate(Violation::new("recovery", message).at(node));
             }
             other => match self.stored(node, other) {
@@ -91,7 +92,7 @@ impl<W: Workload> Cluster<W> {
         let last = recovered.entries.last().map_or(snapshot, |e| e.index);
         let checked = recovered_vote(id, recovered.hard_state, machine.durable, &machine.votes)
             .and_then(|()| match snapshot > machine.snapshot {
-                // It took the place of a log that did not fit it.
+                // The snapshot replaced a log that conflicted with it.
                 true => Ok(()),
                 false => recovered_log(id, last, machine.promised),
             });
@@ -132,7 +133,7 @@ impl<W: Workload> Cluster<W> {
         self.note_state(node, "recovering", 0);
     }
 
-    /// A process has recovered.
+    /// Starts the replica of a process that has finished recovery.
     pub(super) fn started(&mut self, node: u32, incarnation: u32, generation: u32) {
         let now = self.now;
         let seed = self.setup.plan.chance();
@@ -164,7 +165,7 @@ impl<W: Workload> Cluster<W> {
         let mut replica = Replica::new(settings, recovered, origin, rng, mono)
             .expect("the scenario's settings are valid");
         if self.setup.plan.has_newcomers() && !is_old {
-            // What it was told by the others, or would be if they were there.
+            // The information that the other nodes would provide if they were reachable.
             let has_begun = self.setup.plan.spares > 0 && self.reference.applied() > 0;
             let own = u64::from(node) + 1;
             let others = (1..=u64::from(self.setup.plan.nodes)).filter(|id| *id != own);
@@ -185,14 +186,14 @@ impl<W: Workload> Cluster<W> {
         self.drain(node);
     }
 
-    /// Starts a process where there should be one and is none.
+    /// Starts a process on the node, unless it has one or is permanently down.
     pub(super) fn bring_up(&mut self, node: u32) {
         if !self.nodes[node as usize].is_up() && !self.is_given_up(node) {
             self.start_node(node);
         }
     }
 
-    /// Ends the process; what becomes of unsynced bytes is the caller's matter.
+    /// Ends the process. The caller decides what happens to unsynced data.
     pub(super) fn stop_node(&mut self, node: u32) {
         let now = self.now;
         let machine = &mut self.nodes[node as usize];
@@ -205,7 +206,7 @@ impl<W: Workload> Cluster<W> {
         self.note_state(node, "down", 0);
     }
 
-    /// Gives the device its next batch.
+    /// Submits the next batch to the device.
     pub(super) fn pump(&mut self, node: u32) {
         let now = self.now;
         let machine = &mut self.nodes[node as usize];
@@ -235,7 +236,7 @@ impl<W: Workload> Cluster<W> {
                 entries, install, ..
             } = &command
             {
-                // What is replaced need not be found again, even if the replacing is never finished.
+                // Overwritten entries need not survive a crash, even if the overwrite never completes.
                 let install = install.as_ref().map(|meta| meta.index);
                 let first = entries.first().map(|entry| entry.index - 1);
                 let kept = install.into_iter().chain(first).min();
@@ -275,7 +276,7 @@ impl<W: Workload> Cluster<W> {
         );
     }
 
-    /// The device has finished a batch: everything written before is on the platter.
+    /// Completes a device batch: all earlier writes are now durable.
     pub(super) fn synced(&mut self, node: u32, incarnation: u32, generation: u32) {
         let now = self.now;
         let machine = &mut self.nodes[node as usize];
@@ -287,7 +288,7 @@ impl<W: Workload> Cluster<W> {
         }
         running.device.is_busy = false;
         let synced = running.store.sync(&mut machine.disk);
-        // The batch's time has passed already.
+        // The batch's time has already been accounted for.
         machine.disk.take_elapsed();
         let Some(done) = self.stored(node, synced) else {
             return;
@@ -307,13 +308,13 @@ impl<W: Workload> Cluster<W> {
             running.replica.handle_stored(mono, done);
         }
         if let Some(file) = loose {
-            let message = format!("`{file}` is not on the platter after a sync that succeeded");
+            let message = format!("`{file}` is not durable after a successful sync");
             self.violate(Violation::new("platter", message).at(node));
         }
         self.drain(node);
     }
 
-    /// What came of an operation of the store. `None`: the process has ended over it, by a power cut or a failed sync.
+    /// Handles the result of a store operation. Returns `None` if a power cut or a failed sync ended the process.
     fn stored<T>(&mut self, node: u32, result: Result<T, StoreError>) -> Option<T> {
         let machine = &mut self.nodes[node as usize];
         if machine.disk.power_failed() {
@@ -326,7 +327,7 @@ impl<W: Workload> Cluster<W> {
             Ok(value) if !failed => Some(value),
             Ok(_) => {
                 machine.errors_seen = machine.disk.counts().errors;
-                let message = "the device reported an error, and the store says that all is well";
+                let message = "the device reported an error, but the store returned success";
                 self.violate(Violation::new("error-swallowed", message).at(node));
                 None
             }
@@ -335,15 +336,15 @@ impl<W: Workload> Cluster<W> {
                 None
             }
             Err(error) => {
-                let message = format!("storage failed without a fault: {error}");
+                let message = format!("storage failed without an injected fault: {error}");
                 self.violate(Violation::new("storage", message).at(node));
                 None
             }
         }
     }
 
-    /// A replica that cannot write stops: what a failed sync has left behind is anybody's guess. It is started again
-    /// after a while, as a supervisor would.
+    /// Stops a replica that cannot write, since the state after a failed sync is undefined. It is restarted after a
+    /// delay, as a supervisor would do.
     fn storage_failed(&mut self, node: u32) {
         let machine = &mut self.nodes[node as usize];
         machine.errors_seen = machine.disk.counts().errors;
@@ -354,7 +355,7 @@ impl<W: Workload> Cluster<W> {
         self.heap.push(at, Event::Restart { node });
     }
 
-    /// From now on a device is this much slower than usual, also with what it has begun.
+    /// Sets a device's slowdown factor, which also applies to the batch in flight.
     pub(super) fn set_slowness(&mut self, node: u32, factor: u64) {
         let now = self.now;
         let machine = &mut self.nodes[node as usize];

@@ -1,7 +1,7 @@
-//! Rolling upgrades: members that run the program of version 1 are started again with today's, one after the other.
+//! Rolling upgrades: members that run version 1 are restarted with the current version, one at a time.
 //!
-//! The old program is today's without what it did not know: it tells nobody that it supports changes of the group, does
-//! not ask before it takes part, and ignores commands that change the group.
+//! Version 1 is modelled as the current version without the later features: it does not advertise support for
+//! membership changes, does not query its peers before joining, and ignores membership commands.
 
 use super::{
     cluster::{Cluster, Event},
@@ -14,7 +14,7 @@ use holdfast_raft::Entry;
 use holdfast_replica::{Envelope, GroupCommand, Message, Target};
 
 impl<W: Workload> Cluster<W> {
-    /// Whether this node's process runs the program of version 1. Whatever starts it again starts today's.
+    /// Returns whether this node's process runs version 1. Any restart starts the current version.
     pub(super) fn is_old(&self, node: u32) -> bool {
         let plan = &self.setup.plan;
         let founders = plan.nodes - plan.spares;
@@ -34,7 +34,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// A node that still runs the old program is stopped, and soon started with the new one.
+    /// Stops a node that still runs version 1, and restarts it with the current version shortly after.
     pub(super) fn upgrade(&mut self, node: u32) {
         if !self.is_old(node) {
             return;
@@ -46,7 +46,8 @@ impl<W: Workload> Cluster<W> {
         self.note(node, || Some("is upgraded from version 1".into()));
     }
 
-    /// Two nodes have met: those that run today's program know of each other that they support changes of the group.
+    /// Records a handshake between two nodes. If both run the current version, the receiver learns that the sender
+    /// supports membership changes.
     pub(super) fn meet(&mut self, from: u32, to: u32) {
         if !self.setup.plan.upgrade || self.is_old(from) || self.is_old(to) {
             return;
@@ -56,13 +57,12 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Whether the receiver runs a program that would not understand this message. It is not sent, then.
+    /// Returns whether the receiver's version would not understand this message. Such messages are not sent.
     pub(super) fn is_beyond(&self, to: u32, message: &Message) -> bool {
         message.is_about_group() && self.is_old(to)
     }
 
-    /// A group may change from the command on which says that all its members support it. An old program would ignore
-    /// that.
+    /// Checks that no version 1 node stores the command that enables membership changes, since it would ignore them.
     pub(super) fn check_readable(&self, node: u32, entries: &[Entry]) -> Result<(), Violation> {
         let tells_able = |entry: &Entry| {
             let envelope = Envelope::decode(&entry.payload);
@@ -74,7 +74,7 @@ impl<W: Workload> Cluster<W> {
         match self.is_old(node) && entries.iter().any(tells_able) {
             true => {
                 let message =
-                    "the group may change from now on, while a node of it still runs version 1";
+                    "membership changes were enabled while a member still runs version 1";
                 Err(Violation::new("upgrade", message).at(node))
             }
             false => Ok(()),

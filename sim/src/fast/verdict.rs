@@ -1,4 +1,4 @@
-//! The liveness phase: what the healthy core owes its clients when the faults have ended.
+//! The liveness phase: checks that the healthy nodes serve clients after the faults have ended.
 
 use super::{
     client::ClientState,
@@ -11,43 +11,43 @@ use crate::{
 };
 use holdfast_replica::{Consistency, GroupCommand};
 
-/// How many election timeouts after the last fault a call must find a leader.
+/// The number of election timeouts after the last fault by which a call must find a leader.
 const ELECTIONS: u64 = 5;
-/// How many calls are drawn at most to get one of the kind that a client still owes.
+/// Maximum number of draws to obtain a call of the kind that a client still has to make.
 const CLOSING_DRAWS: u32 = 100;
 
-/// The entity of [`Domain::Scenario`] that orders leadership to be handed over; clients are numbered from zero.
+/// The entity of [`Domain::Scenario`] that requests leadership transfers. Client entities are numbered from zero.
 const ADMINISTRATOR: u64 = 1 << 40;
-/// The one that wants other members.
+/// The entity that requests membership changes.
 const OPERATOR: u64 = 1 << 41;
-/// The mean time between two such wishes, nanoseconds.
+/// The mean interval between membership change requests, in nanoseconds.
 const REGROUP_EVERY_NS: u64 = 4_000_000_000;
 
 impl<W: Workload> Cluster<W> {
-    /// Whether this node is one of those that must be well in the end.
+    /// Returns whether this node must be healthy at the end of the run.
     pub(super) fn is_in_core(&self, node: u32) -> bool {
         self.setup.plan.outcasts.iter().all(|o| o.node != node)
     }
 
-    /// Whether it belongs to the group, by what is committed.
+    /// Returns whether the node is a member according to the committed configuration.
     fn is_member(&self, node: u32) -> bool {
         let members = self.reference.group().members();
         members.contains(&(u64::from(node) + 1))
     }
 
-    /// The faults have ended.
+    /// Notifies the workload that the faults have ended.
     pub(super) fn healed(&mut self) {
         self.workload.healed();
     }
 
-    /// When the system must have found its way back: calls from then on are owed an answer.
+    /// Returns the time by which the system must have recovered. Later calls must get a response.
     fn well_at(&self) -> u64 {
         let plan = &self.setup.plan;
         let settling = ELECTIONS * self.setup.settings.raft.election_timeout;
         plan.horizon_ns + settling.min(plan.liveness_ns / 3)
     }
 
-    /// A call was answered: perhaps one of those that each client needs.
+    /// Records whether a completed call is the write or the read that each client must complete after recovery.
     pub(super) fn note_served(&mut self, client: u32, operation: &Operation<W::Call, W::Answer>) {
         if operation.called < self.well_at() {
             return;
@@ -62,8 +62,8 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// The next call of a client that is about to stop: the write and the read that it still owes, then what its workload has to
-    /// know. It asks the healthy nodes in turn, since an outcast may be silent or know nothing new.
+    /// Returns the next call of a client that is about to stop: first its outstanding write and read, then the
+    /// workload's final calls. It contacts the healthy nodes in turn, since an outcast may be unresponsive or stale.
     pub(super) fn closing_call(&mut self, client: u32) -> Option<W::Call> {
         let (nodes, last) = (self.setup.plan.nodes, self.clients[client as usize].node);
         let mut turns = (1..=nodes).map(|step| (last + step) % nodes);
@@ -89,7 +89,8 @@ impl<W: Workload> Cluster<W> {
         Some(call)
     }
 
-    /// After the faults have stopped: in the core one leader and equal states, and every client got its answers.
+    /// Checks that after the faults have ended, the healthy nodes have one leader and equal states, and every client
+    /// got its responses.
     pub(super) fn check_liveness(&mut self) {
         let core: Vec<u32> = (0..self.nodes.len() as u32)
             .filter(|node| self.is_in_core(*node) && self.is_member(*node))
@@ -101,13 +102,13 @@ impl<W: Workload> Cluster<W> {
         if leaders != 1 {
             let voters = &self.reference.group().voters;
             let message =
-                format!("{leaders} leaders long after the last fault, with the voters {voters:?}");
+                format!("{leaders} leaders long after the last fault; the voters are {voters:?}");
             return self.violate(Violation::new("liveness", message));
         }
         for client in &self.clients {
             if !matches!(client.state, ClientState::Finished) {
                 let message = format!(
-                    "client {} still waits for an answer long after the last fault: {}",
+                    "client {} is still waiting for a response long after the last fault: {}",
                     client.id + 1,
                     client.describe()
                 );
@@ -116,7 +117,7 @@ impl<W: Workload> Cluster<W> {
         }
         let (group, wanted) = (self.reference.group(), self.reference.members());
         if wanted.has_work(group) {
-            let message = format!("the group is still {group:?}, and should be {wanted:?}");
+            let message = format!("the membership is still {group:?}, expected {wanted:?}");
             return self.violate(Violation::new("liveness", message));
         }
         let before = u64::from(self.setup.plan.nodes - self.setup.plan.spares);
@@ -137,7 +138,7 @@ impl<W: Workload> Cluster<W> {
             }
             if found.1 != expected.1 {
                 let message = format!(
-                    "after entry {} its state has digest {:016x}, the log leads to {:016x}",
+                    "after entry {} the state digest is {:016x}, but the log gives {:016x}",
                     found.0, found.1, expected.1
                 );
                 return self.violate(Violation::new("equal-state", message).at(node));
@@ -148,7 +149,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// The `n`-th wish for another group comes after a drawn while, where there are nodes to spare.
+    /// Schedules the `n`-th membership change request after a random delay, if the plan has spare nodes.
     pub(super) fn schedule_regrouping(&mut self, n: u64) {
         if self.setup.plan.spares == 0 {
             return;
@@ -160,7 +161,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Somebody asks a node that the group have other members.
+    /// Sends a random membership change request to a node.
     pub(super) fn regroup(&mut self, n: u64) {
         self.schedule_regrouping(n + 1);
         let (seed, now) = (self.setup.plan.seed, self.now);
@@ -197,14 +198,14 @@ impl<W: Workload> Cluster<W> {
         if now < machine.paused_until {
             return;
         }
-        // Whether it comes to that is seen in the log.
+        // The log shows whether the change takes effect.
         let (mono, wall) = (mono.as_nanos(), wall.as_nanos());
         let _ = running.replica.change_group(mono, wall, &command);
         self.trace.record(now, asked, 16, n, old);
         self.drain(asked);
     }
 
-    /// The `n`-th order to hand leadership over comes after a drawn while.
+    /// Schedules the `n`-th leadership transfer request after a random delay.
     pub(super) fn schedule_transfer(&mut self, n: u64) {
         let Some(every) = self.setup.transfers_every else {
             return;
@@ -216,7 +217,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// Somebody asks a node, mostly the leader, that a drawn node lead from now on.
+    /// Asks a node, usually the leader, to transfer leadership to a random node.
     pub(super) fn transfer(&mut self, n: u64) {
         self.schedule_transfer(n + 1);
         let seed = self.setup.plan.seed;

@@ -1,10 +1,10 @@
-//! What happens, in the few words that a timeline has room for.
+//! Short event labels for the timeline.
 
 use super::cluster::ParcelBody;
 use holdfast_raft::{Body, Event as RaftEvent};
 use holdfast_replica::{Event, Message};
 
-/// A message.
+/// Returns the label of a message.
 pub(super) fn message<C, A>(body: &ParcelBody<C, A>) -> String {
     match body {
         ParcelBody::Peer(Message::Raft(message)) => {
@@ -27,13 +27,13 @@ pub(super) fn message<C, A>(body: &ParcelBody<C, A>) -> String {
                 Body::ReadIndexReply { index, .. } => format!("read index {index}"),
                 Body::TransferLeader { to } => format!("transfer to {to}"),
                 Body::TimeoutNow => "campaign now".into(),
-                Body::ProposalRefused { .. } => "proposal refused".into(),
-                Body::ReadRefused { .. } => "read refused".into(),
-                Body::Ask { .. } => "has no log: who has one?".into(),
+                Body::ProposalRefused { .. } => "proposal rejected".into(),
+                Body::ReadRefused { .. } => "read rejected".into(),
+                Body::Ask { .. } => "has no log, querying peers".into(),
                 Body::Answer { has_log: true, .. } => "has a log".into(),
                 Body::Answer { .. } => "has no log either".into(),
-                Body::Admit { .. } => "may take part".into(),
-                Body::Rest { last, .. } => format!("rest, everything up to {last} is there"),
+                Body::Admit { .. } => "admitted".into(),
+                Body::Rest { last, .. } => format!("quiesce, log replicated up to {last}"),
             };
             format!("{what} (term {})", message.term)
         }
@@ -41,14 +41,15 @@ pub(super) fn message<C, A>(body: &ParcelBody<C, A>) -> String {
             format!("snapshot @{} from byte {offset}", meta.index)
         }
         ParcelBody::Peer(Message::SnapshotReceived { received, .. }) => {
-            format!("snapshot: {received} bytes there")
+            format!("snapshot: {received} bytes received")
         }
         ParcelBody::Request { .. } => "request".into(),
         ParcelBody::Reply { .. } => "reply".into(),
     }
 }
 
-/// Something that a replica tells; `None` for what the timeline shows in another way, or too often to say anything.
+/// Returns the label of a replica event, or `None` if the timeline shows it differently or it is too frequent to be
+/// useful.
 pub fn event(event: &Event) -> Option<String> {
     Some(match event {
         Event::Raft(event) => return raft_event(event),
@@ -56,10 +57,10 @@ pub fn event(event: &Event) -> Option<String> {
         Event::SnapshotTaken { index } => format!("took a snapshot @{index}"),
         Event::SnapshotInstalled { index } => format!("installed a snapshot @{index}"),
         Event::SnapshotResumed { offset } => {
-            format!("a snapshot's transfer goes on from byte {offset}")
+            format!("snapshot transfer resumes at byte {offset}")
         }
         Event::DuplicateSuppressed { index } => {
-            format!("entry {index} was there already: not applied")
+            format!("entry {index} is a duplicate: not applied")
         }
     })
 }
@@ -70,32 +71,32 @@ fn raft_event(event: &RaftEvent) -> Option<String> {
         RaftEvent::Leader {
             leader: Some(leader),
             term,
-        } => format!("node {leader} leads term {term}"),
-        RaftEvent::Leader { leader: None, .. } => "knows no leader".into(),
+        } => format!("node {leader} is leader in term {term}"),
+        RaftEvent::Leader { leader: None, .. } => "no known leader".into(),
         RaftEvent::Commit { index } => format!("committed up to {index}"),
-        RaftEvent::Conflict { index } => format!("entries from {index} on conflict: replaced"),
+        RaftEvent::Conflict { index } => format!("replaced conflicting entries from index {index}"),
         RaftEvent::SnapshotNeeded { to, index } => format!("node {to} needs a snapshot @{index}"),
         RaftEvent::QuorumRead { reads } => format!("a quorum confirmed {reads} reads"),
-        RaftEvent::ReadForwarded => "passed a read on to the leader".into(),
+        RaftEvent::ReadForwarded => "forwarded a read to the leader".into(),
         RaftEvent::Transfer { to } => format!("hands leadership to node {to}"),
         RaftEvent::CampaignOrdered => "was told to campaign".into(),
-        RaftEvent::LostQuorum => "heard from no quorum: stepped down".into(),
-        RaftEvent::Silent { node } => format!("node {node} does not answer"),
-        RaftEvent::Answers { node } => format!("node {node} answers again"),
-        RaftEvent::Contradiction { index } => format!("has another entry {index} than the leader"),
-        RaftEvent::Dismissed => "was removed, and hears of it".into(),
-        RaftEvent::GroupChanged => "the group changed".into(),
+        RaftEvent::LostQuorum => "lost quorum: stepped down".into(),
+        RaftEvent::Silent { node } => format!("node {node} is unresponsive"),
+        RaftEvent::Answers { node } => format!("node {node} is responsive again"),
+        RaftEvent::Contradiction { index } => format!("entry {index} differs from the leader's"),
+        RaftEvent::Dismissed => "was notified of its removal".into(),
+        RaftEvent::GroupChanged => "membership changed".into(),
         RaftEvent::SnapshotWanted => "needs a snapshot for a new member".into(),
-        RaftEvent::Newcomer { node } => format!("node {node} has lost everything, or is new"),
+        RaftEvent::Newcomer { node } => format!("node {node} is new or has lost its data"),
         RaftEvent::Rests => "rests".into(),
         RaftEvent::Woke => "wakes".into(),
         RaftEvent::Forgot { node, had, has } => {
-            format!("node {node} had the log up to {had} and has it up to {has}")
+            format!("node {node} had the log up to {had}, but now only up to {has}")
         }
     })
 }
 
-/// The name of a role.
+/// Returns the name of a role.
 pub(super) fn role(role: holdfast_raft::Role) -> &'static str {
     use holdfast_raft::Role;
     match role {
@@ -106,7 +107,7 @@ pub(super) fn role(role: holdfast_raft::Role) -> &'static str {
     }
 }
 
-/// The voters of a group, and its other members.
+/// Formats a group's voters and learners.
 pub(super) fn members(group: &holdfast_raft::Configuration) -> String {
     let [voters, before] = group.halves();
     let mut learners = group.members();

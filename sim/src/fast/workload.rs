@@ -7,55 +7,55 @@ use std::{
     hash::Hash,
 };
 
-/// What a scenario's clients do, and what their answers mean. Part of the world: `Clone`, and random only by draws of
-/// its own.
+/// Generates a scenario's client calls and interprets the responses. It is part of the simulation state, so it must be
+/// `Clone` and use only its own random draws.
 pub trait Workload: Clone {
     /// The state machine under test.
     type Machine: StateMachine;
-    /// What a client asks.
+    /// A client request.
     type Call: Clone + Debug + Display + Hash;
-    /// What it is told.
+    /// A response.
     type Answer: Clone + Debug + Display + Hash;
 
-    /// The next call of `client`.
+    /// Generates the next call of `client`.
     fn call(&mut self, client: u32) -> Self::Call;
 
-    /// The faults have ended; what was acknowledged until now must be found by whoever looks from now on.
+    /// Called when the faults have ended. Everything acknowledged so far must be visible to all later reads.
     fn healed(&mut self);
 
-    /// The run ends: what `client` still has to ask before it may stop, `None` when there is nothing.
+    /// Returns the next final call that `client` must make before it stops, or `None` if there is none.
     fn closing(&mut self, client: u32) -> Option<Self::Call>;
 
-    /// Nanoseconds that `client` waits between an answer and its next call.
+    /// Returns the nanoseconds that `client` waits between a response and its next call.
     fn pause(&mut self, client: u32) -> u64;
 
-    /// How `client` proposes: with a session its commands may be retried, without one they are tried once.
+    /// Returns whether `client` uses a session. With one its commands may be retried; without one they are tried once.
     fn has_session(&self, client: u32) -> bool;
 
-    /// The command that carries `call` out; `None` when it is a read.
+    /// Returns the command that executes `call`, or `None` for a read.
     fn command(&self, call: &Self::Call) -> Option<Bytes>;
 
-    /// Whether `call` is a command: whether [`command`](Workload::command) has one for it.
+    /// Returns whether [`command`](Workload::command) returns a command for `call`.
     fn is_command(&self, call: &Self::Call) -> bool;
 
-    /// How much a read asks for.
+    /// Returns the consistency level of a read.
     fn consistency(&self, call: &Self::Call) -> Consistency;
 
-    /// The committed log has got longer: this is the state that it leads to.
+    /// Called with the resulting state whenever the committed log grows.
     fn committed(&mut self, machine: &Self::Machine);
 
     /// Serves a read from a replica's state.
     fn read(&self, machine: &Self::Machine, call: &Self::Call) -> Self::Answer;
 
-    /// What the outcome of a command tells its client; `None` when it cannot be the outcome of `call`.
+    /// Converts a command's outcome to a response. Returns `None` if it is not a valid outcome of `call`.
     fn answer(&self, call: &Self::Call, outcome: &Outcome) -> Option<Self::Answer>;
 
-    /// Judges the outcome of the next command that the committed log carries out.
+    /// Checks the outcome of the next committed command.
     fn check_applied(&mut self, _entry: &Entry, _outcome: &[u8]) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// Judges an answer when it reaches its client.
+    /// Checks a response when it reaches its client.
     fn check_answer(
         &self,
         _client: u32,
@@ -65,19 +65,19 @@ pub trait Workload: Clone {
         Ok(())
     }
 
-    /// `client` got an answer.
+    /// Called when `client` receives a response.
     fn learn(&mut self, client: u32, call: &Self::Call, answer: &Self::Answer);
 }
 
-/// One operation as its client saw it; times in simulated nanoseconds.
+/// One operation as its client observed it. Times are in simulated nanoseconds.
 #[derive(Clone, Debug)]
 pub struct Operation<C, A> {
-    /// Who asked.
+    /// The client.
     pub client: u32,
-    /// When.
+    /// The invocation time.
     pub called: u64,
-    /// What.
+    /// The request.
     pub call: C,
-    /// When the answer came, and which; `None` when the outcome is unknown.
+    /// The completion time and the response, or `None` if the outcome is indeterminate.
     pub returned: Option<(u64, A)>,
 }

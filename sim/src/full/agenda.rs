@@ -1,9 +1,9 @@
-//! What will happen, in order: an indexed 4-ary heap whose entries can be taken out again.
+//! The event queue: an indexed 4-ary heap that supports cancellation.
 //!
-//! Cancelling must be real. HTTP servers start a thirty-second timer for every request and drop it a millisecond
-//! later; a heap that merely marks such entries carries half a minute of dead ones along.
+//! Cancellation must actually remove entries. HTTP servers start a thirty-second timer for every request and drop it a
+//! millisecond later, so a heap that only marked them would hold half a minute of dead entries.
 
-/// Names one entry of an [`Agenda`]; stale after the entry has been popped or cancelled.
+/// Identifies one entry of an [`Agenda`]. It is stale once the entry has been popped or cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Key {
     slot: u32,
@@ -13,7 +13,7 @@ pub(super) struct Key {
 #[derive(Clone, Copy)]
 struct Place {
     at: u64,
-    /// Breaks ties: entries of one instant come out as they went in.
+    /// Tie-breaker: entries with equal times are popped in insertion order.
     seq: u64,
     slot: u32,
 }
@@ -76,7 +76,7 @@ impl<E> Agenda<E> {
         }
     }
 
-    /// Takes an entry out; `None` when it is not there any more.
+    /// Removes an entry. Returns `None` if it is no longer queued.
     pub(super) fn cancel(&mut self, key: Key) -> Option<E> {
         let slot = self.slots.get(key.slot as usize)?;
         if slot.generation != key.generation || slot.entry.is_none() {
@@ -86,7 +86,7 @@ impl<E> Agenda<E> {
         Some(self.take(position).1)
     }
 
-    /// The entry, when it is still there.
+    /// Returns the entry if it is still queued.
     pub(super) fn get_mut(&mut self, key: Key) -> Option<&mut E> {
         let slot = self.slots.get_mut(key.slot as usize)?;
         if slot.generation != key.generation {
@@ -95,7 +95,7 @@ impl<E> Agenda<E> {
         slot.entry.as_mut()
     }
 
-    /// The earliest instant.
+    /// Returns the time of the earliest entry.
     pub(super) fn next_at(&self) -> Option<u64> {
         self.heap.first().map(|place| place.at)
     }
@@ -105,7 +105,7 @@ impl<E> Agenda<E> {
         (self.next_at()? <= now).then(|| self.take(0).1)
     }
 
-    /// Every entry, in no useful order but always the same one.
+    /// Returns all entries, in an arbitrary but deterministic order.
     pub(super) fn entries(&self) -> impl Iterator<Item = &E> {
         self.slots.iter().filter_map(|slot| slot.entry.as_ref())
     }

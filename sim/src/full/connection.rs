@@ -1,36 +1,36 @@
-//! What kernels remember of streams: both ends of every connection of the world.
+//! Kernel state of streams: both ends of every simulated connection.
 //!
-//! What the application does to an end is in [`endpoint`](super::endpoint), what packets do in
+//! Application operations are in [`endpoint`](super::endpoint), and packet handling is in
 //! [`transport`](super::transport).
 
 use bytes::Bytes;
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker};
 
-/// Bytes that may be under way or unread in one direction of a stream.
+/// Maximum number of bytes in flight or unread in one direction of a stream.
 pub(super) const WINDOW: u64 = 64 * 1024;
 /// Largest payload of one segment.
 pub(super) const SEGMENT: usize = 1460;
-/// An acknowledgement or window update goes out at once when it has this much to tell.
+/// An acknowledgement or window update that covers this many bytes is sent immediately.
 pub(super) const ACK_AT_ONCE: u64 = WINDOW / 4;
 pub(super) const MILLISECOND: u64 = 1_000_000;
 pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
-/// Smaller news waits this long for a segment to ride on.
+/// Smaller acknowledgements wait this long to be piggybacked on a segment.
 pub(super) const DELAYED_ACK: u64 = 40 * MILLISECOND;
-/// First retransmission; doubles up to [`RETRANSMIT_MOST`].
+/// The initial retransmission timeout. It doubles up to [`RETRANSMIT_MOST`].
 pub(super) const RETRANSMIT_FIRST: u64 = 200 * MILLISECOND;
 pub(super) const RETRANSMIT_MOST: u64 = 10 * SECOND;
-/// First repetition of a connection request; doubles up to [`RETRANSMIT_MOST`].
+/// The initial retry interval of a connection request. It doubles up to [`RETRANSMIT_MOST`].
 pub(super) const CONNECT_RETRY: u64 = SECOND;
-/// A stream or request of which nothing was acknowledged for so long ends in `TimedOut`.
+/// A stream or connection request that gets no acknowledgement for this long fails with `TimedOut`.
 pub(super) const GIVE_UP: u64 = 60 * SECOND;
-/// A closed end waits so long for the other end's end.
+/// The time that a closed end waits for the peer's FIN.
 pub(super) const LINGER: u64 = 60 * SECOND;
-/// One read in so many is cut short at a random length.
+/// One in this many reads is shortened to a random length.
 pub(super) const SHORT_READ_ONE_IN: u64 = 8;
-/// One write in so many is cut short at a random length.
+/// One in this many writes is shortened to a random length.
 pub(super) const SHORT_WRITE_ONE_IN: u64 = 16;
 
-/// Names a connection; stale after both ends have let go of it.
+/// Identifies a connection. It is stale once both ends have released it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ConnectionKey {
     pub(super) slot: u32,
@@ -58,37 +58,37 @@ impl End {
 /// Packets without payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Control {
-    /// Asks for a connection.
+    /// Requests a connection (SYN).
     Request,
-    /// Grants it.
+    /// Accepts a connection (SYN-ACK).
     Grant,
-    /// Ends it: there is no such connection here (any more).
+    /// Resets a connection that does not exist, or no longer exists, at the sender (RST).
     Reset,
-    /// Asks for an acknowledgement.
+    /// Requests an acknowledgement.
     Probe,
 }
 
-/// What one end knows of what it has received.
+/// An acknowledgement: the receive state of one end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Receipt {
-    /// Everything before this arrived in order.
+    /// All bytes before this offset have arrived in order.
     pub(super) arrived: u64,
-    /// The sender may send up to here.
+    /// The right edge of the receive window.
     pub(super) edge: u64,
-    /// Something beyond `arrived` is there, but not `arrived` itself.
+    /// Whether there is a gap: data beyond `arrived` was received, but the byte at `arrived` was not.
     pub(super) hole: bool,
 }
 
-/// Whether an end's kernel knows the connection.
+/// The state of a connection in one end's kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
-    /// Not yet, not any more, or its machine lost power.
+    /// Not yet created, already closed, or lost in a power cut.
     Absent,
-    /// The request is out.
+    /// The connection request has been sent.
     Connecting,
-    /// The application has it, or it waits to be accepted.
+    /// Held by the application, or waiting to be accepted.
     Held,
-    /// The application let go; the kernel sees the last bytes off.
+    /// Closed by the application; the kernel is still delivering the last bytes.
     Orphan,
 }
 
@@ -106,15 +106,15 @@ pub(super) struct Segment {
     pub(super) receipt: Receipt,
 }
 
-/// One end.
+/// One end of a connection.
 pub(super) struct Side {
     pub(super) node: u32,
     pub(super) local: SocketAddr,
     pub(super) remote: SocketAddr,
     pub(super) presence: Presence,
-    /// Was ever present; an end is never opened twice.
+    /// Whether this end was ever open. An end is never opened twice.
     pub(super) opened: bool,
-    /// An application's object (perhaps of a dead process) refers to this end.
+    /// Whether an application handle, possibly of a dead process, refers to this end.
     pub(super) handle: bool,
     pub(super) error: Option<ErrorKind>,
 
@@ -126,9 +126,9 @@ pub(super) struct Side {
     pub(super) edge: u64,
     pub(super) fin_sent: bool,
     pub(super) writer: Option<Waker>,
-    /// When `acked` last moved, or when something was first outstanding.
+    /// The time at which `acked` last advanced, or at which data first became outstanding.
     pub(super) progress_at: u64,
-    /// When the far end was last heard of.
+    /// The time of the last packet from the peer.
     pub(super) heard_at: u64,
     pub(super) retries: u32,
     pub(super) timer: bool,
@@ -140,7 +140,7 @@ pub(super) struct Side {
     pub(super) reader: Option<Waker>,
     pub(super) told: Receipt,
     pub(super) ack_timer: bool,
-    /// How many random choices this end has made.
+    /// The number of random draws that this end has made.
     pub(super) draws: u64,
 }
 
@@ -186,7 +186,7 @@ impl Side {
         }
     }
 
-    /// The kernel answers for this end.
+    /// Returns whether the kernel has state for this end.
     pub(super) fn present(&self) -> bool {
         self.presence != Presence::Absent
     }
@@ -199,7 +199,7 @@ impl Side {
         }
     }
 
-    /// How long after `progress_at` or the last attempt to try again.
+    /// Returns the retransmission timeout, measured from `progress_at` or the last attempt.
     pub(super) fn patience(&self) -> u64 {
         let first = match self.presence {
             Presence::Connecting => CONNECT_RETRY,
@@ -208,19 +208,19 @@ impl Side {
         (first << self.retries.min(16)).min(RETRANSMIT_MOST)
     }
 
-    /// Something was sent and not acknowledged.
+    /// Returns whether any sent data is unacknowledged.
     pub(super) fn outstanding(&self) -> bool {
         self.acked < self.sent
     }
 }
 
 pub(super) struct Connection {
-    /// The client's node and how many connections that node had opened: what others do does not change it.
+    /// The client's node and that node's connection count, so that it is independent of other nodes.
     pub(super) serial: u64,
     pub(super) sides: [Side; 2],
 }
 
-/// All connections of the world.
+/// All simulated connections.
 pub(super) struct Connections {
     pub(super) slots: Vec<(u32, Option<Box<Connection>>)>,
     pub(super) free: Vec<u32>,
@@ -267,12 +267,12 @@ impl Connections {
         Some(&mut self.get(key)?.sides[end as usize])
     }
 
-    /// Connections that are not yet freed.
+    /// Returns the number of connections not yet freed.
     pub(super) fn live(&self) -> usize {
         self.slots.len() - self.free.len()
     }
 
-    /// The ends on one node, in a fixed order.
+    /// Returns the connection ends on one node, in a deterministic order.
     pub(super) fn on_node(&self, node: u32) -> Vec<(ConnectionKey, End)> {
         let mut found = Vec::new();
         for (slot, (generation, connection)) in self.slots.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! The state behind a world's lock: time, what will happen, nodes, and who must be woken once the lock is free.
+//! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
     agenda::{Agenda, Key},
@@ -34,10 +34,10 @@ use std::{
 /// Simulated time advances in steps of a microsecond.
 pub(super) const TICK: u64 = 1_000;
 
-/// How many tasks may start before the executor is made to forget those that have ended.
+/// The number of task spawns after which the executor is made to release finished tasks.
 const TASKS_BETWEEN_SWEEPS: u64 = 4096;
 
-/// What travels between nodes as part of a stream.
+/// A packet of a stream.
 #[derive(Clone, Copy)]
 pub(super) enum Packet {
     Segment {
@@ -57,9 +57,9 @@ pub(super) enum Packet {
     },
 }
 
-/// What can happen at an instant.
+/// A scheduled event.
 pub(super) enum Event {
-    /// The time of a sleeper on `node` has come.
+    /// A timer on `node` expires.
     Wake {
         node: u32,
         waker: Waker,
@@ -77,7 +77,7 @@ pub(super) enum Event {
     Order(Order),
 }
 
-/// What must be done after the lock is released: waking can schedule, dropping a waker can drop anything.
+/// Work deferred until the lock is released: waking can schedule tasks, and dropping a waker can run any destructor.
 #[derive(Default)]
 pub(super) struct Effects {
     wake: Vec<Waker>,
@@ -93,7 +93,7 @@ impl Effects {
         self.bury.extend(waker);
     }
 
-    /// Makes `place` wake the current task.
+    /// Stores the current task's waker in `place`.
     pub(super) fn park(&mut self, place: &mut Option<Waker>, cx: &Context<'_>) {
         match place {
             Some(waker) if waker.will_wake(cx.waker()) => {}
@@ -116,28 +116,28 @@ impl Effects {
     }
 }
 
-/// What a node's machine is doing.
+/// The state of a node's machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Machine {
-    /// The process runs (or is stopped).
+    /// The process is running or paused.
     Running,
-    /// The process is gone; the kernel answers for it.
+    /// The process has ended, but the kernel still responds.
     Dead,
-    /// No power: nothing answers.
+    /// The machine has no power and does not respond.
     Off,
 }
 
-/// A fault makes a device slow.
+/// A slow-disk fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SlowDisk {
-    /// How many times as long everything takes.
+    /// The slowdown factor.
     pub(super) factor: u64,
     pub(super) until: u64,
 }
 
 impl SlowDisk {
-    /// When the device is done with what takes `used_ns` at its usual speed, if it begins at `from`. What is left when
-    /// the fault ends goes on at the usual speed.
+    /// Returns the completion time of work that starts at `from` and takes `used_ns` at normal speed. Work left when
+    /// the fault ends proceeds at normal speed.
     fn done_at(self, from: u64, used_ns: u64) -> u64 {
         let done_slowly = self.until.saturating_sub(from) / self.factor;
         match used_ns <= done_slowly {
@@ -151,59 +151,59 @@ impl SlowDisk {
 pub(super) struct Node {
     pub(super) name: String,
     pub(super) ip: IpAddr,
-    /// Its address in IPv6, in a network of its own.
+    /// The node's IPv6 address, in its own subnet.
     pub(super) ip6: IpAddr,
     pub(super) machine: Machine,
     pub(super) incarnation: u32,
     pub(super) gate: Arc<Gate>,
     pub(super) clock: NodeClock,
     pub(super) disk: Arc<Mutex<SimDisk>>,
-    /// The device works for earlier jobs until this instant.
+    /// The time until which the device is busy with earlier jobs.
     pub(super) disk_busy_until: u64,
-    /// The last fault that made the device slow.
+    /// The most recent slow-disk fault.
     pub(super) slow_disk: Option<SlowDisk>,
-    /// Power fails after so many further disk operations.
+    /// The number of further disk operations after which power fails.
     pub(super) crash_after: Option<u64>,
-    /// Power has failed in the middle of a disk job: the device does no more, and the machine is off in an instant.
+    /// Whether power has failed during a disk job. The device has stopped, and the machine is about to turn off.
     pub(super) power_failing: bool,
-    /// A fault keeps the process stopped until then.
+    /// The time until which a fault keeps the process paused.
     pub(super) paused_until: u64,
-    /// What the scenario last said of the process, and its term.
+    /// The process's role and term, as last reported by the scenario.
     pub(super) role: (&'static str, u64),
-    /// Since when its disk has had something, by what the scenario says.
+    /// The time at which the scenario first reported a term, which implies that the disk has data.
     pub(super) has_term_since: Option<u64>,
     pub(super) listeners: BTreeMap<u16, ListenPort>,
     pub(super) datagrams: BTreeMap<u16, DatagramPort>,
     pub(super) next_port: u16,
-    /// How many connections it has opened.
+    /// The number of connections that the node has opened.
     pub(super) connections: u64,
-    /// How many generators each purpose has asked for in this incarnation.
+    /// The number of generators requested for each purpose in this incarnation.
     pub(super) generators: BTreeMap<String, u64>,
-    /// Tasks of its processes that have not ended.
+    /// The number of unfinished tasks of the node's processes.
     pub(super) tasks: u64,
     pub(super) on_panic: OnPanic,
     pub(super) process: madsim::runtime::NodeHandle,
     pub(super) init: Init,
 }
 
-/// What has happened so far, in numbers.
+/// The counters of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Stream segments that reached a kernel which knew their connection.
+    /// Stream segments delivered to a kernel that had their connection.
     pub segments: u64,
     /// Datagrams that reached a socket.
     pub datagrams: u64,
-    /// Segments that were sent again.
+    /// Retransmitted segments.
     pub retransmissions: u64,
     /// Disk operations.
     pub disk_operations: u64,
-    /// Datagrams that a socket had no room for.
+    /// Datagrams dropped because a socket's queue was full.
     pub overflows: u64,
-    /// Processes that ended by themselves.
+    /// Processes that exited on their own.
     pub exits: u64,
-    /// What became of packets on their way.
+    /// Packet counters of the links.
     pub links: LinkCounts,
-    /// Faults that took effect, by kind: those of the plan, and those that the scenario caused itself.
+    /// Faults that took effect, by kind, whether from the plan or injected by the scenario.
     pub faults: BTreeMap<&'static str, u64>,
 }
 
@@ -229,9 +229,9 @@ pub(super) struct Core {
     pub(super) connections: Connections,
     pub(super) links: Links,
     pub(super) plan: Arc<FaultPlan>,
-    /// What each fault of the plan struck, while it lasts.
+    /// The resolved targets of each fault of the plan while it is active.
     pub(super) strikes: Vec<Option<Strike>>,
-    /// Orders that are due and not yet carried out, and who does that.
+    /// Orders that are due but not yet executed, and the waker of the task that executes them.
     pub(super) orders: VecDeque<Order>,
     pub(super) marshal: Option<Waker>,
     pub(super) restart_after: Option<Duration>,
@@ -247,12 +247,12 @@ pub(super) struct Core {
     pub(super) failures: Vec<Failure>,
     pub(super) effects: Effects,
     spawned: u64,
-    /// The run is over, whatever the scenario thinks.
+    /// Whether the run has been stopped, regardless of the scenario's progress.
     pub(super) stopped: bool,
     pub(super) scenario: Option<Waker>,
 }
 
-/// A sleeper's entry in the agenda.
+/// A timer's entry in the event queue.
 pub(super) struct Timer {
     key: Key,
     at: u64,
@@ -260,13 +260,14 @@ pub(super) struct Timer {
 
 /// Time.
 impl Core {
-    /// The instant `duration` from now, at least.
+    /// Returns the first tick at least `duration` from now.
     pub(super) fn after(&self, duration: Duration) -> u64 {
         let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 2);
         next_tick(self.now.saturating_add(nanos))
     }
 
-    /// True when `at` has come; else the task is woken then. The timer stays one entry however often it is polled.
+    /// Returns true if `at` has been reached; otherwise schedules a wake-up. The timer uses one queue entry however
+    /// often it is polled.
     pub(super) fn poll_sleep(
         &mut self,
         node: u32,
@@ -302,7 +303,7 @@ impl Core {
         }
     }
 
-    /// Changes a clock, and has every sleeper of the node look at it again.
+    /// Changes a node's clock, and wakes all its sleeping tasks to recheck their deadlines.
     pub(super) fn change_clock<T>(
         &mut self,
         node: u32,
@@ -319,7 +320,7 @@ impl Core {
         result
     }
 
-    /// The device of `node` works for `used_ns` more; returns when it is done with all it has been given.
+    /// Queues `used_ns` of work on the device of `node`. Returns the time at which all queued work completes.
     pub(super) fn occupy_device(&mut self, node: u32, used_ns: u64) -> u64 {
         let node = &mut self.nodes[node as usize];
         let from = node.disk_busy_until.max(self.now);
@@ -331,7 +332,7 @@ impl Core {
     }
 }
 
-/// `at`, or the next instant after it at which things can happen.
+/// Rounds `at` up to a tick.
 pub(super) fn next_tick(at: u64) -> u64 {
     at.div_ceil(TICK).saturating_mul(TICK)
 }
@@ -346,7 +347,7 @@ impl Core {
         node != NOWHERE && self.nodes[node as usize].machine != Machine::Off
     }
 
-    /// Ends the process on `node`; its gate is closed by the caller.
+    /// Ends the process on `node`. The caller closes its gate.
     pub(super) fn end_process(&mut self, node: u32, machine: Machine) {
         self.trace_machine(node, machine);
         match machine {
@@ -363,7 +364,7 @@ impl Core {
         node.generators.clear();
     }
 
-    /// Counts one disk operation; false when the power fails at it.
+    /// Counts one disk operation. Returns false if power fails at this operation.
     pub(super) fn disk_operation(&mut self, node: u32) -> bool {
         self.counts.disk_operations += 1;
         match &mut self.nodes[node as usize].crash_after {
@@ -376,7 +377,7 @@ impl Core {
         }
     }
 
-    /// Counts a task; true now and then, when the executor should forget those that have ended.
+    /// Counts a spawned task. Periodically returns true, when the executor should release finished tasks.
     pub(super) fn count_task(&mut self, node: u32) -> bool {
         self.nodes[node as usize].tasks += 1;
         self.spawned += 1;
@@ -407,7 +408,7 @@ impl Core {
     }
 }
 
-/// Nodes come and go.
+/// Node lifecycle.
 impl Core {
     pub(super) fn new(settings: Settings) -> Self {
         let plan = Arc::new(settings.plan);
@@ -461,7 +462,7 @@ impl Core {
         self.addresses.insert(ip, number);
         self.addresses.insert(ip6, number);
         let before = self.names.insert(name.to_owned(), vec![ip]);
-        assert!(before.is_none(), "two machines are called `{name}`");
+        assert!(before.is_none(), "duplicate machine name `{name}`");
         let profile = self.plan.clocks.get(number as usize).copied();
         let mut clock = NodeClock::new(&profile.unwrap_or_default());
         clock.restart(self.now);
@@ -495,8 +496,8 @@ impl Core {
         number
     }
 
-    /// Who leads as far as the scenario has said: of several, the one of the highest term, since a deposed leader
-    /// that does not know it yet leads an older one.
+    /// Returns the leader as reported by the scenario. If there are several, returns the one with the highest term,
+    /// since a deposed leader has an older one.
     pub(super) fn leader(&self) -> Option<u32> {
         let leaders = self
             .nodes
@@ -529,12 +530,12 @@ impl Core {
         self.nodes[node as usize].clock.wall(self.now)
     }
 
-    /// When the clock of `node` will read `deadline`, if nobody touches it.
+    /// Returns the time at which the clock of `node` will read `deadline`, assuming that it is not changed.
     pub(super) fn instant_of(&self, node: u32, deadline: Moment) -> u64 {
         self.nodes[node as usize].clock.true_time_at(deadline)
     }
 
-    /// The next generator that the process on `node` asks for under `purpose`.
+    /// Returns the next generator for `purpose` of the process on `node`.
     pub(super) fn generator(&mut self, node: u32, incarnation: u32, purpose: &str) -> ChaCha8Rng {
         let state = &mut self.nodes[node as usize];
         let n = match state.generators.get_mut(purpose) {

@@ -1,4 +1,4 @@
-//! Disk jobs of a process: run inline on the node's simulated disk, paid for in simulated time.
+//! Disk jobs of a process. They run inline on the node's simulated disk and consume simulated time.
 
 use super::{core::Core, gate::Gate, world::World};
 use crate::disk::SimDisk;
@@ -10,8 +10,8 @@ use std::{
     sync::PoisonError,
 };
 
-/// The disk as one job sees it: every operation is traced and counted, and after the power fails in the middle of
-/// the job, none works.
+/// One job's view of the disk. Every operation is traced and counted, and all operations fail after a power failure
+/// during the job.
 pub(super) struct NodeDisk<'a> {
     world: &'a World,
     gate: &'a Gate,
@@ -20,7 +20,7 @@ pub(super) struct NodeDisk<'a> {
 }
 
 impl NodeDisk<'_> {
-    /// Runs `job` and says at which instant the device will be done with it; `None` when the node lost power in it.
+    /// Runs `job`. Returns the time at which the device completes it, or `None` if the node lost power during the job.
     pub(super) fn run(world: &World, gate: &Gate, job: Job) -> Option<u64> {
         let disk = world.with(|core| core.nodes[gate.node as usize].disk.clone());
         let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
@@ -37,7 +37,7 @@ impl NodeDisk<'_> {
         if let (false, Err(payload)) = (power_failed, done) {
             resume_unwind(payload);
         }
-        // Without power nothing can panic: what the job made of its errors never happened.
+        // A machine without power cannot panic, so ignore how the job reacted to its errors.
         if power_failed {
             world.mark("power-failed-in-a-disk-job");
             world.with(|core| core.power_fails_in_job(gate.node, used));
@@ -46,17 +46,17 @@ impl NodeDisk<'_> {
         Some(world.with(|core| core.occupy_device(gate.node, used)))
     }
 
-    /// Admits one operation, unless the power fails here.
+    /// Admits one operation, unless power fails at this point.
     fn admit(&mut self) -> io::Result<()> {
         if self.power_failed {
-            return Err(Error::other("the power failed during this job"));
+            return Err(Error::other("power failed during this job"));
         }
         let node = self.gate.node;
         if self.world.with(|core| core.disk_operation(node)) {
             return Ok(());
         }
         self.power_failed = true;
-        Err(Error::other("the power failed during this job"))
+        Err(Error::other("power failed during this job"))
     }
 
     fn trace(&mut self, kind: DiskOperation, file: u64, offset: u64, bytes: &[u8]) {
@@ -66,7 +66,7 @@ impl NodeDisk<'_> {
     }
 }
 
-/// Disk operations as the trace tells them apart.
+/// The kinds of disk operation in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DiskOperation {
     Open = 1,
@@ -86,7 +86,7 @@ fn path_bytes(path: &Path) -> &[u8] {
     path.as_os_str().as_encoded_bytes()
 }
 
-/// What a result adds to the trace: a failure is part of what happened.
+/// Encodes a result for the trace, so that failures affect the hash.
 fn failed<T>(result: &io::Result<T>) -> u64 {
     u64::from(result.is_err())
 }

@@ -1,4 +1,4 @@
-//! Streams as applications and machines handle them: open, read, write, close, die.
+//! Stream operations of applications and machines: open, read, write, close and crash.
 
 use super::{
     connection::{
@@ -16,9 +16,9 @@ use std::{
 };
 use tokio::io::ReadBuf;
 
-/// What the application sees of a connection.
+/// The application interface of a connection.
 impl Core {
-    /// Sends a connection request; the caller becomes the client end's handle.
+    /// Sends a connection request. The caller owns the handle of the client end.
     pub(super) fn connect(
         &mut self,
         node: u32,
@@ -38,7 +38,7 @@ impl Core {
         key
     }
 
-    /// Whether the connection has been granted or refused.
+    /// Polls until the connection is accepted or refused.
     pub(super) fn poll_connected(
         &mut self,
         key: ConnectionKey,
@@ -58,7 +58,7 @@ impl Core {
         Poll::Pending
     }
 
-    /// An accepted connection gets its handle; `None` when it has ended meanwhile.
+    /// Attaches a handle to an accepted connection. Returns `None` if the connection has already ended.
     pub(super) fn adopt(&mut self, key: ConnectionKey) -> Option<(SocketAddr, SocketAddr)> {
         let side = self.connections.side(key, End::Server)?;
         side.handle = true;
@@ -83,7 +83,7 @@ impl Core {
             return Poll::Ready(Ok(()));
         }
         if side.unread == 0 {
-            // Once the end has been received it stays received, whatever comes after.
+            // Once FIN has been received, reads return end of file even after a later error.
             if side.fin_received {
                 return Poll::Ready(Ok(()));
             }
@@ -116,7 +116,7 @@ impl Core {
         Poll::Ready(Ok(()))
     }
 
-    /// Writes from `slices`, in order, as much as the window admits.
+    /// Writes as much of `slices`, in order, as the window allows.
     pub(super) fn poll_write(
         &mut self,
         key: ConnectionKey,
@@ -147,7 +147,7 @@ impl Core {
                 side.heard_at = self.now;
             }
             self.effects.park(&mut side.writer, cx);
-            // A lost window update is found by probing.
+            // Probing recovers from a lost window update.
             self.arm_timer(key, end);
             return Poll::Pending;
         }
@@ -190,13 +190,13 @@ impl Core {
         Ok(())
     }
 
-    /// The process that held the handle is dead or never had one to close: only the bookkeeping is done.
+    /// Drops a handle without closing the connection, because its process is dead or there is nothing to close.
     pub(super) fn forget_handle(&mut self, key: ConnectionKey, end: End) {
         self.held_side(key, end).handle = false;
         self.settle(key);
     }
 
-    /// The application lets go.
+    /// Releases the application's handle and closes its end.
     pub(super) fn release_handle(&mut self, key: ConnectionKey, end: End) {
         let side = self.held_side(key, end);
         side.handle = false;
@@ -215,13 +215,13 @@ impl Core {
     }
 }
 
-/// A random choice of one end of one connection.
+/// Returns the next random draw for one end of a connection.
 fn draw(seed: u64, serial: u64, end: End, draws: &mut u64) -> u64 {
     *draws += 1;
     draw::draw(seed, Domain::Segment, serial * 2 + end as u64, *draws)
 }
 
-/// Cuts `length` at a random point, but only one time in `one_in`.
+/// Shortens `length` to a random value, one time in `one_in`.
 fn shorten(seed: u64, serial: u64, end: End, draws: &mut u64, length: usize, one_in: u64) -> usize {
     let chosen = draw(seed, serial, end, draws);
     match chosen % one_in {
@@ -230,10 +230,10 @@ fn shorten(seed: u64, serial: u64, end: End, draws: &mut u64, length: usize, one
     }
 }
 
-/// What machines do to connections.
+/// Effects of machine failures on connections.
 impl Core {
-    /// The process on `node` is gone, its kernel is not: unread bytes or a coin's fall reset a connection, else its
-    /// last bytes and an end are sent, both as kernels do.
+    /// Closes the connections of the dead process on `node`, as its kernel would. Each is reset if it has unread bytes,
+    /// or at random; otherwise its remaining bytes and a FIN are sent.
     pub(super) fn process_died(&mut self, node: u32) {
         for (key, end) in self.connections.on_node(node) {
             let seed = self.seed;
@@ -254,7 +254,7 @@ impl Core {
         }
     }
 
-    /// `node` lost power: its ends are gone without a word. What is under way arrives all the same.
+    /// Silently drops the connection ends of `node` after a power cut. Packets in flight still arrive.
     pub(super) fn power_lost(&mut self, node: u32) {
         for (key, end) in self.connections.on_node(node) {
             if let Some(side) = self.connections.side(key, end) {
@@ -264,7 +264,7 @@ impl Core {
         }
     }
 
-    /// A connection that waited to be accepted is refused after all.
+    /// Resets a connection that was waiting to be accepted.
     pub(super) fn abandon_unaccepted(&mut self, key: ConnectionKey) {
         let waiting = self
             .connections
@@ -276,7 +276,7 @@ impl Core {
         }
     }
 
-    /// Ends a held connection in the normal way; a reset when received bytes were never read.
+    /// Closes a connection gracefully, or resets it if received bytes were never read.
     pub(super) fn close(&mut self, key: ConnectionKey, end: End) {
         let now = self.now;
         let side = self.held_side(key, end);
@@ -300,7 +300,7 @@ impl Core {
         side.presence = Presence::Absent;
     }
 
-    /// The far end is gone or silent for too long.
+    /// Fails a connection whose peer is gone or has timed out.
     pub(super) fn break_off(&mut self, key: ConnectionKey, end: End, kind: ErrorKind) {
         let side = self.held_side(key, end);
         side.presence = Presence::Absent;
@@ -311,7 +311,7 @@ impl Core {
         self.settle(key);
     }
 
-    /// An orphan whose end and whose far end's end have arrived is done.
+    /// Removes an orphaned end once its FIN is acknowledged and the peer's FIN has arrived.
     pub(super) fn bury_if_done(&mut self, key: ConnectionKey, end: End) {
         let side = self.held_side(key, end);
         if side.presence == Presence::Orphan && !side.outstanding() && side.fin_received {
@@ -320,7 +320,7 @@ impl Core {
         }
     }
 
-    /// Frees a connection that nobody knows any more.
+    /// Frees a connection that no kernel or handle refers to.
     pub(super) fn settle(&mut self, key: ConnectionKey) {
         let Some(connection) = self.connections.get(key) else {
             return;

@@ -1,9 +1,9 @@
-//! The kernel's entropy, asked for behind libc's back, comes from the run's seed too.
+//! Derives kernel entropy from the run's seed even when it is requested by a raw system call.
 //!
-//! madsim stands in for libc's `getrandom` function. ring, under TLS, and whoever else uses `getrandom` 0.2 make the
-//! system call themselves, by libc's `syscall`; this stands in for that one, and passes everything else on. Key
-//! shares, signatures and session tickets are then the same in every run of a seed, and each process draws its own, so
-//! that a fault taken out of a plan does not reshuffle those of the others.
+//! madsim intercepts libc's `getrandom` function. But ring (used by TLS) and other users of `getrandom` 0.2 make the
+//! system call directly through libc's `syscall`. This module intercepts that function and forwards all other system
+//! calls. Key shares, signatures and session tickets are thus identical in every run of a seed. Each process has its
+//! own generator, so removing a fault from a plan does not affect the other processes.
 #![allow(
     unsafe_code,
     reason = "a symbol of libc's is replaced, and what is passed on goes to the original"
@@ -20,11 +20,11 @@ use std::{
 };
 
 thread_local! {
-    /// The process whose task runs now.
+    /// The process whose task is currently running.
     static CURRENT: RefCell<Option<(World, Arc<Gate>)>> = const { RefCell::new(None) };
 }
 
-/// Runs a step of the process behind `gate`; what it asks of the kernel's entropy is its own.
+/// Runs a step of the process behind `gate`, serving kernel entropy from that process's generator.
 pub(super) fn within<T>(world: &World, gate: &Arc<Gate>, step: impl FnOnce() -> T) -> T {
     let current = Some((world.clone(), gate.clone()));
     let before = CURRENT.with(|place| place.replace(current));
@@ -33,9 +33,9 @@ pub(super) fn within<T>(world: &World, gate: &Arc<Gate>, step: impl FnOnce() -> 
     result
 }
 
-/// Fills the buffer for the process that runs now; false when none does.
+/// Fills the buffer from the current process's generator. Returns false if no process is running.
 fn fill(buffer: &mut [u8]) -> bool {
-    // On a thread that is ending there is no process any more.
+    // A thread that is exiting has no current process.
     let current = CURRENT.try_with(|current| current.borrow().clone());
     let Some((world, gate)) = current.ok().flatten() else {
         return false;
@@ -46,17 +46,17 @@ fn fill(buffer: &mut [u8]) -> bool {
     true
 }
 
-/// `syscall(2)` as libc declares it, with all the arguments that it can have.
+/// `syscall(2)` as libc declares it, with variadic arguments.
 type Syscall = unsafe extern "C" fn(c_long, ...) -> c_long;
 
-/// libc's own `syscall`, once it was looked up.
+/// libc's original `syscall`, cached after the first lookup.
 static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Takes the place of libc's `syscall`. The real one is variadic; on the architectures that Linux runs on, a variadic
-/// caller puts integers where a callee with seven parameters finds them.
+/// Replaces libc's `syscall`. The original is variadic, but on the architectures that Linux supports, a variadic caller
+/// passes integers where a callee with seven parameters expects them.
 ///
 /// # Safety
-/// The arguments must be right for the system call `number`; those that it does not have are passed on unread.
+/// The arguments must be valid for the system call `number`. Unused arguments are forwarded without being read.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn syscall(
     number: c_long,
@@ -69,51 +69,51 @@ unsafe extern "C" fn syscall(
 ) -> c_long {
     if number == libc::SYS_getrandom {
         if b > 0 {
-            // SAFETY: the caller's buffer and its length, as it gave them: `getrandom` writes all of it.
+            // SAFETY: the caller provides a valid buffer and its length, and `getrandom` may write all of it.
             let buffer = unsafe { std::slice::from_raw_parts_mut(a as *mut u8, b as usize) };
             if fill(buffer) {
                 return b;
             }
         }
-        // SAFETY: the same. The function is madsim's.
+        // SAFETY: as above. This calls madsim's implementation.
         let got = unsafe { libc::getrandom(a as *mut c_void, b as usize, c as c_uint) };
         return got as c_long;
     }
-    // SAFETY: the caller's arguments, as it gave them, to the function that it meant.
+    // SAFETY: the caller's arguments are forwarded unchanged to the intended function.
     unsafe { original()(number, a, b, c, d, e, f) }
 }
 
-/// libc's own `syscall`. Threads that look it up at the same time find the same. No lock: std's locks are built on
-/// this very function.
+/// Returns libc's original `syscall`. Concurrent lookups give the same result. No lock is used, because std's locks are
+/// built on this function.
 fn original() -> Syscall {
     const NAME: *const c_char = c"syscall".as_ptr();
     let mut found = ORIGINAL.load(Ordering::Relaxed);
     if found.is_null() {
-        // SAFETY: the name ends in a zero byte.
+        // SAFETY: the name is NUL-terminated.
         found = unsafe { libc::dlsym(libc::RTLD_NEXT, NAME) };
         if found.is_null() {
-            // Nothing works without it, a panic's message least of all.
+            // Nothing works without it, including printing a panic message.
             std::process::abort();
         }
         ORIGINAL.store(found, Ordering::Relaxed);
     }
-    // SAFETY: libc's `syscall` is of this type.
+    // SAFETY: libc's `syscall` has this type.
     unsafe { std::mem::transmute::<*mut c_void, Syscall>(found) }
 }
 
-/// Makes sure that the function above is in the program and in libc's place: the linker takes from a library only what
-/// something refers to.
+/// Ensures that the function above is linked in and replaces libc's. The linker includes only referenced symbols from a
+/// library.
 ///
 /// # Panics
-/// When it is not: TLS would differ between two runs of a seed.
+/// Panics if it does not, since TLS would then differ between two runs of a seed.
 pub(super) fn tame() {
-    // SAFETY: a call that asks who we are has no arguments, and a read of no bytes writes none.
+    // SAFETY: `getpid` takes no arguments and writes no memory.
     let nothing = unsafe { libc::syscall(libc::SYS_getpid) };
-    assert!(nothing > 0, "system calls are passed on");
+    assert!(nothing > 0, "system calls must be forwarded to libc");
     let linked: unsafe extern "C" fn(c_long, ...) -> c_long = libc::syscall;
     let ours = syscall as *const () as usize;
     assert_eq!(
         linked as *const () as usize, ours,
-        "system calls do not come to the simulator"
+        "the simulator does not intercept system calls"
     );
 }

@@ -1,7 +1,8 @@
-//! The plan's faults, as they strike this world.
+//! Injects the plan's faults into the world.
 //!
-//! What is due lies in the agenda as an [`Order`]; when its time comes it is handed to one task, the marshal, since
-//! ending and starting processes is done outside the world's lock. It runs on no machine, so nothing stops it.
+//! Each scheduled action is an [`Order`] in the event queue. When due, it is handed to one task, the marshal (the
+//! nemesis), because processes are stopped and started outside the world's lock. That task runs on no machine, so
+//! faults do not affect it.
 
 use super::{
     core::{Core, Event, Machine, SlowDisk, next_tick},
@@ -19,14 +20,14 @@ use std::{
     task::{Context, Poll},
 };
 
-/// How long a power cut waits for its machine to be in the middle of a disk job, nanoseconds.
+/// Maximum time in nanoseconds that a power cut waits for its machine to start a disk job.
 const WAIT_FOR_JOB_NS: u64 = 50_000_000;
-/// Nanoseconds after which a term that a process has reported is certainly on its disk.
+/// Nanoseconds after which a term that a process has reported is certain to be durable.
 const SETTLED_NS: u64 = 500_000_000;
-/// At which of the disk operations to come it strikes, at the latest; the first ones are the likeliest.
+/// Maximum number of disk operations before a power cut takes effect. Lower counts are more likely.
 const WAIT_FOR_OPERATIONS: u64 = 20;
 
-/// Something that is done to machines from outside.
+/// An external action on machines.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Order {
     /// A step of the plan.
@@ -35,11 +36,11 @@ pub(super) enum Order {
     Fork(u32),
     /// The safety phase is over.
     Heal,
-    /// A process that ended by itself is started again, if nothing happened to its machine since.
+    /// Restarts a process that exited on its own, unless its machine's state has changed since.
     Start { node: u32, incarnation: u32 },
-    /// Power goes, in a job or not, if the incarnation that was to lose it still waits for that.
+    /// Cuts power, during a job or not, if the cut is still pending for this incarnation.
     CutPower { node: u32, incarnation: u32 },
-    /// A leader that was ambushed dies, if it still lives, and is started again after a while.
+    /// Kills an ambushed leader if it is still alive, and restarts it after a delay.
     Assassinate {
         node: u32,
         incarnation: u32,
@@ -47,7 +48,7 @@ pub(super) enum Order {
     },
 }
 
-/// Carries out orders as they become due, for as long as the world stands.
+/// Executes orders as they become due, for the lifetime of the world.
 pub(super) async fn marshal(world: World) {
     loop {
         match poll_fn(|cx| world.with(|core| core.poll_order(cx))).await {
@@ -80,7 +81,7 @@ pub(super) async fn marshal(world: World) {
     }
 }
 
-/// What the agenda holds of the plan.
+/// Scheduling of the plan's faults.
 impl Core {
     pub(super) fn schedule_faults(&mut self) {
         for step in self.plan.clone().steps() {
@@ -96,13 +97,13 @@ impl Core {
         self.agenda.insert(next_tick(at), Event::Order(order));
     }
 
-    /// An order is due: the marshal takes it next.
+    /// Hands a due order to the marshal task.
     pub(super) fn order_due(&mut self, order: Order) {
         let (there, planned) = (self.nodes.len(), self.plan.nodes as usize);
         if there < planned && matches!(order, Order::Step(_)) {
             let message = format!(
-                "the plan is for {planned} machines, and the scenario has made {there}: it makes as many as \
-                 `World::plan().nodes` says, or the menu's `node_counts` names how many it makes"
+                "the plan is for {planned} machines, but the scenario created {there}; create `World::plan().nodes` \
+                 machines, or set the menu's `node_counts` to the number created"
             );
             return self.stop("setup", &message);
         }
@@ -121,7 +122,7 @@ impl Core {
         }
     }
 
-    /// The process behind `gate` ended by itself: whoever looks after its machine will start it again.
+    /// Records that the process behind `gate` exited on its own, and schedules its restart as a supervisor would.
     pub(super) fn process_exited(&mut self, gate: &Gate) {
         if gate.node >= self.plan.nodes {
             return;
@@ -133,15 +134,16 @@ impl Core {
         }
     }
 
-    /// Power fails in the middle of a disk job which has used `used_ns` of the device: when that time is over and,
-    /// perhaps, most of what a sync takes. Until then the rest of the machine goes on, as it does while a disk works.
+    /// Schedules a power failure during a disk job that has used `used_ns` of device time. Power fails after that time
+    /// plus a random part of a sync's duration. Until then the rest of the machine keeps running, as it does during
+    /// disk I/O.
     pub(super) fn power_fails_in_job(&mut self, node: u32, used_ns: u64) {
         let began = self.occupy_device(node, used_ns);
         let disk = &self.plan.disk;
         let sync = disk.sync_min_ns + disk.sync_tail_ns;
         let state = &mut self.nodes[node as usize];
         state.power_failing = true;
-        // Beside the faults, which are entities of this domain by their numbers.
+        // Use entities distinct from those of the faults, which are identified by their ids.
         let entity = 1 << 63 | u64::from(node) << 32 | u64::from(state.incarnation);
         let part = Draws::new(self.seed, Domain::Instant, entity).range(0, sync.max(1));
         let incarnation = state.incarnation;
@@ -153,7 +155,7 @@ impl Core {
         node.machine == Machine::Dead && node.incarnation == incarnation
     }
 
-    /// Somebody was elected: an ambush that is on lets it lead only for so long.
+    /// Schedules the kill of a newly elected leader for each active ambush.
     pub(super) fn elected(&mut self, node: u32) {
         let incarnation = self.nodes[node as usize].incarnation;
         let strikes = self.strikes.iter().flatten();
@@ -173,7 +175,7 @@ impl Core {
         }
     }
 
-    /// Whether an ambushed leader is there to be killed; it is counted then, and its return arranged for.
+    /// Returns whether an ambushed leader can be killed. If so, counts the fault and schedules the restart.
     fn is_struck_down(&mut self, node: u32, incarnation: u32, down_ns: u64) -> bool {
         let state = &self.nodes[node as usize];
         let is_there = state.machine == Machine::Running && state.incarnation == incarnation;
@@ -190,7 +192,7 @@ impl Core {
         node.incarnation == incarnation && (node.crash_after.is_some() || node.power_failing)
     }
 
-    /// Has the power of these machines go in the middle of the next disk jobs they do, soon in any case.
+    /// Schedules a power cut for these machines during their next disk jobs, or after a short timeout.
     fn arm_power_cut(&mut self, fault: &Fault, nodes: &[u32], draws: &mut Draws) {
         let lasts = fault.ends(self.plan.horizon_ns) - fault.at_ns;
         let latest = self.now + WAIT_FOR_JOB_NS.min(lasts / 2);
@@ -202,7 +204,7 @@ impl Core {
         }
     }
 
-    /// Whether a majority is left that has lost nothing.
+    /// Returns whether a majority with intact disks would remain.
     fn may_lose(&self, node: u32) -> bool {
         let nodes = &self.nodes[..self.plan.nodes as usize];
         let is_settled = |since: u64| self.now >= since + SETTLED_NS;
@@ -212,7 +214,7 @@ impl Core {
         lost.count() * 2 < nodes.len()
     }
 
-    /// Whether a fault that strikes now changes anything: who is down already cannot be killed or paused.
+    /// Returns whether a fault injected now has any effect. A node that is already down cannot be killed or paused.
     fn has_effect(&self, strike: &Strike) -> bool {
         let any = |nodes: &[u32], machines: &[Machine]| {
             let mut struck = nodes.iter().map(|node| self.nodes[*node as usize].machine);
@@ -222,14 +224,14 @@ impl Core {
             Strike::Kill(nodes) | Strike::Pause(nodes) => any(nodes, &[Machine::Running]),
             Strike::PowerCut(nodes) => any(nodes, &[Machine::Running, Machine::Dead]),
             Strike::LoseDisk { nodes, .. } => nodes.iter().any(|node| self.may_lose(*node)),
-            // Its deaths are counted as they happen.
+            // Its kills are counted as they happen.
             Strike::Ambush { .. } => false,
             Strike::LateNews | Strike::CutCandidates { .. } => false,
             _ => true,
         }
     }
 
-    /// A fault is about to strike: it is counted if it has an effect, traced and drawn.
+    /// Records a fault about to be injected: counts it if it has an effect, and adds it to the trace and the timeline.
     fn note_strike(&mut self, fault: &Fault, strike: &Strike) {
         let kind = fault.kind.name();
         if self.has_effect(strike) {
@@ -241,7 +243,7 @@ impl Core {
         let (at, machines) = (self.now, &self.nodes);
         let name = |lane: u32| match machines.get(lane as usize) {
             Some(machine) => machine.name.clone(),
-            None => format!("a client that is not there yet ({lane})"),
+            None => format!("a client not yet created ({lane})"),
         };
         self.trace.timeline(|timeline| {
             timeline.push(TimelineEvent::Fault {
@@ -282,9 +284,9 @@ impl World {
                     }
                 }
             }
-            // Who leads is told as it happens.
+            // Ambushes are triggered when a leader is reported.
             Strike::Ambush { .. } => {}
-            // This lane sees bytes, and no terms or votes.
+            // This lane sees only bytes, not terms or votes.
             Strike::LateNews | Strike::CutCandidates { .. } => {}
             Strike::PowerCut(nodes) => self.cut_power(&fault, nodes),
             Strike::Pause(nodes) => self.pause_until(nodes, &fault),
@@ -304,7 +306,7 @@ impl World {
                     self.disk(node, |disk| disk.inject(DiskFault::Sync));
                 }
             }
-            // What a node does that finds some of its files missing the fast lane sees.
+            // Partial loss of files is tested only in the fast lane.
             Strike::LoseDisk { nodes, .. } => {
                 for &node in nodes {
                     if self.with(|core| core.may_lose(node)) {
@@ -338,7 +340,7 @@ impl World {
         self.mark("disk-lost");
     }
 
-    /// Cuts power now or, as often, in the middle of what the machines' disks do next.
+    /// Cuts power either now or, with equal probability, during the machines' next disk operations.
     fn cut_power(&self, fault: &Fault, nodes: &[u32]) {
         if self.with(|core| nodes.len() == core.plan.nodes as usize) {
             self.mark("all-nodes-lost-power");
@@ -392,7 +394,7 @@ impl World {
                     }
                 }
             }
-            // A slow disk knows its fault's end.
+            // A slow disk tracks the end of its fault itself.
             Strike::ClockStep { .. }
             | Strike::Ambush { .. }
             | Strike::LateNews
@@ -413,7 +415,7 @@ impl World {
         }
     }
 
-    /// The safety phase is over: every fault has ended, and what is down comes back.
+    /// Ends the safety phase: all faults end and all nodes are restarted.
     fn heal(&self) {
         self.links(|links| links.calm());
         let nodes = self.with(|core| core.plan.nodes.min(core.nodes.len() as u32));

@@ -1,4 +1,4 @@
-//! What stands between a process's tasks and their world: alive or dead, running or stopped.
+//! Gates a process's tasks on its state: alive or dead, running or paused.
 
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{
@@ -9,27 +9,27 @@ use std::{
     task::{Context, Waker},
 };
 
-/// One incarnation of a node's process. Every handle of the process carries it and asks it before any I/O, since
-/// the executor drops a dead process's tasks only some time after the death: nothing they do then may leave.
+/// One incarnation of a node's process. Every handle of the process checks it before any I/O, because the executor
+/// drops a dead process's tasks only after a delay, and they must have no external effect meanwhile.
 pub(super) struct Gate {
     pub(super) node: u32,
     pub(super) incarnation: u32,
     alive: AtomicBool,
     stopped: AtomicBool,
-    /// Tasks that were due while the process was stopped.
+    /// Tasks that became runnable while the process was paused.
     held: Mutex<Vec<Waker>>,
-    /// What the process's kernel draws from, once it was asked.
+    /// The generator for the process's kernel entropy, created on first use.
     kernel: Mutex<Option<ChaCha8Rng>>,
 }
 
-/// What a task may do now.
+/// The action that a task may take now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Passage {
     /// Run.
     Open,
-    /// Wait; it will be woken when the process goes on.
+    /// Wait to be woken when the process resumes.
     Stopped,
-    /// End without another step.
+    /// Terminate without being polled again.
     Dead,
 }
 
@@ -45,7 +45,7 @@ impl Gate {
         }
     }
 
-    /// Fills `buffer` with the kernel's random bytes; `begin` makes their generator at the first time.
+    /// Fills `buffer` with kernel entropy. `begin` creates the generator on first use.
     pub(super) fn draw(&self, buffer: &mut [u8], begin: impl FnOnce() -> ChaCha8Rng) {
         let mut kernel = self.kernel.lock().unwrap_or_else(PoisonError::into_inner);
         kernel.get_or_insert_with(begin).fill_bytes(buffer);
@@ -73,7 +73,7 @@ impl Gate {
         Passage::Stopped
     }
 
-    /// The process is dead from here on. What was held is let go, so that it can be dropped.
+    /// Marks the process as dead, and wakes its held tasks so that they can be dropped.
     pub(super) fn die(&self) {
         self.alive.store(false, Ordering::Relaxed);
         self.release();
@@ -83,7 +83,7 @@ impl Gate {
         self.stopped.store(true, Ordering::Relaxed);
     }
 
-    /// The process goes on: whatever became due meanwhile runs now.
+    /// Resumes the process, and wakes the tasks that became runnable meanwhile.
     pub(super) fn resume(&self) {
         self.stopped.store(false, Ordering::Relaxed);
         self.release();

@@ -24,14 +24,14 @@ use std::{
     task::{Context, Poll},
 };
 
-/// Every service of one process, behind the four traits of a [`Host`].
+/// The implementation of the four [`Host`] traits for one process.
 pub(super) struct Process {
     world: World,
     gate: Arc<Gate>,
     spawner: madsim::runtime::NodeHandle,
 }
 
-/// The host of the process behind `gate`.
+/// Returns the host of the process behind `gate`.
 pub(super) fn host(world: &World, gate: &Arc<Gate>, spawner: &madsim::runtime::NodeHandle) -> Host {
     let process = Arc::new(Process {
         world: world.clone(),
@@ -47,7 +47,7 @@ pub(super) fn host(world: &World, gate: &Arc<Gate>, spawner: &madsim::runtime::N
 }
 
 impl Process {
-    /// A future that does `act` at its first poll, and never returns when the process is dead.
+    /// Returns a future that runs `act` on its first poll, or never completes if the process is dead.
     fn at_once<T: Send + 'static>(
         &self,
         act: impl FnOnce(World, Arc<Gate>) -> T + Send + 'static,
@@ -81,12 +81,12 @@ impl Clock for Process {
     }
 }
 
-/// What a sleeper waits for.
+/// The deadline of a sleep.
 #[derive(Clone, Copy)]
 enum Deadline {
     /// A reading of its node's monotonic clock.
     Node(Moment),
-    /// An instant of the world, in nanoseconds: what devices go by.
+    /// A true time in nanoseconds, as used by devices.
     World(u64),
 }
 
@@ -126,7 +126,7 @@ impl Drop for SimSleep {
     }
 }
 
-/// Sleeps until an instant of the world, on no node.
+/// Sleeps until a true time, independently of any node.
 pub(super) async fn world_sleep(world: &World, at: u64) {
     SimSleep {
         world: world.clone(),
@@ -191,7 +191,7 @@ impl Tasks for Process {
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
         let (world, gate) = (self.world.clone(), self.gate.clone());
         Box::pin(async move {
-            // The job stays as it is: other tasks would notice if it were dropped before the process ends.
+            // Keep the job alive: other tasks would notice if it were dropped before the process ends.
             if !gate.is_alive() || world.with(|core| core.nodes[gate.node as usize].power_failing) {
                 pending::<()>().await;
             }

@@ -1,20 +1,20 @@
 //! The full lane: the real async engine on simulated machines.
 //!
-//! madsim is used for an executor, for nodes whose tasks can be killed, and for its hold on libc's clock and entropy;
-//! time and randomness are ours, and network, disks and clocks are the models that the fast lane uses too. One agenda
-//! holds packets, timers and the plan's faults alike. One task, the pump, runs when no other task can: it takes what
-//! is due at the earliest instant, moves the world's time there and lets it happen. Another, the marshal, does to
-//! machines what the plan wants.
+//! madsim provides the executor, nodes whose tasks can be killed, and interception of libc's clock and entropy. Time
+//! and randomness come from this crate, and the network, disk and clock models are shared with the fast lane. A single
+//! event queue holds packets, timers and the plan's faults. One task, the pump, runs when no other task can: it
+//! advances simulated time to the earliest event and dispatches everything due then. Another, the marshal, applies the
+//! plan's faults to machines.
 //!
-//! The two types that matter are [`World`], which stands outside and pulls the plugs, and the
-//! [`Host`](holdfast_host::Host) that the process on each of its machines is handed. [`run`] makes a world and runs it
-//! to its end.
+//! The two main types are [`World`], which controls the simulation from outside and injects faults, and the
+//! [`Host`](holdfast_host::Host) that is passed to the process on each machine. [`run`] creates a world and runs it to
+//! completion.
 //!
 //! # A run
 //!
-//! [`Settings`] hold a [`FaultPlan`](crate::plan::FaultPlan), which runs by itself. The scenario creates as many
-//! machines as the plan has nodes, whose processes are started again after each restart, then clients, which no fault
-//! strikes, and waits for the end:
+//! [`Settings`] hold a [`FaultPlan`](crate::plan::FaultPlan), which is executed automatically. The scenario first
+//! creates one machine per node of the plan; their processes are rerun after each restart. It then creates clients,
+//! which faults do not target, and waits for the end:
 //!
 //! ```
 //! use holdfast_sim::{full::{self, Settings}, plan::FaultPlan};
@@ -53,19 +53,20 @@
 //!
 //! # What the models promise
 //!
-//! *Streams* are TCP as applications know it: a lost packet is sent again and delays what follows, a cut cable stalls
-//! the stream until it is mended or both ends give up (`TimedOut`, after a minute), the kernel of a killed process
-//! ends or resets its streams, a machine without power is silent, and one that is back resets what it does not know.
-//! Reads and writes are cut short at random. *Datagrams* are lost, doubled, held and reordered as the plan says.
+//! *Streams* behave like TCP as applications see it. A lost packet is retransmitted and delays later data. A partition
+//! stalls the stream until it heals or both ends time out (`TimedOut`, after a minute). The kernel closes or resets the
+//! streams of a killed process. A machine without power does not respond, and after rebooting it resets unknown
+//! connections. Reads and writes are randomly short. *Datagrams* are lost, duplicated, delayed and reordered according
+//! to the plan.
 //!
-//! *Disk jobs* run inline, one after the other, and the device time that they took passes before their caller goes
-//! on. A planned power cut strikes between jobs or, as often, between two operations of one job.
+//! *Disk jobs* run inline, one at a time, and their device time elapses before the caller continues. A planned power
+//! cut occurs between jobs or, equally often, between two operations of one job.
 //!
-//! *A process* that has ended does no I/O any more, whatever its destructors try. One that ends by itself is started
-//! again after a while, as a supervisor would.
+//! *A process* that has ended performs no more I/O, even from destructors. One that exits on its own is restarted after
+//! a delay, as a supervisor would do.
 //!
-//! One run, one process, where two runs are compared: libraries keep process-wide counters, and the third run in a
-//! process need not equal the first. In one process every run at least has a fresh thread of its own.
+//! To compare two runs, use a separate OS process for each: libraries keep process-wide counters, so the third run in a
+//! process may differ from the first. Within one process, every run at least gets a fresh thread.
 
 mod agenda;
 mod connection;

@@ -1,4 +1,4 @@
-//! Ports, listeners, datagram sockets, and the way of a packet over the links.
+//! Ports, listeners, datagram sockets, and packet routing over the links.
 
 use super::{
     connection::ConnectionKey,
@@ -12,17 +12,18 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-/// The node of an address that nobody has: packets to it vanish.
+/// The node number for an unassigned address. Packets to it are dropped.
 pub(super) const NOWHERE: u32 = u32::MAX;
-/// Connections that wait to be accepted by one listener; further requests are dropped, as kernels do.
+/// Maximum number of connections waiting to be accepted by one listener. Further requests are dropped, as in real
+/// kernels.
 pub(super) const BACKLOG: usize = 128;
-/// Datagrams that wait in one socket; further ones are dropped, as kernels do.
+/// Maximum number of datagrams queued in one socket. Further ones are dropped, as in real kernels.
 pub(super) const SOCKET_QUEUE: usize = 1024;
-/// The largest datagram, bytes of payload.
+/// Maximum datagram payload, in bytes.
 pub(super) const LARGEST_DATAGRAM: usize = 65_507;
-/// Bytes of headers that every packet adds to its payload.
+/// Header overhead per packet, in bytes.
 const HEADERS: usize = 40;
-/// Ports that are given out when none is asked for.
+/// The ephemeral port range.
 const EPHEMERAL: std::ops::Range<u16> = 32_768..61_000;
 
 /// A port that accepts streams.
@@ -39,7 +40,7 @@ pub(super) struct DatagramPort {
     waker: Option<Waker>,
 }
 
-/// Whether a connection request may come in.
+/// Whether a listener can take a connection request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Door {
     Open,
@@ -47,7 +48,7 @@ pub(super) enum Door {
     Closed,
 }
 
-/// A datagram under way.
+/// A datagram in flight.
 #[derive(Clone)]
 pub(super) struct Parcel {
     pub(super) node: u32,
@@ -56,13 +57,13 @@ pub(super) struct Parcel {
     payload: Bytes,
 }
 
-/// Whether a socket bound to `bound` gets what is sent to `to`.
+/// Returns whether a socket bound to `bound` receives packets sent to `to`.
 fn hears(bound: SocketAddr, to: SocketAddr) -> bool {
     bound.ip().is_unspecified() || bound.ip() == to.ip()
 }
 
 impl Core {
-    /// The node that `ip` means when node `from` says it.
+    /// Resolves `ip` to a node, as seen from node `from`.
     fn node_at(&self, from: u32, ip: IpAddr) -> u32 {
         if ip.is_loopback() || ip.is_unspecified() {
             return from;
@@ -70,7 +71,7 @@ impl Core {
         self.addresses.get(&ip).copied().unwrap_or(NOWHERE)
     }
 
-    /// The address that node `from` has when it talks to `to`.
+    /// Returns the source address that node `from` uses to reach `to`.
     fn source_ip(&self, from: u32, to: IpAddr) -> IpAddr {
         match to.is_loopback() {
             true => to,
@@ -87,7 +88,7 @@ impl Core {
         }
     }
 
-    /// The next ephemeral port of `node` for which `taken` is false.
+    /// Returns the next ephemeral port of `node` for which `taken` is false.
     fn free_port(
         &mut self,
         node: u32,
@@ -128,7 +129,7 @@ impl Core {
         Ok(address)
     }
 
-    /// Closes a listening port; connections that nobody accepted are reset.
+    /// Closes a listening port and resets its unaccepted connections.
     pub(super) fn stop_listening(&mut self, node: u32, port: u16) {
         let Some(port) = self.nodes[node as usize].listeners.remove(&port) else {
             return;
@@ -160,7 +161,7 @@ impl Core {
         }
     }
 
-    /// A connection request for `local` on `node`.
+    /// Queues a connection request for `local` on `node`.
     pub(super) fn enqueue_connection(
         &mut self,
         node: u32,
@@ -294,7 +295,7 @@ impl Core {
         self.effects.wake(waker);
     }
 
-    /// Gives a packet with `payload` bytes to the link between two nodes; false when it will not arrive.
+    /// Sends a packet of `payload` bytes over the link between two nodes. Returns false if it will not arrive.
     pub(super) fn send_packet(
         &mut self,
         from: u32,
@@ -333,7 +334,7 @@ impl Core {
         };
         self.draw_packet(from, to, deliveries.first(), label);
         for at in deliveries.times().iter().skip(1) {
-            self.draw_packet(from, to, Some(*at), || format!("{} once more", label()));
+            self.draw_packet(from, to, Some(*at), || format!("{} (duplicate)", label()));
         }
         for at in deliveries.times() {
             let parcel = Box::new(parcel.clone());
@@ -341,7 +342,7 @@ impl Core {
         }
     }
 
-    /// Everything that the process on `node` listened on is closed.
+    /// Closes all ports of the process on `node`.
     pub(super) fn close_ports(&mut self, node: u32) {
         let node = &mut self.nodes[node as usize];
         for (_, port) in std::mem::take(&mut node.listeners) {

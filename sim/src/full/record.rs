@@ -1,4 +1,4 @@
-//! What is written down of a run: the trace, the timeline, counts and failures.
+//! Records a run: the trace, the timeline, counters and failures.
 
 use super::{
     connection::{Control, End},
@@ -10,7 +10,7 @@ use crate::{draw::bytes_hash, plan::Strike};
 use holdfast_record::{Failure, TimelineEvent};
 use std::{net::SocketAddr, task::Context};
 
-/// What the trace tells apart. The numbers are part of what a trace hash means.
+/// The kinds of trace event. The numbers are part of the trace hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u16)]
 enum Kind {
@@ -53,7 +53,7 @@ impl Core {
         });
     }
 
-    /// Records a promised value. Fails the property `promise` if the topic already has another value.
+    /// Records a promised value. Reports a violation of `promise` if the topic already has a different value.
     pub(super) fn promise(&mut self, node: u32, topic: String, value: String) {
         let at = self.now;
         let told = self.promises.entry(topic.clone());
@@ -64,7 +64,7 @@ impl Core {
         });
         if told.value != value {
             let message = format!(
-                "{topic} is {value}, says {}; at {:.3} s {} said that it is {}",
+                "{topic} is {value} on {}, but at {:.3} s {} promised {}",
                 self.nodes[node as usize].name,
                 told.at as f64 / 1e9,
                 self.nodes[told.node as usize].name,
@@ -163,7 +163,7 @@ impl Core {
             .record(self.now, NOWHERE, kind, u64::from(fault), mask);
     }
 
-    /// The scenario says what the process on `node` is; nothing happens when it said so before.
+    /// Records the role that the scenario reports for the process on `node`. Does nothing if it is unchanged.
     pub(super) fn note_role(&mut self, node: u32, role: &'static str, term: u64) {
         if self.nodes[node as usize].role == (role, term) {
             return;
@@ -194,7 +194,7 @@ impl Core {
         });
     }
 
-    /// A packet in the picture: sent now, arriving at `arrives` or lost.
+    /// Adds a packet to the timeline: sent now, and arriving at `arrives` or lost.
     pub(super) fn draw_packet(
         &mut self,
         from: u32,

@@ -1,4 +1,4 @@
-//! Beginning and end of a run, and the pump between them.
+//! Starts and ends a run, and drives its event loop (the pump).
 
 use super::{
     core::{Core, Counts, Event},
@@ -18,39 +18,39 @@ use std::{
     time::Duration,
 };
 
-/// Stack of a run's thread.
+/// Stack size of a run's thread.
 const STACK: usize = 16 << 20;
 
-/// How long after a process has ended by itself it is started again, unless the settings say otherwise.
+/// The default delay before a process that exited on its own is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
-/// Simulated time that a scenario has after the end of its plan, to look at what has become of it all.
+/// Simulated time that a scenario has for its final checks after the plan ends.
 const LAST_LOOK: Duration = Duration::from_secs(60);
 
-/// What a run starts from.
+/// The settings of a run.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What befalls the world; its seed decides everything that chance decides.
+    /// The fault plan. Its seed determines all random choices.
     pub plan: FaultPlan,
-    /// How many clients may be created beside the plan's nodes.
+    /// Maximum number of clients, in addition to the plan's nodes.
     pub clients: u32,
-    /// How long after a process has ended by itself it is started again; `None`: never.
+    /// The delay before a process that exited on its own is restarted; `None` disables restarts.
     pub restart_after: Option<Duration>,
     /// Simulated time after which the run is stopped.
     pub limit: Duration,
-    /// The most events (packets, timers, faults) before the run is stopped.
+    /// Maximum number of events (packets, timers, faults) before the run is stopped.
     pub max_events: u64,
-    /// The marks that the scenario declares; [`MARKS`] must be among them.
+    /// The coverage marks that the scenario declares. They must include [`MARKS`].
     pub marks: &'static [&'static str],
     /// Whether undeclared marks are allowed.
     pub any_marks: bool,
-    /// Whether to draw a timeline.
+    /// Whether to record a timeline.
     pub timeline: bool,
 }
 
 impl Settings {
-    /// A world for this plan and so many clients. Processes that end are back after half a second, and a scenario
-    /// that goes on for a minute longer than its plan is stopped.
+    /// Creates settings for this plan and number of clients. Processes that exit restart after half a second, and a
+    /// scenario that outlasts its plan by a minute is stopped.
     pub fn new(plan: FaultPlan, clients: u32) -> Self {
         let end = plan.horizon_ns.saturating_add(plan.liveness_ns);
         Settings {
@@ -66,26 +66,26 @@ impl Settings {
     }
 }
 
-/// What a run left behind. See [`Ended::record`] for a summary that can be kept.
+/// The results of a run. See [`Ended::record`] for a summary that can be stored.
 #[derive(Clone, Debug)]
 pub struct Ended<T> {
-    /// What the scenario returned; `None` when the run was stopped, and `failures` says why.
+    /// The scenario's return value, or `None` if the run was stopped; `failures` then gives the reason.
     pub output: Option<T>,
     /// The fault plan of the run.
     pub plan: Arc<FaultPlan>,
-    /// What broke, in order.
+    /// The violations, in order.
     pub failures: Vec<Failure>,
-    /// Simulated time that passed.
+    /// Elapsed simulated time.
     pub simulated: Duration,
-    /// What happened, in numbers.
+    /// The run's counters.
     pub counts: Counts,
-    /// The chained hash of everything that happened.
+    /// The chained hash of all events.
     pub trace_hash: u64,
     /// Connections that were not freed when the scenario ended.
     pub live_connections: usize,
-    /// How often each declared mark was reached.
+    /// The hit count of each declared mark.
     pub marks: BTreeMap<String, u64>,
-    /// What the report's page shows, if the settings asked for it.
+    /// The timeline for the report page, if enabled in the settings.
     pub timeline: Option<Timeline>,
 }
 
@@ -121,10 +121,10 @@ impl<T> Ended<T> {
     }
 }
 
-/// Makes a world and runs `scenario` in it, on a thread of its own.
+/// Creates a world and runs `scenario` in it, on a dedicated thread.
 ///
 /// # Panics
-/// When the scenario itself (not a task of a node) panics, with its panic.
+/// Propagates a panic of the scenario itself, but not those of a node's tasks.
 #[allow(
     clippy::disallowed_methods,
     reason = "a run needs a thread whose hash maps madsim can seed; nothing simulated runs beside it"
@@ -175,7 +175,7 @@ where
 
 fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
     let seed = settings.plan.seed;
-    // There is one such generator a process; runs beside each other in one share it, to the byte of a file's salt.
+    // This generator is process-wide. Concurrent runs in one process share it, which affects even a file's salt.
     #[cfg(feature = "engine")]
     holdfast_sqlite::forget_randomness();
     let runtime = madsim::runtime::Runtime::with_seed_and_config(seed, madsim::Config::default());
@@ -198,13 +198,13 @@ fn run_boxed(settings: Settings, scenario: Boxed<'_>) -> Ended<()> {
         pump.abort();
         marshal.abort();
         world.shut_down();
-        // Dead tasks are dropped when the executor next comes by them: before its clock moves.
+        // The executor drops dead tasks when it next polls them, which is before its clock advances.
         madsim::time::sleep(Duration::from_millis(1)).await;
         ended
     })
 }
 
-/// Runs the scenario's own future; `None` when the pump stops the run first.
+/// Runs the scenario's future. Returns `None` if the pump stops the run first.
 async fn until_stopped(
     world: &World,
     mut scenario: Pin<Box<dyn Future<Output = ()> + '_>>,
@@ -218,11 +218,11 @@ async fn until_stopped(
     .await
 }
 
-/// Lets everything happen, in order.
+/// Dispatches all events in order.
 ///
-/// madsim moves its clock only when no task can run, so a sleep of its shortest length is a barrier: behind it every
-/// consequence of the last instant has been drawn. The barrier is the one timer that madsim ever knows; its queue
-/// could not cancel others.
+/// madsim advances its clock only when no task can run, so its shortest sleep acts as a barrier: after it, all effects
+/// of the previous instant have been processed. The barrier is the only timer registered with madsim, whose queue does
+/// not support cancellation.
 async fn pump(world: World) {
     let madsim = madsim::time::TimeHandle::current();
     let mut effects = super::core::Effects::default();
@@ -233,8 +233,8 @@ async fn pump(world: World) {
             effects.run();
             return;
         };
-        // Libraries that read the clock behind our back see time run a thousand times too fast (each barrier costs
-        // madsim a millisecond, each instant is a microsecond), but steadily.
+        // Libraries that read the clock directly see time run steadily, but a thousand times too fast: each barrier
+        // costs madsim a millisecond, and each instant is a microsecond.
         let shown = Duration::from_micros(now);
         if let Some(lag) = shown.checked_sub(madsim.elapsed()) {
             madsim.advance(lag);
@@ -244,7 +244,7 @@ async fn pump(world: World) {
 }
 
 impl World {
-    /// Moves time to the next instant at which something happens and lets it happen; `None` when the run is over.
+    /// Advances time to the next event and dispatches everything due then. Returns `None` when the run is over.
     fn advance(&self, effects: &mut super::core::Effects) -> Option<u64> {
         self.quietly(|core| {
             std::mem::swap(&mut core.effects, effects);
@@ -260,12 +260,12 @@ impl Core {
         let Some(next) = self.agenda.next_at() else {
             self.stop(
                 "deadlock",
-                "every task waits and nothing will happen any more",
+                "all tasks are blocked and no events are pending",
             );
             return None;
         };
         if next > self.limit {
-            self.stop("time-limit", "the scenario did not end in the time allowed");
+            self.stop("time-limit", "the scenario exceeded its time limit");
             return None;
         }
         self.now = self.now.max(next);
@@ -276,7 +276,7 @@ impl Core {
         if self.events_left == 0 {
             self.stop(
                 "endless",
-                "so much happens that the run would hardly end: messages may breed messages, or a loop may wait for no time",
+                "event limit exceeded: messages may be multiplying, or a loop may be sleeping for zero time",
             );
             return None;
         }

@@ -1,7 +1,7 @@
-//! What a process holds of the network: streams, listeners, datagram sockets.
+//! The network handles of a process: streams, listeners and datagram sockets.
 //!
-//! Each handle carries its process's gate. A dead process's handle does no I/O: its calls never return, and dropping
-//! it says nothing to anybody. What the death itself did to connections was done by the kernel when it happened.
+//! Each handle holds its process's gate. A dead process's handle performs no I/O: its calls never return, and dropping
+//! it sends nothing. The kernel has already closed or reset the connections when the process died.
 
 use super::{
     connection::{ConnectionKey, End},
@@ -19,7 +19,7 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// One end of a connection in the hands of a process.
+/// A process's handle to one end of a connection.
 pub(super) struct SimStream {
     pub(super) world: World,
     pub(super) gate: Arc<Gate>,
@@ -30,7 +30,7 @@ pub(super) struct SimStream {
 }
 
 impl SimStream {
-    /// Waits for the far end's answer to the connection request that `self` stands for.
+    /// Waits for the peer's response to this stream's connection request.
     pub(super) async fn connected(self) -> io::Result<Stream> {
         poll_fn(|cx| {
             if !self.gate.is_alive() {
@@ -117,7 +117,7 @@ impl Drop for SimStream {
     }
 }
 
-/// A listening port in the hands of a process.
+/// A process's handle to a listening port.
 pub(super) struct SimListener {
     pub(super) world: World,
     pub(super) gate: Arc<Gate>,
@@ -161,7 +161,7 @@ impl Drop for SimListener {
     }
 }
 
-/// A datagram port in the hands of a process.
+/// A process's handle to a datagram port.
 pub(super) struct SimDatagrams {
     pub(super) world: World,
     pub(super) gate: Arc<Gate>,

@@ -16,7 +16,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-/// What a panic does to the process in which it happens.
+/// The effect of a panic on its process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnPanic {
     /// The world records the failure `no-panic` and the process dies.
@@ -26,7 +26,7 @@ pub enum OnPanic {
     TaskEnds,
 }
 
-/// The most accesses to the world while simulated time stands still.
+/// Maximum number of accesses to the world while simulated time does not advance.
 const MOST_AT_ONCE: u64 = 5_000_000;
 
 thread_local! {
@@ -42,17 +42,17 @@ pub(super) fn time_passes() {
 /// Counts an access to the world.
 ///
 /// # Panics
-/// When there are too many: the program loops without waiting.
+/// Panics if there are too many, which indicates a busy loop.
 pub(super) fn something_is_asked() {
     let count = AT_ONCE.get() + 1;
     AT_ONCE.set(if count < MOST_AT_ONCE { count } else { 0 });
     assert!(
         count < MOST_AT_ONCE,
-        "a loop goes on and on, and no time passes: it may wait for nothing"
+        "busy loop: the program keeps running, but no time passes; it may be waiting for zero time"
     );
 }
 
-/// How a task ended and who waits for it.
+/// A task's outcome, and the waker of the task that awaits it.
 #[derive(Default)]
 struct Outcome {
     end: Option<TaskEnd>,
@@ -72,7 +72,7 @@ fn finish(outcome: &SharedOutcome, end: TaskEnd) {
     }
 }
 
-/// A future of one process: runs only while the process does, and takes its panics to the world.
+/// A future of one process. It runs only while the process does, and reports its panics to the world.
 pub(super) struct ProcessTask {
     world: World,
     gate: Arc<Gate>,
@@ -115,7 +115,7 @@ impl Future for ProcessTask {
 }
 
 impl ProcessTask {
-    /// Drops the future, then lets waiters know. A destructor's panic counts as the process's own.
+    /// Drops the future, then wakes waiters. A panic in a destructor counts as a panic of the process.
     fn discard(&mut self, end: TaskEnd) {
         let future = self.future.take();
         let had_one = future.is_some();
@@ -161,7 +161,7 @@ pub(super) fn spawn(
         });
     }
     if is_sweep_due {
-        // madsim remembers every task that ever was until somebody asks how many there are.
+        // madsim retains every finished task until the task count is queried.
         madsim::runtime::Handle::current().metrics().num_tasks();
     }
     let abort = spawner.spawn(task).abort_handle();
@@ -201,7 +201,7 @@ thread_local! {
     static LAST_PANIC_AT: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Remembers where this thread last panicked, beside whatever the program does about panics.
+/// Installs a hook that records the location of this thread's last panic, then calls the previous hook.
 pub(super) fn remember_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -214,17 +214,16 @@ pub(super) fn remember_panics() {
     });
 }
 
-/// What was said and where, for a person.
+/// Formats a panic's message and location.
 pub(super) fn panic_text(payload: &(dyn Any + Send)) -> String {
     let said = payload
         .downcast_ref::<&str>()
         .map(|text| (*text).to_owned())
         .or_else(|| payload.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "a panic without a text".to_owned());
+        .unwrap_or_else(|| "panic without a message".to_owned());
     let said = match said.contains("there is no reactor running") {
         true => format!(
-            "{said}. Simulated programs have no runtime of tokio's: time, sockets and tasks come from the `Host`, as in \
-             `host.sleep`"
+            "{said}. Simulated programs have no Tokio runtime: use the `Host` for time, sockets and tasks, as in `host.sleep`"
         ),
         false => said,
     };

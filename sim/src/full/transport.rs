@@ -1,9 +1,9 @@
-//! Streams as a kernel sees them: windows, acknowledgements, retransmission, reset, silence.
+//! The kernel side of streams: windows, acknowledgements, retransmission, resets and timeouts.
 //!
-//! A segment that the network loses stays in its sender's `wire` queue and is sent again, at once when the receiver
-//! reports a hole, else after a timeout that doubles; so bytes arrive in order or the stream ends in an error, and
-//! never in between. What each end *knows* travels: acknowledgements and window edges ride on segments and on pure
-//! acknowledgements, and a lost one is simply not known. Only the payload of what has arrived is not kept twice.
+//! A lost segment stays in its sender's `wire` queue and is retransmitted: immediately if the receiver reports a gap,
+//! otherwise with exponential backoff. So bytes either arrive in order or the stream fails with an error. Each end
+//! learns the other's state only from packets: acknowledgements and window updates are piggybacked on segments or sent
+//! alone, and can be lost. The only shortcut is that received payloads are not stored twice.
 
 use super::{
     connection::{
@@ -22,7 +22,7 @@ impl Core {
     pub(super) fn send_segment(&mut self, key: ConnectionKey, end: End, payload: Bytes, fin: bool) {
         let now = self.now;
         let side = self.held_side(key, end);
-        assert!(!side.fin_sent, "nothing follows the end");
+        assert!(!side.fin_sent, "cannot send a segment after FIN");
         if !side.outstanding() {
             side.progress_at = now;
         }
@@ -39,7 +39,7 @@ impl Core {
         self.arm_timer(key, end);
     }
 
-    /// Gives the segment at `index` of the wire to the network.
+    /// Transmits the segment at `index` of the send queue.
     fn launch(&mut self, key: ConnectionKey, from: End, index: usize) {
         let connection = self
             .connections
@@ -97,7 +97,8 @@ impl Core {
         }
     }
 
-    /// The retransmission timer rang. One timer an end, never moved: what it finds decides what it does.
+    /// Handles the retransmission timer. Each end has one timer, which is never rescheduled; the state at expiry
+    /// determines the action.
     pub(super) fn retransmit(&mut self, key: ConnectionKey, end: End) {
         let now = self.now;
         let Some(side) = self.connections.side(key, end) else {
@@ -150,7 +151,7 @@ impl Core {
         self.arm_timer(key, End::Client);
     }
 
-    /// Sends again what the network lost; false when it lost nothing.
+    /// Retransmits lost segments. Returns false if there were none.
     fn resend_lost(&mut self, key: ConnectionKey, end: End) -> bool {
         let mut any = false;
         for index in 0..self.held_side(key, end).wire.len() {
@@ -166,7 +167,7 @@ impl Core {
 
 /// Receiving.
 impl Core {
-    /// A packet for an end that its kernel does not know: a reset goes back if there is a kernel to send it.
+    /// Responds to a packet for an unknown connection with a reset, if the machine has power.
     fn answer_unknown(&mut self, key: ConnectionKey, at: End) {
         let Some(side) = self.connections.side(key, at) else {
             return;
@@ -189,7 +190,7 @@ impl Core {
             .and_then(|index| sender.wire.get_mut(index as usize))
             .filter(|segment| segment.flight != Flight::Arrived)
         else {
-            // A copy of what is here already: the sender has not learned it.
+            // A duplicate segment: the sender has not received the acknowledgement.
             if connection.sides[at as usize].present() {
                 self.send_receipt(key, at, false);
             }
@@ -204,7 +205,7 @@ impl Core {
         self.counts.segments += u64::from(presence != Presence::Absent);
         match presence {
             Presence::Absent => return self.answer_unknown(key, at),
-            // The grant was overtaken or lost; the segment says as much.
+            // The SYN-ACK was reordered or lost; this segment implies it.
             Presence::Connecting => self.granted(key),
             // The application will never read this.
             Presence::Orphan if has_bytes => {
@@ -218,7 +219,7 @@ impl Core {
         self.deliver(key, from);
     }
 
-    /// Moves what has arrived in order from the sender's wire to the receiver.
+    /// Moves the segments that have arrived in order from the sender's queue to the receiver.
     fn deliver(&mut self, key: ConnectionKey, from: End) {
         let Some(connection) = self.connections.get(key) else {
             return;
@@ -249,7 +250,7 @@ impl Core {
         if receiver.arrived == before {
             return self.send_receipt(key, at, true);
         }
-        assert!(receiver.unread <= WINDOW, "the sender respects the window");
+        assert!(receiver.unread <= WINDOW, "the sender must respect the window");
         let reader = receiver.reader.take();
         let news = receiver.arrived - receiver.told.arrived;
         let urgent = news >= ACK_AT_ONCE || receiver.fin_received;
@@ -288,13 +289,13 @@ impl Core {
         }
     }
 
-    /// `end` learns what the far end has received.
+    /// Processes an acknowledgement received by `end`.
     fn receipt_known(&mut self, key: ConnectionKey, end: End, receipt: Receipt) {
         let now = self.now;
         let side = self.held_side(key, end);
         side.heard_at = now;
         if receipt.arrived > side.acked {
-            assert!(receipt.arrived <= side.sent, "nobody receives the unsent");
+            assert!(receipt.arrived <= side.sent, "unsent data must not be acknowledged");
             side.acked = receipt.arrived;
             side.progress_at = now;
             side.retries = 0;
@@ -347,11 +348,11 @@ impl Core {
         self.effects.wake(waker);
     }
 
-    /// A connection request reached a machine.
+    /// Handles a connection request that reached a machine.
     fn requested(&mut self, key: ConnectionKey) {
         let connection = self.connections.get(key).expect("the caller found it");
         if connection.sides[End::Client as usize].presence != Presence::Connecting {
-            // The client gave up meanwhile.
+            // The client has abandoned the request.
             return self.answer_unknown(key, End::Server);
         }
         let side = &connection.sides[End::Server as usize];

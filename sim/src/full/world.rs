@@ -1,4 +1,4 @@
-//! The world of one run: its nodes, what befalls them, and what became of it all.
+//! The world of one run: its nodes, faults and results.
 
 use super::{
     core::{Core, Counts, Machine},
@@ -19,25 +19,25 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// The marks that the world itself reports; those of a scenario that has a plan must contain them.
+/// The coverage marks that the world itself reports. A scenario with a plan must declare them.
 pub const MARKS: &[&str] = &[
     "all-nodes-lost-power",
     "power-failed-in-a-disk-job",
     "wall-clock-went-back",
 ];
 
-/// The state that makes a machine the target of faults that strike the leader; see [`World::note_state`].
+/// The state that makes a machine the target of faults aimed at the leader; see [`World::note_state`].
 pub const LEADER: &str = "leader";
 
-/// What a node's process runs from its start; called once for each incarnation.
+/// The entry point of a node's process, called once per incarnation.
 pub(super) type Init = Arc<dyn Fn(Host) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// A handle on the world of one run; clones are handles on the same world.
+/// A handle to the world of one run. Clones refer to the same world.
 ///
-/// Machines are numbered from 0 in the order of their creation: those that the plan's faults strike first, clients
-/// after them. Whoever holds a `World` stands outside it: it may see simulated time, cut cables and pull plugs.
+/// Machines are numbered from 0 in creation order: first the plan's nodes, then clients. The holder of a `World` is
+/// outside the simulation: it can read true time, partition the network and cut power.
 ///
-/// Closures that are passed to the methods here run under the world's lock and must not call any of them.
+/// Closures passed to these methods run under the world's lock and must not call any of them.
 #[derive(Clone)]
 pub struct World {
     core: Arc<Mutex<Core>>,
@@ -53,8 +53,9 @@ impl World {
         }
     }
 
-    /// Returns a handle for one of several workloads that share this world. Its clients and its failures carry the workload's name,
-    /// and its marks are not counted. A client's plain name leads to the last client that was given it.
+    /// Returns a handle for one of several workloads that share this world. Its clients and failures are prefixed with
+    /// the workload's name, and its marks are not counted. An unprefixed client name resolves to the last client
+    /// created with it.
     pub fn for_workload(&self, name: &'static str) -> World {
         World {
             core: self.core.clone(),
@@ -62,7 +63,7 @@ impl World {
         }
     }
 
-    /// The number that the next machine or client will get.
+    /// Returns the number that the next machine or client will get.
     pub fn next_number(&self) -> u32 {
         self.with(|core| core.nodes.len() as u32)
     }
@@ -71,7 +72,7 @@ impl World {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the world, then, with the lock released, wakes whom the change concerns.
+    /// Changes the world, then releases the lock and wakes the affected tasks.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut Core) -> T) -> T {
         tasks::something_is_asked();
         let mut core = self.lock();
@@ -84,37 +85,36 @@ impl World {
         result
     }
 
-    /// Changes the world and leaves the effects to the caller.
+    /// Changes the world, and leaves running the deferred effects to the caller.
     pub(super) fn quietly<T>(&self, change: impl FnOnce(&mut Core) -> T) -> T {
         change(&mut self.lock())
     }
 
-    /// The address of machine `number`.
+    /// Returns the address of machine `number`.
     pub fn ip(number: u32) -> IpAddr {
         let [_, high, middle, low] = (number + 1).to_be_bytes();
         Ipv4Addr::new(10, high, middle, low).into()
     }
 
-    /// The IPv6 address of machine `number`: a unique local one (RFC 4193), in a network (64 bits) of its own. Names are
-    /// not resolved to it, and a port is taken in both families at once.
+    /// Returns the IPv6 address of machine `number`: a unique local address (RFC 4193) in its own /64. Names do not
+    /// resolve to it, and binding a port takes it in both address families.
     pub fn ip6(number: u32) -> IpAddr {
         let [high, low] = [(number + 1) >> 16, (number + 1) & 0xffff].map(|half| half as u16);
         Ipv6Addr::new(0xfd00, 0, high, low, 0, 0, 0, 1).into()
     }
 
-    /// The number of the machine called `name`.
+    /// Returns the number of the machine named `name`.
     pub fn number(&self, name: &str) -> Option<u32> {
         let place = self.with(|core| core.nodes.iter().position(|node| node.name == name));
         place.map(|place| place as u32)
     }
 
-    /// Creates the next of the machines that the plan's faults strike, and starts its process: `init` is handed the
-    /// process's [`Host`], now and again after each restart. When its future returns, the process has ended by
-    /// itself, with all its tasks, and is started again after [`Settings::restart_after`](super::Settings). Every
-    /// machine resolves `name`.
+    /// Creates the next of the plan's machines and starts its process. `init` is called with the process's [`Host`],
+    /// now and after each restart. When its future returns, the process exits with all its tasks, and is restarted
+    /// after [`Settings::restart_after`](super::Settings). Every machine can resolve `name`.
     ///
     /// # Panics
-    /// When there are as many machines as the plan has nodes, or another machine has the name.
+    /// Panics if all of the plan's nodes exist already, or the name is taken.
     pub fn machine<F>(&self, name: &str, init: impl Fn(Host) -> F + Send + Sync + 'static) -> u32
     where
         F: Future<Output = ()> + Send + 'static,
@@ -122,18 +122,17 @@ impl World {
         let (number, planned) = self.with(|core| (core.nodes.len(), core.plan.nodes));
         assert!(
             number < planned as usize,
-            "the plan is for {planned} machines: `{name}` is one more"
+            "cannot create `{name}`: the plan is for {planned} machines"
         );
         self.create(name, Arc::new(move |host| Box::pin(init(host))))
     }
 
-    /// Creates a client: a machine that no fault of the plan strikes, except that the network between it and others
-    /// may be as bad as the plan says. It runs `main` once and is gone when that returns. What it returned is what
-    /// [`Returned`] resolves to.
+    /// Creates a client: a machine that the plan's faults do not target, although the plan's network conditions apply
+    /// to its links. It runs `main` once and then exits. [`Returned`] resolves to the result of `main`.
     ///
     /// # Panics
-    /// When not all machines of the plan exist, there are as many clients as the settings say, or another machine
-    /// has the name.
+    /// Panics if some of the plan's machines do not exist yet, the client limit in the settings is reached, or the name
+    /// is taken.
     pub fn client<T, F>(
         &self,
         name: &str,
@@ -148,7 +147,7 @@ impl World {
             name,
             Box::new(move |host| {
                 Box::pin(async move {
-                    // Nobody may be interested.
+                    // The receiver may have been dropped.
                     let _ = send.send(main(host).await);
                 })
             }),
@@ -165,11 +164,11 @@ impl World {
             self.with(|core| (core.nodes.len() as u32, core.plan.nodes, core.clients));
         assert!(
             number >= first,
-            "the plan is for {first} machines, and {number} were created before the first client: see `Menu::node_counts`"
+            "the plan is for {first} machines, but only {number} were created before the first client; see `Menu::node_counts`"
         );
         assert!(
             number - first < clients,
-            "the settings are for {clients} clients: `{name}` is one more"
+            "cannot create `{name}`: the settings allow {clients} clients"
         );
         let once = Mutex::new(Some(main));
         let init: Init = Arc::new(move |host| {
@@ -192,8 +191,8 @@ impl World {
         node
     }
 
-    /// The host of the node's process as it is now. Of use to a scenario that plays the process itself; a handle of
-    /// a process that dies later never completes anything again.
+    /// Returns the host of the node's current process, for scenarios that act as the process themselves. Once that
+    /// process dies, operations on the handle never complete.
     pub fn host(&self, node: u32) -> Host {
         let (gate, process) = self.with(|core| {
             let node = &core.nodes[node as usize];
@@ -216,7 +215,7 @@ impl World {
         drop(tasks::spawn(self, &gate, &process, "main", process_main));
     }
 
-    /// A process whose main future has returned is gone, with all its tasks.
+    /// Ends a process, with all its tasks, after its main future has returned.
     fn exit(&self, gate: &Gate) {
         if gate.is_alive() {
             self.end_process(gate.node, Machine::Dead);
@@ -224,15 +223,15 @@ impl World {
         }
     }
 
-    /// Ends the node's process as if it had returned: it is started again after
+    /// Ends the node's process as if it had returned. It is restarted after
     /// [`Settings::restart_after`](super::Settings).
     pub fn exit_process(&self, node: u32) {
         let gate = self.gate(node);
         self.exit(&gate);
     }
 
-    /// Kills the node's process at once, as SIGKILL does: its kernel lives on, resets or ends the connections,
-    /// refuses new ones, and keeps every byte that was written. Nothing happens when no process runs.
+    /// Kills the node's process immediately, as SIGKILL does. The kernel keeps running: it resets or closes the
+    /// connections, refuses new ones, and keeps all written data. Does nothing if no process is running.
     pub fn kill(&self, node: u32) {
         if self.is_running(node) {
             self.with(|core| core.count_fault("kill"));
@@ -240,8 +239,8 @@ impl World {
         }
     }
 
-    /// Takes the node's power away: it falls silent, and what was not synced is at the disk model's mercy. Nothing
-    /// happens when it is off already.
+    /// Cuts the node's power. It stops responding, and the disk model decides which unsynced data survives. Does
+    /// nothing if the node is already off.
     pub fn power_cut(&self, node: u32) {
         if self.with(|core| core.nodes[node as usize].machine) != Machine::Off {
             self.with(|core| core.count_fault("power_cut"));
@@ -272,8 +271,7 @@ impl World {
         madsim::runtime::Handle::current().kill(id);
     }
 
-    /// Starts a new incarnation of the node's process, on power that is back if it was off; kills a process that
-    /// still runs.
+    /// Starts a new incarnation of the node's process, restoring power or killing the running process first if needed.
     pub fn restart(&self, node: u32) {
         self.kill(node);
         self.start_again(node);
@@ -289,15 +287,15 @@ impl World {
         self.start(node);
     }
 
-    /// Stops the node's process as SIGSTOP does: no task of it runs; its kernel goes on receiving into the windows
-    /// and queues that it has, and timers that come due wait.
+    /// Pauses the node's process, as SIGSTOP does. None of its tasks run and expired timers are deferred, but its
+    /// kernel keeps receiving into the existing windows and queues.
     pub fn pause(&self, node: u32) {
         if self.stop(node) {
             self.with(|core| core.count_fault("pause"));
         }
     }
 
-    /// Stops the process; false when there is none that runs.
+    /// Pauses the process. Returns false if it was not running.
     pub(super) fn stop(&self, node: u32) -> bool {
         let gate = self.gate(node);
         let runs = gate.is_alive() && !gate.is_stopped();
@@ -308,7 +306,7 @@ impl World {
         runs
     }
 
-    /// Lets a paused process go on.
+    /// Resumes a paused process.
     pub fn resume(&self, node: u32) {
         let gate = self.gate(node);
         if gate.is_alive() && gate.is_stopped() {
@@ -324,49 +322,50 @@ impl World {
         self.with(|core| core.nodes[node as usize].gate.clone())
     }
 
-    /// Whether the node's process is alive (running or paused).
+    /// Returns whether the node's process is alive (running or paused).
     pub fn is_running(&self, node: u32) -> bool {
         self.gate(node).is_alive()
     }
 
-    /// How many tasks of the node's process have not ended, its main one included.
+    /// Returns the number of unfinished tasks of the node's process, including its main task.
     pub fn tasks(&self, node: u32) -> u64 {
         self.with(|core| core.nodes[node as usize].tasks)
     }
 
-    /// Says what the node's process is at present (`leader`, `follower`, ...) and its term: for the timeline, and for
-    /// faults that strike the leader. Forgotten when the process ends; saying the same again does nothing.
+    /// Reports the current role (`leader`, `follower`, ...) and term of the node's process, for the timeline and for
+    /// faults aimed at the leader. The role is cleared when the process ends. Repeated calls with the same values have
+    /// no effect.
     pub fn note_state(&self, node: u32, state: &'static str, term: u64) {
         self.with(|core| core.note_role(node, state, term));
     }
 
-    /// The machine whose process said last that it leads; of several the one of the highest term.
+    /// Returns the machine last reported as leader. If there are several, returns the one with the highest term.
     pub fn leader(&self) -> Option<u32> {
         self.with(|core| core.leader())
     }
 
-    /// A mark was reached.
+    /// Records that a coverage mark was reached.
     ///
     /// # Panics
-    /// When the settings neither declare it nor allow any.
+    /// Panics if the mark is not declared and the settings do not allow undeclared marks.
     pub fn mark(&self, name: &str) {
         if self.workload.is_none() {
             self.with(|core| core.marks.hit(name));
         }
     }
 
-    /// Cuts the node's power after `operations` more disk operations, in the middle of whichever job does the last:
-    /// that job's further operations fail, and nothing it reports is seen by anyone.
+    /// Cuts the node's power after `operations` more disk operations, in the middle of the job that performs the last.
+    /// That job's remaining operations fail, and its result is discarded.
     pub fn crash_at_disk_op(&self, node: u32, operations: u64) {
         self.with(|core| core.nodes[node as usize].crash_after = Some(operations));
     }
 
-    /// Lets the node's disk finish nothing new for so long. Its process runs on.
+    /// Stalls the node's disk for `duration`. Its process keeps running.
     pub fn stall_disk(&self, node: u32, duration: Duration) {
         self.with(|core| core.occupy_device(node, duration.as_nanos() as u64));
     }
 
-    /// What a panic in the node's tasks does.
+    /// Sets the policy for panics in the node's tasks.
     pub fn on_panic(&self, node: u32, policy: OnPanic) {
         self.with(|core| core.nodes[node as usize].on_panic = policy);
     }
@@ -386,8 +385,8 @@ impl World {
         }
     }
 
-    /// Records a value that machine `node` promises, such as a decision or an acknowledged write. Another value for the same topic
-    /// breaks the property `promise`, even from the same machine after a restart.
+    /// Records a value that machine `node` promises, such as a decision or an acknowledged write. A different value for
+    /// the same topic violates the property `promise`, even from the same machine after a restart.
     pub fn promise(&self, node: u32, topic: impl ToString, value: impl std::fmt::Debug) {
         let (topic, value) = (topic.to_string(), format!("{value:?}"));
         self.with(|core| core.promise(node, topic, value));
@@ -401,7 +400,7 @@ impl World {
         self.with(|core| core.describe = Some(Arc::new(describe)));
     }
 
-    /// Records that a property broke, now.
+    /// Records a property violation at the current time.
     pub fn fail(&self, property: &str, message: String, node: Option<u32>) {
         let message = match self.workload {
             Some(workload) => format!("{workload}: {message}"),
@@ -410,23 +409,23 @@ impl World {
         self.with(|core| core.fail(property, message, node));
     }
 
-    /// What broke so far, in order.
+    /// Returns the violations so far, in order.
     pub fn failures(&self) -> Vec<Failure> {
         self.with(|core| core.failures.clone())
     }
 
-    /// Simulated time since the world began.
+    /// Returns the simulated time since the start of the run.
     pub fn now(&self) -> Duration {
         Duration::from_nanos(self.with(|core| core.now))
     }
 
-    /// Waits in simulated time, by no node's clock.
+    /// Sleeps in simulated time, independently of any node's clock.
     pub async fn sleep(&self, duration: Duration) {
         let at = self.with(|core| core.after(duration));
         super::host::world_sleep(self, at).await;
     }
 
-    /// The plan that this world follows.
+    /// Returns this world's fault plan.
     pub fn plan(&self) -> Arc<FaultPlan> {
         self.with(|core| core.plan.clone())
     }
@@ -439,34 +438,34 @@ impl World {
         }
     }
 
-    /// When the plan's faults are over and every machine runs again.
+    /// Returns the time at which the plan's faults end and every machine is running again.
     pub fn horizon(&self) -> Duration {
         Duration::from_nanos(self.with(|core| core.plan.horizon_ns))
     }
 
-    /// Half of the time that the plan leaves for recovery is over: clients make no new calls, so that all that are
-    /// still unanswered at the [end](World::until_end) should have been.
+    /// Returns whether half of the plan's recovery time has passed. Clients should then make no new calls, so that
+    /// every call can be expected to complete by the [end](World::until_end).
     pub fn is_quiescing(&self) -> bool {
         self.with(|core| core.now >= core.plan.horizon_ns + core.plan.liveness_ns / 2)
     }
 
-    /// Waits for the end of the plan: all must be well now.
+    /// Waits for the end of the plan, by which the system must have recovered.
     pub async fn until_end(&self) {
         let end = self.with(|core| core.plan.horizon_ns + core.plan.liveness_ns);
         self.sleep_until(Duration::from_nanos(end)).await;
     }
 
-    /// Gives a name that every node resolves.
+    /// Registers a name that every node can resolve.
     pub fn add_name(&self, name: &str, addresses: Vec<IpAddr>) {
         self.with(|core| core.names.insert(name.to_owned(), addresses));
     }
 
-    /// Reads or changes the network's model: delays, losses, partitions.
+    /// Reads or changes the network model: delays, loss and partitions.
     pub fn links<T>(&self, change: impl FnOnce(&mut Links) -> T) -> T {
         self.with(|core| change(&mut core.links))
     }
 
-    /// Reads or changes a node's clock model, as of now; its sleepers look at their clock again.
+    /// Reads or changes a node's clock model at the current time. Its sleeping tasks recheck their deadlines.
     pub fn clock<T>(&self, node: u32, change: impl FnOnce(&mut NodeClock, u64) -> T) -> T {
         self.with(|core| core.change_clock(node, change))
     }
@@ -481,17 +480,17 @@ impl World {
         change(&mut disk)
     }
 
-    /// What happened so far, in numbers.
+    /// Returns the run's counters so far.
     pub fn counts(&self) -> Counts {
         self.with(|core| core.all_counts())
     }
 
-    /// The chained hash of everything that happened so far.
+    /// Returns the chained hash of all events so far.
     pub fn trace_hash(&self) -> u64 {
         self.with(|core| core.trace.hash())
     }
 
-    /// Puts a dot with a few words on a machine's lane of the timeline, if one is drawn.
+    /// Adds a short note to a machine's lane of the timeline, if one is being recorded.
     pub fn note(&self, node: u32, label: impl FnOnce() -> String) {
         self.timeline(|at, timeline| {
             timeline.push(TimelineEvent::Note {
@@ -502,12 +501,12 @@ impl World {
         });
     }
 
-    /// Whether a timeline is drawn.
+    /// Returns whether a timeline is being recorded.
     pub fn is_drawn(&self) -> bool {
         self.with(|core| core.trace.is_drawn())
     }
 
-    /// Describes something for the timeline; nothing happens when none is drawn. Times are simulated nanoseconds.
+    /// Calls `draw` to add events to the timeline, if one is being recorded. Times are simulated nanoseconds.
     pub fn timeline(&self, draw: impl FnOnce(u64, &mut Recording)) {
         self.with(|core| {
             let now = core.now;
@@ -515,16 +514,16 @@ impl World {
         });
     }
 
-    /// Chains something of the scenario's own into the trace. Kinds from 256 on are free for that.
+    /// Adds a scenario-defined event to the trace hash. Kinds from 256 up are available to scenarios.
     ///
     /// # Panics
-    /// When the kind is below 256.
+    /// Panics if `kind` is below 256.
     pub fn record(&self, node: u32, kind: u16, a: u64, b: u64) {
-        assert!(kind >= 256, "kind {kind} belongs to the simulator");
+        assert!(kind >= 256, "kind {kind} is reserved for the simulator");
         self.with(|core| core.trace.record(core.now, node, kind, a, b));
     }
 
-    /// Takes the timeline; `None` when none was asked for.
+    /// Takes the timeline. Returns `None` if none was recorded.
     pub(super) fn finish_timeline(&self) -> Option<Timeline> {
         self.with(|core| {
             let mut timeline = core.trace.finish(core.plan.to_json())?;
@@ -533,12 +532,12 @@ impl World {
         })
     }
 
-    /// Connections that some kernel or process still knows.
+    /// Returns the number of connections that a kernel or process still refers to.
     pub fn live_connections(&self) -> usize {
         self.with(|core| core.connections.live())
     }
 
-    /// Takes every process out of the world, so that all tasks are dropped while the world still stands.
+    /// Ends every process, so that all tasks are dropped while the world still exists.
     pub(super) fn shut_down(&self) {
         let nodes = self.with(|core| core.nodes.len() as u32);
         for node in 0..nodes {
@@ -546,7 +545,7 @@ impl World {
                 self.end_process(node, Machine::Off);
             }
         }
-        // What a machine starts with mostly refers to the world that refers to the machine.
+        // Break the reference cycle: a machine's entry point usually holds the world, which holds the machine.
         let nothing: Init = Arc::new(|_| Box::pin(std::future::ready(())));
         let inits: Vec<Init> = self.with(|core| {
             let nodes = core.nodes.iter_mut();
@@ -558,7 +557,7 @@ impl World {
     }
 }
 
-/// What a client's `main` returns; `None` when the client did not get that far: it panicked, which is a failure.
+/// A future of a client's `main` result. It yields `None` if the client panicked, which is reported as a failure.
 pub struct Returned<T>(oneshot::Receiver<T>);
 
 impl<T> Future for Returned<T> {

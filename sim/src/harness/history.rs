@@ -1,20 +1,20 @@
-//! What the tables of all nodes are at each entry of the log, as far as somebody saw them there: a few numbers that nearly
-//! every command changes.
+//! Tracks a fingerprint of every node's tables at each observed log index: a few numbers that nearly every command
+//! changes.
 //!
-//! - **tables-durable**: what a node has applied, it has applied after a crash, too;
-//! - **one-index**: tables that are as of an entry are the same whoever has them, and whenever: nothing of a later entry
-//!   is in them, and no entry is in them twice.
+//! - **tables-durable**: entries that a node has applied remain applied after a crash;
+//! - **one-index**: the tables at a given index are the same on every node and at all times. They reflect no later
+//!   entry, and no entry twice.
 
 use holdfast_raft::Index;
 use holdfast_tables::{Reader, SqlError, When};
 use std::collections::BTreeMap;
 
-/// Numbers that commands change.
+/// A few numbers that summarize the tables' state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Fingerprint(Vec<i64>);
 
 impl Fingerprint {
-    /// The rows of these statements, of three numbers each.
+    /// Runs these statements, whose rows must have three numbers each.
     pub(super) fn read(
         reader: Reader<'_>,
         telling: &[&'static str],
@@ -30,17 +30,17 @@ impl Fingerprint {
     }
 }
 
-/// What was seen so far.
+/// The fingerprints observed so far.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// At each entry, and at which node first.
+    /// The fingerprint at each index, and the node on which it was first seen.
     at: BTreeMap<Index, (u32, Fingerprint)>,
-    /// The last entry that each node is known to have applied, durably.
+    /// The last entry that each node is known to have applied durably.
     applied: BTreeMap<u32, Index>,
 }
 
 impl History {
-    /// Takes in what the tables of a node are.
+    /// Records and checks the state of a node's tables.
     pub(super) fn take(
         &mut self,
         node: u32,
@@ -50,14 +50,14 @@ impl History {
     ) -> Result<(), (&'static str, String)> {
         let durable = self.applied.entry(node).or_default();
         if applied < *durable {
-            let message = format!("{when:?} as of entry {applied}, after {durable} was applied");
+            let message = format!("{when:?}: the tables are at entry {applied}, although entry {durable} had been applied");
             return Err(("tables-durable", message));
         }
         *durable = applied;
         let (first, before) = self.at.entry(applied).or_insert((node, now.clone()));
         if *before != now {
             let message = format!(
-                "{when:?} as of entry {applied} they are {:?}, and node {} had {:?} there",
+                "{when:?}: the tables at entry {applied} are {:?}, but node {} had {:?} at that entry",
                 now.0,
                 *first + 1,
                 before.0

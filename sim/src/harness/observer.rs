@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Receives the events of replicas.
 pub trait Onlooker: Send + Sync + 'static {
-    /// A replica has become leader. `was_ordered` is set when the previous leader handed over to it.
+    /// Called when a replica becomes leader. `was_ordered` is set if the previous leader transferred leadership to it.
     fn leads(&self, _node: u32, _term: Term, _was_ordered: bool) {}
 
-    /// An event of a replica.
+    /// Called for each event of a replica.
     fn event(&self, _node: u32, _event: &Event) {}
 }
 
@@ -29,7 +29,7 @@ pub fn observer<S: StateMachine>(
     })
 }
 
-/// The name of a role in the timeline.
+/// Returns the name of a role in the timeline.
 pub fn role_name(role: Role) -> &'static str {
     match role {
         Role::Leader => full::LEADER,
@@ -43,12 +43,12 @@ struct Drawn<O> {
     world: World,
     node: u32,
     onlooker: O,
-    /// The leader has told it to campaign.
+    /// Whether the replica is campaigning because of a leadership transfer.
     was_ordered: Mutex<bool>,
 }
 
 impl<O> Drawn<O> {
-    /// Remembers whether it was ordered to campaign; what was so before.
+    /// Records whether the replica is the target of a leadership transfer. Returns the previous value.
     fn order(&self, is_ordered: bool) -> bool {
         let mut was_ordered = self
             .was_ordered

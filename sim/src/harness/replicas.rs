@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-/// The pause between comparisons while replicas converge, and the time within which they must.
+/// The interval between comparisons while replicas converge, and the timeout for convergence.
 const LOOK: Duration = Duration::from_millis(200);
 const CONVERGENCE: Duration = Duration::from_secs(20);
 /// Timeouts of a read during faults, and long after them.
@@ -21,14 +21,14 @@ const LATE_ATTEMPT: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub struct Replicas {
     world: World,
-    /// Statements whose rows, of three numbers each, nearly every command changes.
+    /// Fingerprint queries. Their rows have three numbers each, which nearly every command changes.
     telling: &'static [&'static str],
     seen: Arc<Mutex<Seen>>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// The tables of the nodes whose process runs.
+    /// The tables of the nodes whose process is running.
     doors: BTreeMap<u32, TablesHandle>,
     /// Acknowledged changes: operation and resource.
     acknowledged: Vec<(String, String)>,
@@ -39,17 +39,17 @@ struct Seen {
 /// The state of one replica's tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Look {
-    /// The last entry of the log that is in them.
+    /// The last log entry applied to the tables.
     pub applied: Index,
-    /// The numbers that were asked for.
+    /// The requested row counts.
     pub rows: Vec<i64>,
     hash: u64,
     damage: Option<String>,
 }
 
 impl Replicas {
-    /// The replicas of a world. `telling` are statements whose rows, of three numbers each, nearly every command changes;
-    /// they serve as a fingerprint of the tables.
+    /// Creates the checker for a world's replicas. `telling` lists the queries that fingerprint the tables: their rows
+    /// have three numbers each, which nearly every command changes.
     pub fn new(world: &World, telling: &'static [&'static str]) -> Replicas {
         Replicas {
             world: world.clone(),
@@ -62,17 +62,17 @@ impl Replicas {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A node's process has started.
+    /// Registers a node's tables when its process starts.
     pub fn open(&self, node: u32, tables: TablesHandle) {
         self.seen().doors.insert(node, tables);
     }
 
-    /// A node's process ends.
+    /// Unregisters a node's tables when its process ends.
     pub fn close(&self, node: u32) {
         self.seen().doors.remove(&node);
     }
 
-    /// The tables of a node, when its process runs.
+    /// Returns the tables of a node, if its process is running.
     pub fn of(&self, node: u32) -> Option<TablesHandle> {
         let is_running = self.world.is_running(node);
         self.seen().doors.get(&node).filter(|_| is_running).cloned()
@@ -84,7 +84,7 @@ impl Replicas {
         self.seen().acknowledged.push(told);
     }
 
-    /// Compares the tables of a node with their earlier states, and with those of other nodes.
+    /// Returns a witness that compares a node's tables with their earlier states and with those of other nodes.
     pub fn witness(&self, node: u32) -> Arc<dyn Witness> {
         Arc::new(TablesWitness {
             replicas: self.clone(),
@@ -92,7 +92,7 @@ impl Replicas {
         })
     }
 
-    /// Reads at a randomly chosen node, linearizably. `None` when it does not answer.
+    /// Performs a linearizable read on a random node. Returns `None` if the node does not respond.
     pub async fn read<T: Send + 'static>(
         &self,
         host: &Host,
@@ -105,26 +105,26 @@ impl Replicas {
         host.timeout(ATTEMPT, asked).await.ok()?.ok()
     }
 
-    /// Reads at the first node, long after the last fault. Fails the run when that takes too long.
+    /// Reads from the first node, long after the last fault. Fails the run on timeout.
     pub async fn read_late<T: Send + 'static>(
         &self,
         host: &Host,
         read: impl Fn(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
     ) -> Option<T> {
         let deadline = self.world.now() + CONVERGENCE;
-        let mut last = String::from("no node runs");
+        let mut last = String::from("the node is not running");
         while self.world.now() < deadline {
             if let Some(tables) = self.of(0) {
                 let asked = tables.read(Consistency::Linearizable, read.clone());
                 match host.timeout(LATE_ATTEMPT, asked).await {
                     Ok(Ok(read)) => return Some(read),
                     Ok(Err(error)) => last = error.to_string(),
-                    Err(_) => last = "no answer".into(),
+                    Err(_) => last = "no response".into(),
                 }
             }
             host.sleep(LOOK).await;
         }
-        let message = format!("a read long after the last fault: {last}");
+        let message = format!("a read failed long after the last fault: {last}");
         self.world.fail("liveness", message, Some(0));
         None
     }
@@ -145,13 +145,13 @@ impl Replicas {
         written.sort_unstable();
         told.sort_unstable();
         if written != told {
-            let message = format!("people were told of {told:?}, the log has {written:?}");
+            let message = format!("the acknowledged changes are {told:?}, but the audit log has {written:?}");
             self.world.fail("audit", message, None);
         }
     }
 
-    /// Waits until all replicas are as of the same entry, and holds them against each other; `counted` are
-    /// statements that count rows.
+    /// Waits until all replicas have applied the same entry, then compares them. `counted` lists statements that count
+    /// rows.
     pub async fn converge(&self, host: &Host, counted: &'static [&'static str]) -> Option<Look> {
         let nodes = self.world.plan().nodes;
         let deadline = self.world.now() + CONVERGENCE;
@@ -167,7 +167,7 @@ impl Replicas {
             }
             if self.world.now() >= deadline {
                 let applied: Vec<u64> = looks.iter().map(|look| look.applied).collect();
-                let message = format!("{nodes} replicas, applied {applied:?}");
+                let message = format!("{nodes} replicas did not converge; applied indexes: {applied:?}");
                 self.world.fail("convergence", message, None);
                 return None;
             }
@@ -220,7 +220,7 @@ struct TablesWitness {
 
 impl Witness for TablesWitness {
     fn stand(&self, when: When, applied: Index, reader: Reader<'_>) {
-        // What cannot be read is told by whoever needs it.
+        // Read errors are reported by the code that needs the data.
         let Ok(fingerprint) = Fingerprint::read(reader, self.replicas.telling) else {
             return;
         };

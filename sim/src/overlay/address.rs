@@ -1,21 +1,21 @@
-//! Who is where: an index of a node is an IPv4 address, and back, without a table.
+//! Maps node indexes to IPv4 addresses and back, without a lookup table.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The port of every node.
 pub const PORT: u16 = 6_881;
-/// Bits of an index that say which host of its network a node is, at most.
+/// Maximum number of index bits that select the host within a network.
 pub const MAX_NETWORK_BITS: u32 = 7;
 
-/// Bits that name a network of 256 addresses: seven for the first byte, eight each for the next two.
+/// Number of bits that identify a /24 network: seven for the first byte, and eight each for the next two.
 const NETWORK_BITS: u32 = 23;
 const NETWORK_MASK: u32 = (1 << NETWORK_BITS) - 1;
 /// Odd, and therefore invertible modulo a power of two.
 const FACTORS: [u32; 2] = [0x9e37_79b1, 0x85eb_ca6b];
-/// More than half of the bits, so that a word that was folded once is unfolded by folding it again.
+/// More than half of the bits, so that the xor-shift is its own inverse.
 const FOLD: u32 = 12;
 
-/// First bytes of addresses that are neither private, local, nor reserved: ranges, 128 in all.
+/// Ranges of first address bytes that are not private, local or reserved; 128 values in total.
 const FIRST_BYTES: [(u8, u8); 4] = [(1, 9), (11, 99), (101, 126), (128, 131)];
 
 /// The addresses of an overlay's nodes: a bijection of the index, scattered over networks of 256 addresses (/24).
@@ -25,27 +25,27 @@ pub struct Addresses {
 }
 
 impl Addresses {
-    /// Addresses of which 2^`host_bits` neighbours share a network; 0: each node has one of its own.
+    /// Creates a mapping in which 2^`host_bits` consecutive nodes share a network. With 0, each node has its own.
     ///
     /// # Panics
-    /// For more than [`MAX_NETWORK_BITS`].
+    /// Panics if `host_bits` exceeds [`MAX_NETWORK_BITS`].
     pub fn new(host_bits: u32) -> Self {
-        assert!(host_bits <= MAX_NETWORK_BITS, "a network has 254 hosts");
+        assert!(host_bits <= MAX_NETWORK_BITS, "too many host bits: a network has only 254 hosts");
         Addresses { host_bits }
     }
 
-    /// How many there are.
+    /// Returns the number of addresses.
     pub fn count(&self) -> u32 {
         1 << (NETWORK_BITS + self.host_bits)
     }
 
-    /// Where a node is.
+    /// Returns the address of a node.
     ///
     /// # Panics
-    /// For an index that is not below [`count`](Addresses::count).
+    /// Panics if the index is not below [`count`](Addresses::count).
     #[inline]
     pub fn address(&self, index: u32) -> SocketAddrV4 {
-        assert!(index < self.count(), "there are {} addresses", self.count());
+        assert!(index < self.count(), "index out of range: there are {} addresses", self.count());
         let host = index & ((1 << self.host_bits) - 1);
         let network = scatter(index >> self.host_bits);
         let [_, high, middle, low] = network.to_be_bytes();
@@ -55,7 +55,7 @@ impl Addresses {
         )
     }
 
-    /// The index of a node at this address; `None` where no node can be.
+    /// Returns the index of the node at this address, or `None` if no index maps to it.
     #[inline]
     pub fn index(&self, address: SocketAddrV4) -> Option<u32> {
         let [first, middle, low, host] = address.ip().octets();
@@ -77,7 +77,7 @@ fn first_byte(place: u8) -> u8 {
         }
         rest -= count;
     }
-    unreachable!("seven bits name one of 128")
+    unreachable!("a 7-bit index is below 128")
 }
 
 fn place_of(byte: u8) -> Option<u8> {
@@ -107,7 +107,8 @@ fn gather(mut word: u32) -> u32 {
     word
 }
 
-/// The inverse of an odd number modulo 2^32, by Newton's iteration: each step doubles the bits that are right.
+/// Returns the inverse of an odd number modulo 2^32 by Newton's iteration. Each step doubles the number of correct
+/// bits.
 const fn inverse(odd: u32) -> u32 {
     let mut inverse = odd;
     let mut step = 0;

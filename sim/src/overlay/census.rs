@@ -1,43 +1,43 @@
-//! What nobody in an overlay knows: all ids that there are, and who is closest to what.
+//! A global view of an overlay that no node has: all ids, and the closest ones to any target.
 
 use holdfast_kademlia::Id;
 
-/// Ids and whose they are, sorted.
+/// Sorted ids, each with its node.
 #[derive(Clone, Debug, Default)]
 pub struct Census {
     entries: Vec<(Id, u32)>,
 }
 
 impl Census {
-    /// Of these; each id once.
+    /// Creates a census from these entries. Ids must be unique.
     pub fn of(entries: impl Iterator<Item = (Id, u32)>) -> Self {
         let mut entries: Vec<_> = entries.collect();
         entries.sort_unstable();
         Census { entries }
     }
 
-    /// How many there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// All, in the order of ids.
+    /// Returns all entries, in id order.
     pub fn entries(&self) -> &[(Id, u32)] {
         &self.entries
     }
 
-    /// Adds one.
+    /// Adds an entry.
     pub fn add(&mut self, id: Id, node: u32) {
         let place = self.entries.partition_point(|entry| *entry < (id, node));
         self.entries.insert(place, (id, node));
     }
 
-    /// Takes one out; whether it was there.
+    /// Removes an entry. Returns whether it was present.
     pub fn remove(&mut self, id: Id, node: u32) -> bool {
         match self.entries.binary_search(&(id, node)) {
             Ok(place) => {
@@ -48,7 +48,7 @@ impl Census {
         }
     }
 
-    /// The `count` closest to `target` but `besides`, closest first.
+    /// Returns the `count` entries closest to `target`, closest first, excluding the node `besides`.
     pub fn closest(&self, target: Id, count: usize, besides: Option<u32>) -> Vec<(Id, u32)> {
         let mut found = Vec::with_capacity(count);
         gather(&self.entries, target, 0, count, besides, &mut found);
@@ -56,7 +56,8 @@ impl Census {
     }
 }
 
-/// Appends the closest of `entries`, which share `depth` bits: first those that share the next bit with the target.
+/// Appends the closest of `entries`, which share a prefix of `depth` bits. Those that share the next bit with the
+/// target come first.
 fn gather(
     entries: &[(Id, u32)],
     target: Id,

@@ -1,6 +1,6 @@
-//! Datagrams under way.
+//! Datagrams in flight.
 
-/// Buffers of datagrams under way, named by numbers. One that has arrived leaves its buffer to the next.
+/// A pool of numbered buffers for datagrams in flight. A buffer is reused after its datagram arrives.
 #[derive(Clone, Debug, Default)]
 pub struct Datagrams {
     buffers: Vec<Vec<u8>>,
@@ -8,7 +8,7 @@ pub struct Datagrams {
 }
 
 impl Datagrams {
-    /// Keeps a copy of `bytes`.
+    /// Stores a copy of `bytes`, and returns the buffer's number.
     #[inline]
     pub fn keep(&mut self, bytes: &[u8]) -> u32 {
         let name = match self.free.pop() {
@@ -24,30 +24,30 @@ impl Datagrams {
         name
     }
 
-    /// Takes a buffer out, to be given back.
+    /// Takes a buffer out of the pool. The caller must give it back.
     #[inline]
     pub fn take(&mut self, name: u32) -> Vec<u8> {
         std::mem::take(&mut self.buffers[name as usize])
     }
 
-    /// Takes a buffer back, whose datagram is needed no more.
+    /// Returns a buffer to the pool for reuse.
     #[inline]
     pub fn give_back(&mut self, name: u32, buffer: Vec<u8>) {
         self.buffers[name as usize] = buffer;
         self.free.push(name);
     }
 
-    /// How many are under way.
+    /// Returns the number of datagrams in flight.
     pub fn len(&self) -> usize {
         self.buffers.len() - self.free.len()
     }
 
-    /// Whether none is.
+    /// Returns whether no datagram is in flight.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Bytes that the buffers take, free ones included.
+    /// Returns the memory used by the buffers in bytes, including free ones.
     pub fn bytes(&self) -> usize {
         let buffers: usize = self.buffers.iter().map(Vec::capacity).sum();
         buffers + self.buffers.capacity() * size_of::<Vec<u8>>() + self.free.capacity() * 4

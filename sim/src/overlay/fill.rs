@@ -1,15 +1,15 @@
-//! Tables filled by somebody who knows everybody: where an overlay begins that need not grow first.
+//! Fills routing tables from global knowledge, so that an overlay can start without bootstrapping.
 
 use super::{Adversary, Census, Overlay, Watch, peer::Who};
 use crate::draw::{Domain, Draws};
 use holdfast_kademlia::{Id, krpc::Contact};
 
-/// How long ago contacts have answered at most: fifteen minutes, as long as they are good for.
+/// Maximum age of a contact's last response: fifteen minutes, the time for which a contact stays good.
 pub(super) const SPREAD_NS: u64 = 15 * 60 * 1_000_000_000;
 
 impl<A: Adversary, W: Watch> Overlay<A, W> {
-    /// Fills the tables of all honest nodes: of each bucket's range as many random nodes as it holds, whoever they are.
-    /// Each has answered at some moment of the last quarter of an hour.
+    /// Fills the routing tables of all honest nodes. Each bucket is filled with random nodes from its range, honest or
+    /// not, each with a last response at a random time in the past fifteen minutes.
     pub fn fill_tables(&mut self) {
         let everybody = self.peers.iter().enumerate();
         let everybody = Census::of(everybody.map(|(node, peer)| (peer.id, node as u32)));

@@ -1,15 +1,15 @@
-//! The fast lane of overlays: thousands to a million nodes of the DHT as one value, stepped by an event heap.
+//! The fast lane for overlays: thousands to a million DHT nodes as a single value, driven by an event heap.
 //!
-//! Nothing here runs by itself: no tasks, no futures, no threads. An [`Overlay`] holds every [`Node`], every datagram
-//! under way and every timer, and `Clone` copies all of it. The nodes are those that production runs; what is modelled
-//! is the network between them, who dies, who comes, and who lies.
+//! There are no tasks, futures or threads. An [`Overlay`] holds every [`Node`], every datagram in flight and every
+//! timer, and `Clone` copies all of it. The nodes run the production code; only the network, churn and Byzantine
+//! behaviour are modelled.
 //!
-//! It is made to be small and fast: one [`Outbox`](holdfast_kademlia::Outbox) is shared by all nodes, an event takes
-//! 16 bytes, a node has one timer, and a datagram's buffer is used again when it has arrived. Who a node is to others
-//! follows from its index ([`Addresses`]), how long a datagram takes from the pair that exchanges it, so that neither
-//! needs memory.
+//! It is designed to be small and fast: all nodes share one [`Outbox`](holdfast_kademlia::Outbox), an event takes 16
+//! bytes, each node has one timer, and datagram buffers are reused. A node's address is derived from its index
+//! ([`Addresses`]) and a link's delay from its pair of nodes, so neither needs memory.
 //!
-//! Overlays of connections, such as Gnutella, have the same addresses, delays and timers, and [`Streams`] between their nodes.
+//! Connection-based overlays, such as Gnutella, use the same addresses, delays and timers, with [`Streams`] between
+//! their nodes.
 //!
 //! [`Node`]: holdfast_kademlia::Node
 

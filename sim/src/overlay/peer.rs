@@ -1,16 +1,17 @@
-//! One node and what the world keeps for it.
+//! The simulator's state for one node.
 
 use crate::draw::{Domain, Draws};
 use holdfast_kademlia::{Id, Node};
 use rand::RngCore;
 use std::net::SocketAddrV4;
 
-/// A node's randomness: 16 bytes, each word a function of seed, node, incarnation and count.
+/// A node's random number generator. It takes 16 bytes, and each word is a function of seed, node, incarnation and
+/// counter.
 #[derive(Clone, Debug)]
 pub struct Chance(Draws);
 
 impl Chance {
-    /// That of an incarnation of a node.
+    /// Creates the generator for one incarnation of a node.
     pub fn new(seed: u64, node: u32, incarnation: u32) -> Self {
         let process = (u64::from(node) << 32) | u64::from(incarnation);
         Chance(Draws::new(seed, Domain::Entropy, process))
@@ -34,14 +35,14 @@ impl RngCore for Chance {
     }
 }
 
-/// Who somebody is.
+/// The kind of a node.
 #[derive(Clone, Debug)]
 pub(super) enum Who {
-    /// Nobody any more.
+    /// A dead node.
     Dead,
     /// An honest node.
     Honest(Box<Node<SocketAddrV4>>),
-    /// One of the adversary's.
+    /// A node controlled by the adversary.
     Adversary,
 }
 
@@ -52,20 +53,20 @@ pub(super) struct Peer {
     pub who: Who,
     pub chance: Chance,
     pub incarnation: u32,
-    /// Nothing that it sends arrives anywhere.
+    /// Whether all its outgoing datagrams are dropped.
     pub is_mute: bool,
     pub timer: Timer,
-    /// Where it stands among those that live.
+    /// Its index in the list of live nodes.
     pub place: u32,
 }
 
-/// A wake so long after another one is a late one, nanoseconds: longer than a node waits for an answer.
+/// The gap in nanoseconds beyond which a wake-up counts as distant. It is longer than a node's query timeout.
 const LATE_NS: u64 = 10_000_000_000;
 
-/// The wakes of one node that wait in the heap and count. All others there are stale.
+/// The valid pending wake-ups of one node. Any others in the heap are stale.
 ///
-/// Two of them, since a node that does something for a short while wants to be woken soon, again and again, and then
-/// late, when it wanted to be before: that one still waits.
+/// Two are tracked because a briefly active node requests many near wake-ups, and then returns to its earlier distant
+/// deadline, whose event is still in the heap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timer {
     near: u64,
@@ -73,20 +74,20 @@ pub struct Timer {
 }
 
 impl Timer {
-    /// No wake waits.
+    /// A timer with no pending wake-up.
     pub const UNSET: Timer = Timer {
         near: u64::MAX,
         far: u64::MAX,
     };
 
-    /// The node wants to be woken at `at`, at the latest; whether a wake is to be put into the heap for that.
+    /// Requests a wake-up no later than `at`. Returns whether an event must be pushed onto the heap.
     #[inline]
     pub fn set(&mut self, at: u64) -> bool {
         if at >= self.near {
             return false;
         }
-        // Of the two that wait already the later one is forgotten, when both are late: it is asked for again when the
-        // earlier one has rung. If that one is soon, it is forgotten itself, and not for long in the heap.
+        // If both pending wake-ups are distant, drop the later one: it is requested again when the earlier one fires.
+        // If the earlier one is near, drop that instead, since its stale event leaves the heap soon.
         if self.far == u64::MAX || self.near - at > LATE_NS {
             self.far = self.near;
         }
@@ -94,7 +95,7 @@ impl Timer {
         true
     }
 
-    /// A wake comes out of the heap; whether it counts.
+    /// Handles a wake-up popped from the heap. Returns whether it is still valid.
     #[inline]
     pub fn ring(&mut self, at: u64) -> bool {
         if at != self.near {

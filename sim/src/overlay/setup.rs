@@ -1,33 +1,33 @@
-//! What an overlay is made of.
+//! The configuration of an overlay.
 
 use super::wires::below;
 use crate::draw::{Domain, draw};
 use holdfast_kademlia::Config;
 use std::sync::Arc;
 
-/// How ids come about.
+/// The method of generating node ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ids {
-    /// By chance alone.
+    /// Fully random.
     Random,
-    /// By chance, as the address allows (BEP 42).
+    /// Random, but constrained by the address (BEP 42).
     Secure,
 }
 
-/// How datagrams travel.
+/// The delay and loss of datagrams.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Links {
-    /// Least and largest one-way delay of a pair of nodes, nanoseconds: evenly distributed over the pairs, the same in
-    /// both directions, always the same for one pair.
+    /// Minimum and maximum one-way delay between two nodes, in nanoseconds. It is uniform across pairs, symmetric, and
+    /// constant for each pair.
     pub delay_ns: (u64, u64),
-    /// What is added to it, evenly distributed up to this, for each datagram by itself, nanoseconds.
+    /// Maximum extra delay in nanoseconds, drawn uniformly for each datagram.
     pub jitter_ns: u64,
     /// The probability that a datagram is lost.
     pub loss: f64,
 }
 
 impl Links {
-    /// The one-way delay between two nodes without jitter, nanoseconds.
+    /// Returns the one-way delay between two nodes without jitter, in nanoseconds.
     #[inline]
     pub fn delay(&self, seed: u64, one: u32, other: u32) -> u64 {
         let pair = (u64::from(one.min(other)) << 32) | u64::from(one.max(other));
@@ -37,7 +37,7 @@ impl Links {
 }
 
 impl Default for Links {
-    /// Between 20 and 100 ms, nothing lost: the internet on a good day.
+    /// Returns links with delays of 20 to 100 ms and no loss, like a healthy internet path.
     fn default() -> Self {
         Links {
             delay_ns: (20_000_000, 100_000_000),
@@ -47,17 +47,18 @@ impl Default for Links {
     }
 }
 
-/// What an overlay is made of.
+/// The configuration of an overlay.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// The seed of all chance.
+    /// The seed for all random choices.
     pub seed: u64,
-    /// How honest nodes behave; all alike.
+    /// The configuration shared by all honest nodes.
     pub config: Arc<Config>,
-    /// How datagrams travel.
+    /// The delay and loss of datagrams.
     pub links: Links,
-    /// How ids come about.
+    /// The method of generating node ids.
     pub ids: Ids,
-    /// 2^this many nodes share a network (/24), at most [`MAX_NETWORK_BITS`](super::MAX_NETWORK_BITS).
+    /// The base-2 logarithm of the number of nodes per /24 network; at most
+    /// [`MAX_NETWORK_BITS`](super::MAX_NETWORK_BITS).
     pub network_bits: u32,
 }

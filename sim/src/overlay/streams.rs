@@ -1,7 +1,7 @@
-//! Connections between the nodes of an overlay: ordered bytes, with the delays that datagrams of the same pair have.
+//! Connections between overlay nodes: ordered byte streams with the same delays as datagrams between the same pair.
 //!
-//! [`Streams`] knows no protocol. Its owner keeps the nodes, hands it what they write, and takes [`Happening`]s out in the
-//! order of their times.
+//! [`Streams`] is protocol-agnostic. Its owner holds the nodes, submits their writes, and takes [`Happening`]s out in
+//! time order.
 
 use super::{Datagrams, Links, wires::below};
 use crate::{
@@ -9,41 +9,42 @@ use crate::{
     heap::{EventHeap, Ties},
 };
 
-/// The time that a lost segment holds up its connection, nanoseconds.
+/// The delay that a lost segment adds to its connection, in nanoseconds.
 const RETRANSMISSION_NS: u64 = 200_000_000;
 
-/// One end of a connection. Its number is used again when both ends are closed and nothing is under way.
+/// One end of a connection. Its number is reused once both ends are closed and nothing is in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct End(u32);
 
 impl End {
-    /// The other end of the same connection.
+    /// Returns the other end of the same connection.
     pub fn far(self) -> End {
         End(self.0 ^ 1)
     }
 
-    /// A small number that no other open end has.
+    /// Returns a small index that is unique among open ends.
     pub fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// Something that reaches an open end, or an event of the owner's.
+/// An event at an open end, or an event scheduled by the owner.
 #[derive(Debug)]
 pub enum Happening<E> {
-    /// Somebody calls. The owner answers with [`accept`](Streams::accept) or [`close`](Streams::close), or not at all.
+    /// An incoming connection. The owner responds with [`accept`](Streams::accept) or [`close`](Streams::close), or
+    /// ignores it.
     Called(End),
-    /// The call was accepted.
+    /// The connection was accepted.
     Connected(End),
     /// Bytes arrive. The owner may [`recycle`](Streams::recycle) the buffer.
     Bytes(End, Buffer),
-    /// The far end was closed.
+    /// The remote end was closed.
     Closed(End),
-    /// An event that the owner [planned](Streams::plan).
+    /// An event that the owner [scheduled](Streams::plan).
     Own(E),
 }
 
-/// Bytes that have arrived.
+/// Received bytes.
 #[derive(Debug)]
 pub struct Buffer {
     /// The bytes.
@@ -68,16 +69,16 @@ enum Event<E> {
 #[derive(Clone, Copy, Debug, Default)]
 struct EndState {
     node: u32,
-    /// Signals that are on their way to this end.
+    /// The number of signals in flight to this end.
     awaited: u32,
     /// The time at which the last of them arrives.
     busy_until: u64,
     is_open: bool,
-    /// Something on the way to this end was lost for good, so nothing after it arrives either.
+    /// Whether a signal to this end was permanently lost, so that no later one arrives.
     is_severed: bool,
 }
 
-/// All connections of an overlay, and the events of its owner.
+/// All connections of an overlay, and its owner's scheduled events.
 #[derive(Clone, Debug)]
 pub struct Streams<E> {
     seed: u64,
@@ -91,7 +92,7 @@ pub struct Streams<E> {
 }
 
 impl<E: Copy> Streams<E> {
-    /// No connections, at the time `now`.
+    /// Creates an instance with no connections, at time `now`.
     pub fn new(seed: u64, links: Links, now: u64) -> Self {
         Streams {
             seed,
@@ -105,28 +106,28 @@ impl<E: Copy> Streams<E> {
         }
     }
 
-    /// The time, nanoseconds.
+    /// Returns the current time in nanoseconds.
     pub fn now(&self) -> u64 {
         self.now
     }
 
-    /// The node that has this end.
+    /// Returns the node that owns this end.
     pub fn node(&self, end: End) -> u32 {
         self.ends[end.index()].node
     }
 
-    /// Plans an event of the owner's.
+    /// Schedules an event for the owner.
     pub fn plan(&mut self, at: u64, event: E) {
         self.heap.push(at, Event::Own(event));
     }
 
-    /// Cuts the overlay: `parts` has the part of each node, and is empty to heal it. A connection that loses bytes to the cut
-    /// stays silent in that direction for ever.
+    /// Partitions the overlay: `parts` gives each node's partition, and an empty list heals it. A connection that loses
+    /// bytes to a partition stays blocked in that direction permanently.
     pub fn cut(&mut self, parts: Vec<u8>) {
         self.parts = parts;
     }
 
-    /// Begins a connection, and returns the caller's end.
+    /// Opens a connection, and returns the initiator's end.
     pub fn call(&mut self, from: u32, to: u32) -> End {
         let end = self.free.pop().unwrap_or_else(|| {
             self.ends.extend([EndState::default(); 2]);
@@ -135,7 +136,7 @@ impl<E: Copy> Streams<E> {
         for (end, node) in [(end, from), (end.far(), to)] {
             self.ends[end.index()] = EndState {
                 node,
-                // The called end opens when the call arrives.
+                // The remote end opens when the connection request arrives.
                 is_open: end.0.is_multiple_of(2),
                 ..EndState::default()
             };
@@ -144,40 +145,40 @@ impl<E: Copy> Streams<E> {
         end
     }
 
-    /// Accepts a call.
+    /// Accepts an incoming connection.
     pub fn accept(&mut self, end: End) {
         self.signal(end, |_| Signal::Accept);
     }
 
-    /// Writes bytes, which arrive in one piece.
+    /// Writes bytes, which arrive as one chunk.
     #[inline]
     pub fn write(&mut self, end: End, bytes: &[u8]) {
         self.signal(end, |buffers| Signal::Bytes(buffers.keep(bytes)));
     }
 
-    /// Closes an end. The far end learns of it after all that was written.
+    /// Closes an end. The remote end is notified after all written data has arrived.
     pub fn close(&mut self, end: End) {
         self.signal(end, |_| Signal::Close);
         self.abandon(end);
     }
 
-    /// Closes an end without a word, as a machine that loses power does.
+    /// Closes an end without notifying the peer, as on power loss.
     pub fn abandon(&mut self, end: End) {
         self.ends[end.index()].is_open = false;
         self.release(end);
     }
 
-    /// Takes a buffer back for other bytes.
+    /// Returns a buffer to the pool for reuse.
     #[inline]
     pub fn recycle(&mut self, mut buffer: Buffer) {
-        // One long message would otherwise make all buffers long in time.
+        // Otherwise occasional long messages would eventually enlarge every buffer.
         if buffer.bytes.capacity() > 256 {
             buffer.bytes = Vec::new();
         }
         self.buffers.give_back(buffer.name, buffer.bytes);
     }
 
-    /// The next thing that happens by `until`. If there is none, the time becomes `until`.
+    /// Returns the next event due by `until`. If there is none, advances the time to `until`.
     #[inline]
     pub fn next(&mut self, until: u64) -> Option<Happening<E>> {
         while let Some((at, event)) = self.heap.pop_due(until) {

@@ -1,45 +1,45 @@
-//! Whoever looks on.
+//! Observers of an overlay.
 
 use holdfast_kademlia::{Id, Node};
 use std::net::SocketAddrV4;
 
-/// Sees each datagram of an overlay; what it must remember for that is its own.
+/// Observes every datagram of an overlay, and keeps whatever state it needs.
 pub trait Watch: Clone {
-    /// An honest node sends a datagram, whatever becomes of it on its way.
+    /// Called when an honest node sends a datagram, whether or not it arrives.
     fn sent(&mut self, at: u64, from: u32, to: SocketAddrV4, datagram: &[u8]) {
         let _ = (at, from, to, datagram);
     }
 
-    /// A datagram that says to be from `from` reaches an honest node, which acts on it next.
+    /// Called when a datagram with the claimed source `from` reaches an honest node, before the node handles it.
     fn delivered(&mut self, at: u64, from: u32, to: u32, datagram: &[u8]) {
         let _ = (at, from, to, datagram);
     }
 
-    /// A node has done what there was to do about a datagram that reached it, and has sent what it had to.
+    /// Called after a node has handled a datagram and sent the resulting messages.
     fn acted(&mut self, at: u64, node: u32, core: &Node<SocketAddrV4>) {
         let _ = (at, node, core);
     }
 
-    /// The timer of an honest node has run out; it acts next.
+    /// Called when an honest node's timer expires, before the node handles it.
     fn woken(&mut self, at: u64, node: u32) {
         let _ = (at, node);
     }
 
-    /// A node takes over a contact from whoever knows all, as if `other` had answered it under `id`.
+    /// Called when a node's table is prefilled with a contact, as if `other` had responded with `id`.
     fn adopted(&mut self, node: u32, other: u32, id: Id) {
         let _ = (node, other, id);
     }
 
-    /// Whether there is no need to see more: [`run_until`](super::Overlay::run_until) stops where it is.
+    /// Returns whether [`run_until`](super::Overlay::run_until) should stop early.
     fn has_seen_enough(&self) -> bool {
         false
     }
 
-    /// A node begins under `id`, or begins anew: what it knew is forgotten.
+    /// Called when a node starts or restarts under `id`, with empty state.
     fn began(&mut self, at: u64, node: u32, id: Id) {
         let _ = (at, node, id);
     }
 }
 
-/// Nobody looks on.
+/// The no-op observer.
 impl Watch for () {}

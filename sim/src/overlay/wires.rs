@@ -1,4 +1,4 @@
-//! What is between the nodes: delays, losses, and what waits to arrive.
+//! The network between the nodes: delay, loss and datagrams in flight.
 
 use super::{Datagrams, Links};
 use crate::{
@@ -7,34 +7,34 @@ use crate::{
     trace::Trace,
 };
 
-/// What has happened, in numbers.
+/// The counters of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Events that the heap gave out, stale wakes included.
+    /// Events popped from the heap, including stale wake-ups.
     pub events: u64,
-    /// Wakes that had been overtaken by another one.
+    /// Wake-ups superseded by another one.
     pub stale: u64,
-    /// Wakes of honest nodes.
+    /// Wake-ups of honest nodes.
     pub wakes: u64,
     /// Datagrams that honest nodes sent.
     pub sent: u64,
-    /// Bytes in them.
+    /// Total size of those datagrams, in bytes.
     pub sent_bytes: u64,
-    /// Datagrams, whoever sent them, that reached a node that lives.
+    /// Datagrams from any sender that reached a live node.
     pub delivered: u64,
-    /// Lost on the way.
+    /// Datagrams lost in transit.
     pub lost: u64,
-    /// Kept back: by a partition, or because the sender is mute.
+    /// Datagrams dropped by a partition, or because the sender is muted.
     pub blocked: u64,
-    /// To where nobody is any more, or ever was.
+    /// Datagrams sent to a dead node or an unassigned address.
     pub unheard: u64,
-    /// Nodes that have come, adversaries included.
+    /// Nodes that have joined, including Byzantine ones.
     pub came: u64,
     /// Nodes that have died.
     pub died: u64,
 }
 
-/// What waits in the heap.
+/// An event in the heap.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Event {
     Arrive { from: u32, to: u32, datagram: u32 },
@@ -42,7 +42,7 @@ pub(super) enum Event {
     Leave { node: u32, incarnation: u32 },
 }
 
-/// What carries datagrams, apart from the nodes so that both can be borrowed.
+/// The datagram transport. It is separate from the nodes so that both can be borrowed at once.
 #[derive(Clone, Debug)]
 pub(super) struct Wires {
     pub seed: u64,
@@ -51,7 +51,7 @@ pub(super) struct Wires {
     pub datagrams: Datagrams,
     pub counts: Counts,
     pub trace: Trace,
-    /// Which part of a cut overlay each node is in; whoever has no place here is in part 0.
+    /// The partition of each node. Nodes beyond the end of the list are in partition 0.
     pub parts: Vec<u8>,
 }
 
@@ -60,7 +60,7 @@ impl Wires {
         self.parts.get(node as usize).copied().unwrap_or(0)
     }
 
-    /// Sends a datagram on its way.
+    /// Transmits a datagram.
     #[inline]
     pub fn carry(&mut self, now: u64, from: u32, to: u32, datagram: &[u8]) {
         if !self.parts.is_empty() && self.part(from) != self.part(to) {
@@ -71,7 +71,7 @@ impl Wires {
         let Links {
             jitter_ns, loss, ..
         } = self.links;
-        // The moment is the counter: no state, and nothing that one pair does changes another one's luck.
+        // The time serves as the draw counter, so no state is needed and pairs are independent.
         if loss > 0.0 && unit(draw(self.seed, Domain::Packet, way, now)) < loss {
             self.counts.lost += 1;
             return;
@@ -86,7 +86,7 @@ impl Wires {
     }
 }
 
-/// `bits` as a number below `bound`.
+/// Maps `bits` to a number below `bound`.
 #[inline]
 pub(super) fn below(bits: u64, bound: u64) -> u64 {
     ((u128::from(bits) * u128::from(bound)) >> 64) as u64

@@ -1,4 +1,4 @@
-//! The world: nodes, what is between them, and time.
+//! The overlay simulation: nodes, network and time.
 
 use super::{
     Addresses, Adversary, Census, Chance, Counts, Datagrams, Post, Watch,
@@ -16,24 +16,24 @@ use holdfast_kademlia::{
 };
 use std::net::SocketAddrV4;
 
-/// When a world begins, nanoseconds: an hour after its clocks do, so that things can have been before it.
+/// The start time of a simulation in nanoseconds: an hour after clock zero, so that timestamps can lie in the past.
 pub const BEGIN: u64 = 3_600 * 1_000_000_000;
 
-/// Whom a newcomer that replaces somebody asks first.
+/// The number of bootstrap nodes given to a replacement node.
 const SEEDS: usize = 3;
 
-/// Something that a node said, but at which address it is seen.
+/// An event reported by a node, other than a report of its external address.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ended {
-    /// When.
+    /// The time of the event.
     pub at: u64,
-    /// Which node.
+    /// The node.
     pub node: u32,
-    /// What.
+    /// The event.
     pub event: Said<SocketAddrV4>,
 }
 
-/// Kinds of the trace.
+/// The kinds of trace event.
 mod kind {
     pub const ARRIVE: u16 = 1;
     pub const WAKE: u16 = 2;
@@ -42,7 +42,7 @@ mod kind {
     pub const DIE: u16 = 5;
 }
 
-/// An overlay: its nodes and everything that is under way between them. `Clone` copies all of it.
+/// An overlay: its nodes and all datagrams in flight. `Clone` copies all of it.
 #[derive(Clone, Debug)]
 pub struct Overlay<A = super::Honest, W = ()> {
     pub(super) setup: Setup,
@@ -50,22 +50,22 @@ pub struct Overlay<A = super::Honest, W = ()> {
     pub(super) addresses: Addresses,
     pub(super) peers: Vec<Peer>,
     wires: Wires,
-    /// Honest nodes that live and are heard.
+    /// Live honest nodes that are not muted.
     census: Census,
-    /// The same, to choose from: in no particular order.
+    /// The same nodes in arbitrary order, for random selection.
     alive: Vec<u32>,
     out: Outbox<SocketAddrV4>,
     post: Post,
     adversary: A,
     pub(super) watch: W,
     told: Vec<Ended>,
-    /// The mean of a session, nanoseconds, while nodes come and go.
+    /// The mean session length in nanoseconds, while churn is enabled.
     session_ns: Option<u64>,
     choices: Draws,
 }
 
 impl<A: Adversary, W: Watch> Overlay<A, W> {
-    /// A world without nodes at [`BEGIN`].
+    /// Creates an overlay without nodes, at time [`BEGIN`].
     pub fn new(setup: Setup, adversary: A, watch: W) -> Self {
         let seed = setup.seed;
         Overlay {
@@ -94,82 +94,82 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// The time, nanoseconds.
+    /// Returns the current time in nanoseconds.
     pub fn now(&self) -> u64 {
         self.now
     }
 
-    /// The chained hash of everything that has happened.
+    /// Returns the chained hash of all events.
     pub fn hash(&self) -> u64 {
         self.wires.trace.hash()
     }
 
-    /// What has happened, in numbers.
+    /// Returns the run's counters.
     pub fn counts(&self) -> Counts {
         self.wires.counts
     }
 
-    /// The seed of all chance.
+    /// Returns the seed for all random choices.
     pub fn seed(&self) -> u64 {
         self.setup.seed
     }
 
-    /// How honest nodes behave.
+    /// Returns the configuration of honest nodes.
     pub fn config(&self) -> &Config {
         &self.setup.config
     }
 
-    /// Who is where.
+    /// Returns the mapping between nodes and addresses.
     pub fn addresses(&self) -> Addresses {
         self.addresses
     }
 
-    /// Honest nodes that live and are heard.
+    /// Returns the live honest nodes that are not muted.
     pub fn census(&self) -> &Census {
         &self.census
     }
 
-    /// The adversary.
+    /// Returns the adversary.
     pub fn adversary(&self) -> &A {
         &self.adversary
     }
 
-    /// The adversary, to be told something.
+    /// Returns the adversary mutably.
     pub fn adversary_mut(&mut self) -> &mut A {
         &mut self.adversary
     }
 
-    /// Whoever looks on.
+    /// Returns the observer.
     pub fn watch(&self) -> &W {
         &self.watch
     }
 
-    /// Whoever looks on, to be told something.
+    /// Returns the observer mutably.
     pub fn watch_mut(&mut self) -> &mut W {
         &mut self.watch
     }
 
-    /// Nodes that there are or were.
+    /// Returns the number of nodes, including dead ones.
     pub fn len(&self) -> u32 {
         self.peers.len() as u32
     }
 
-    /// Whether there never was a node.
+    /// Returns whether no node was ever added.
     pub fn is_empty(&self) -> bool {
         self.peers.is_empty()
     }
 
-    /// Datagrams under way.
+    /// Returns the number of datagrams in flight.
     pub fn under_way(&self) -> usize {
         self.wires.datagrams.len()
     }
 
-    /// Events that wait, stale wakes included.
+    /// Returns the number of pending events, including stale wake-ups.
     pub fn waiting(&self) -> usize {
         self.wires.heap.len()
     }
 
-    /// An honest node that lives.
+    /// Returns a node if it is honest and alive.
     pub fn node(&self, node: u32) -> Option<&Node<SocketAddrV4>> {
         match &self.peers.get(node as usize)?.who {
             Who::Honest(core) => Some(core),
@@ -177,7 +177,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// All honest nodes that live, mute ones included.
+    /// Returns all live honest nodes, including muted ones.
     pub fn nodes(&self) -> impl Iterator<Item = (u32, &Node<SocketAddrV4>)> {
         let peers = self.peers.iter().enumerate();
         peers.filter_map(|(node, peer)| match &peer.who {
@@ -186,15 +186,15 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         })
     }
 
-    /// The id of a node that is there or was.
+    /// Returns the id of a live or dead node.
     ///
     /// # Panics
-    /// When there never was such a node.
+    /// Panics if the node never existed.
     pub fn id(&self, node: u32) -> Id {
         self.peers[node as usize].id
     }
 
-    /// Whether a node is the adversary's.
+    /// Returns whether the adversary controls a node.
     pub fn is_adversary(&self, node: u32) -> bool {
         matches!(
             self.peers.get(node as usize).map(|peer| &peer.who),
@@ -202,7 +202,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         )
     }
 
-    /// Bytes that all of it takes, what the allocator adds not included.
+    /// Returns the total memory use in bytes, excluding allocator overhead.
     pub fn bytes(&self) -> usize {
         let nodes: usize = self.nodes().map(|(_, node)| node.bytes()).sum();
         nodes
@@ -212,7 +212,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             + self.wires.heap.len() * (size_of::<u128>() + size_of::<Event>())
     }
 
-    /// What nodes have said since this was asked last, in order.
+    /// Takes the events that nodes have reported since the last call, in order.
     pub fn take_told(&mut self) -> Vec<Ended> {
         std::mem::take(&mut self.told)
     }
@@ -227,14 +227,14 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Adds an honest node with an empty table, which does nothing yet; which one it is.
+    /// Adds an idle honest node with an empty routing table. Returns its index.
     pub fn add(&mut self) -> u32 {
         let node = self.add_uncounted();
         self.count_in(node);
         node
     }
 
-    /// Adds so many honest nodes: as [`add`](Overlay::add) does, in less time.
+    /// Adds `count` honest nodes. This is faster than calling [`add`](Overlay::add) repeatedly.
     pub fn add_many(&mut self, count: u32) {
         self.peers.reserve_exact(count as usize);
         for _ in 0..count {
@@ -259,12 +259,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         node
     }
 
-    /// Makes an honest node of somebody who is dead.
+    /// Starts an honest node in place of a dead one.
     fn live(&mut self, node: u32) {
         let incarnation = self.peers[node as usize].incarnation;
         let mut chance = Chance::new(self.setup.seed, node, incarnation);
         let id = self.id_at(node, &mut chance);
-        // As if it had begun some time in the last quarter of an hour: nodes that begin together are not alike.
+        // Backdate the start by up to fifteen minutes, so that nodes created together are not synchronized.
         let ago = match self.now == BEGIN {
             true => below(rand::RngCore::next_u64(&mut chance), super::fill::SPREAD_NS),
             false => 0,
@@ -286,7 +286,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Counts a node among those that live and are heard.
+    /// Adds a node to the set of live, unmuted nodes.
     fn count_in(&mut self, node: u32) {
         self.list(node);
         self.census.add(self.peers[node as usize].id, node);
@@ -303,7 +303,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Whether it was listed.
+    /// Removes a node from the list of live nodes. Returns whether it was listed.
     fn unlist(&mut self, node: u32) -> bool {
         let place = self.peers[node as usize].place as usize;
         if self.alive.get(place) != Some(&node) {
@@ -321,7 +321,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         self.census = Census::of(alive.map(|node| (self.peers[*node as usize].id, *node)));
     }
 
-    /// Adds a node of the adversary's under an id of its choice; which one it is.
+    /// Adds a Byzantine node with an id chosen by the adversary. Returns its index.
     pub fn add_adversary(&mut self, id: Id) -> u32 {
         let node = self.len();
         self.peers.push(Peer {
@@ -337,18 +337,18 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         node
     }
 
-    /// Lets the adversary's node `own` act at `at`.
+    /// Schedules a wake-up of the adversary's node `own` at `at`.
     pub fn prompt(&mut self, at: u64, own: u32) {
         self.wires.heap.push(at, Event::Wake { node: own });
     }
 
-    /// A node dies, without a word.
+    /// Kills a node without notifying its peers.
     pub fn kill(&mut self, node: u32) {
         self.count_out(node);
         self.die(node);
     }
 
-    /// These die: as with [`kill`](Overlay::kill), in less time.
+    /// Kills these nodes. This is faster than calling [`kill`](Overlay::kill) repeatedly.
     pub fn kill_many(&mut self, nodes: &[u32]) {
         for node in nodes {
             self.unlist(*node);
@@ -368,20 +368,20 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         self.wires.trace.record(self.now, node, kind::DIE, 0, 0);
     }
 
-    /// A dead node comes back where it was, with another id and an empty table.
+    /// Restarts a dead node at the same address, with a new id and an empty routing table.
     ///
     /// # Panics
-    /// When it is not dead.
+    /// Panics if the node is not dead.
     pub fn come_back(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        assert!(matches!(peer.who, Who::Dead), "who lives cannot come back");
+        assert!(matches!(peer.who, Who::Dead), "only a dead node can be restarted");
         peer.incarnation += 1;
         peer.is_mute = false;
         self.live(node);
         self.count_in(node);
     }
 
-    /// From now on nothing that an honest node sends arrives, or it does again. It is not told.
+    /// Sets whether an honest node's outgoing datagrams are dropped. The node is not notified.
     pub fn set_mute(&mut self, node: u32, is_mute: bool) {
         let peer = &mut self.peers[node as usize];
         if peer.is_mute == is_mute || !matches!(peer.who, Who::Honest(_)) {
@@ -394,23 +394,22 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Cuts the overlay into parts that cannot reach each other: `part` tells in which one each node is. Newcomers are
-    /// in part 0.
+    /// Partitions the overlay: `part` returns each node's partition. Nodes added later are in partition 0.
     pub fn cut(&mut self, part: impl Fn(u32) -> u8) {
         self.wires.parts = (0..self.len()).map(part).collect();
     }
 
-    /// Makes the overlay whole again.
+    /// Heals the partition.
     pub fn heal(&mut self) {
         self.wires.parts = Vec::new();
     }
 
-    /// Changes how datagrams travel from now on.
+    /// Changes the delay and loss of later datagrams.
     pub fn set_links(&mut self, links: Links) {
         self.wires.links = links;
     }
 
-    /// Some node that lives, chosen by chance.
+    /// Returns a random live node.
     pub fn any(&mut self) -> Option<u32> {
         if self.alive.is_empty() {
             return None;
@@ -419,13 +418,13 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         Some(self.alive[place as usize])
     }
 
-    /// An id, drawn by chance.
+    /// Returns a random id.
     pub fn any_id(&mut self) -> Id {
         let n = self.choices.bits();
         Id::random(&mut Chance::new(self.setup.seed ^ n, u32::MAX, 0))
     }
 
-    /// Lets an honest node join by the protocol, with some that live to begin with.
+    /// Makes an honest node join through the protocol, bootstrapping from random live nodes.
     pub fn join(&mut self, node: u32, count: usize) {
         let mut seeds = Vec::with_capacity(count);
         for _ in 0..count * 4 {
@@ -444,15 +443,15 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         });
     }
 
-    /// Lets an honest node begin a lookup; `None` when it is none.
+    /// Starts a lookup on a node. Returns `None` if it is not a live honest node.
     pub fn look_up(&mut self, node: u32, request: Request) -> Option<Result<LookupId, Refused>> {
         self.act(node, |core, now, chance, out| {
             core.start(now, request, chance, out)
         })
     }
 
-    /// From now on each honest node lives for an exponentially distributed time, and somebody new takes its place in
-    /// number: at an address of its own, under an id of its own, and knowing three nodes that live.
+    /// Starts churn: each honest node lives for an exponentially distributed time, and is then replaced by a new node
+    /// with its own address and id, which bootstraps from three live nodes.
     pub fn begin_churn(&mut self, median_ns: u64) {
         // The median of an exponential distribution is its mean times ln 2.
         let mean = (median_ns as f64 / std::f64::consts::LN_2) as u64;
@@ -462,7 +461,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Nobody goes any more.
+    /// Stops churn.
     pub fn end_churn(&mut self) {
         self.session_ns = None;
     }
@@ -476,8 +475,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         self.wires.heap.push(at, event);
     }
 
-    /// Runs to `until`, what is due then included; that is the time afterwards, unless whoever looks on
-    /// [has seen enough](Watch::has_seen_enough).
+    /// Runs all events due by `until`, inclusive, and advances the time to `until`, unless the observer
+    /// [stops the run early](Watch::has_seen_enough).
     pub fn run_until(&mut self, until: u64) {
         while let Some((at, event)) = self.wires.heap.pop_due(until) {
             self.now = at;
@@ -489,7 +488,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         self.now = self.now.max(until);
     }
 
-    /// The next event, if there is one.
+    /// Runs the next event. Returns false if there is none.
     pub fn step(&mut self) -> bool {
         let Some((at, event)) = self.wires.heap.pop() else {
             return false;
@@ -570,7 +569,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                     self.wires.counts.stale += 1;
                     return;
                 }
-                // It may have found out since that it has time.
+                // The node's deadline may have moved later since the timer was set.
                 if core.wake_at() <= now {
                     self.wires.counts.wakes += 1;
                     self.wires.trace.record(now, node, kind::WAKE, 0, 0);
@@ -588,7 +587,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         }
     }
 
-    /// Lets an honest node do something of somebody's choice; `None` when it is none.
+    /// Calls `act` on a node. Returns `None` if it is not a live honest node.
     pub fn act<T>(
         &mut self,
         node: u32,
@@ -606,21 +605,21 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         Some(result)
     }
 
-    /// Sees to it that a node is woken in time.
+    /// Schedules a wake-up for a node's next deadline.
     #[inline]
     pub(super) fn arm(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
         let Who::Honest(core) = &peer.who else {
             return;
         };
-        // Never again at this moment: a node that wants that would stop time.
+        // Never reschedule for the current instant, or a node could keep time from advancing.
         let at = core.wake_at().max(self.now + 1);
         if at != u64::MAX && peer.timer.set(at) {
             self.wires.heap.push(at, Event::Wake { node });
         }
     }
 
-    /// Sends what a node wants sent, and hears what it says.
+    /// Sends a node's queued datagrams and collects its events.
     #[inline]
     fn flush(&mut self, node: u32) {
         let now = self.now;
@@ -677,7 +676,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     }
 }
 
-/// A word that stands for an id.
+/// Hashes an id.
 fn id_word(id: Id) -> u64 {
     bytes_hash(id.as_bytes())
 }

@@ -1,4 +1,4 @@
-//! The client calls that a plan names.
+//! The client calls listed in a plan.
 
 use super::FaultPlan;
 use holdfast_record::PlannedCall;
@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The calls that clients still have to make.
 ///
-/// A client draws its calls one after the other. Those that are left out are drawn, too, so that the others stay what they were.
+/// A client draws its calls in sequence. Omitted calls are still drawn, so that the remaining ones are unchanged.
 #[derive(Clone, Debug)]
 pub struct Calls {
-    /// By client; `None`: each makes all that it draws.
+    /// The planned calls by client. With `None`, each client makes every call that it draws.
     planned: Option<BTreeMap<u32, VecDeque<PlannedCall>>>,
 }
 
 impl Calls {
-    /// The calls of a plan.
+    /// Collects the calls of a plan.
     pub fn new(plan: &FaultPlan) -> Self {
         let by_client = |calls: &Vec<PlannedCall>| {
             let mut clients: BTreeMap<u32, VecDeque<PlannedCall>> = BTreeMap::new();
@@ -28,12 +28,12 @@ impl Calls {
         }
     }
 
-    /// Whether the plan names calls.
+    /// Returns whether the plan lists its calls.
     pub fn are_planned(&self) -> bool {
         self.planned.is_some()
     }
 
-    /// The next planned call of a client, if it has one left.
+    /// Returns a client's next planned call, if any.
     pub fn next(&self, client: u32) -> Option<PlannedCall> {
         let calls = self.planned.as_ref()?.get(&client)?;
         calls.front().copied()

@@ -1,4 +1,4 @@
-//! Whether a plan makes sense, and the errors that say why not.
+//! Validation of fault plans, and its errors.
 
 use super::{Affliction, DiskProfile, FaultKind, FaultPlan, NetworkProfile, PLAN_VERSION, Target};
 use crate::clock::MAX_DRIFT_PPM;
@@ -7,25 +7,25 @@ use std::{
     io,
 };
 
-/// The most nodes of a plan.
+/// Maximum number of nodes in a plan.
 pub const MAX_NODES: u32 = 10_000;
-/// The most faults of a plan.
+/// Maximum number of faults in a plan.
 pub const MAX_FAULTS: usize = 10_000;
-/// The longest run, both phases together: 30 days of simulated time.
+/// Maximum run length, for both phases together: 30 days of simulated time.
 pub const MAX_RUN_NS: u64 = 30 * 24 * 3_600 * 1_000_000_000;
 
-/// The longest delay of a packet or of a disk, nanoseconds.
+/// Maximum packet or disk delay, in nanoseconds.
 const MAX_DELAY_NS: u64 = 60_000_000_000;
-/// The latest duplicate, nanoseconds.
+/// Maximum delay of a duplicate packet, in nanoseconds.
 const MAX_DUPLICATE_NS: u64 = 3_600_000_000_000;
-/// The highest number of a call: all before it have to be drawn.
+/// Maximum call number. All earlier calls have to be drawn to reach it.
 const MAX_CALL: u32 = 200_000;
-/// The slowest a disk gets.
+/// Maximum disk slowdown factor.
 const MAX_FACTOR: u32 = 10_000;
-/// The largest step or offset of a wall clock: a year, nanoseconds.
+/// Maximum step or offset of a wall clock, in nanoseconds: one year.
 const MAX_STEP_NS: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 
-/// Why a fault plan cannot be used.
+/// An error in loading or validating a fault plan.
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
     /// The file cannot be read.
@@ -33,29 +33,29 @@ pub enum PlanError {
     Unreadable {
         /// The file.
         file: String,
-        /// What the operating system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The text is not a plan.
+    /// The text cannot be parsed as a plan.
     #[error("{file}:{line}:{column}: {problem}")]
     Malformed {
         /// The file.
         file: String,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// The column, from 1.
+        /// The column number, starting at 1.
         column: usize,
-        /// What was found and what was expected.
+        /// The parser's error message.
         problem: String,
     },
-    /// The plan contradicts itself or asks for something impossible.
+    /// The plan is inconsistent or has an invalid value.
     #[error("{file}: {field}: {problem}")]
     Invalid {
         /// The file.
         file: String,
         /// The field, e.g. `faults[3].kind.targets[0]`.
         field: String,
-        /// What is wrong with it.
+        /// A description of the problem.
         problem: String,
     },
 }
@@ -77,7 +77,7 @@ impl PlanError {
     }
 }
 
-/// A field and what is wrong with it.
+/// A field and a description of its problem.
 type Complaint = (String, String);
 
 fn demand(
@@ -97,13 +97,13 @@ fn within<T: PartialOrd + std::fmt::Display>(
     high: T,
     field: impl Into<String>,
 ) -> Result<(), Complaint> {
-    // Written so that a NaN is outside.
+    // Written so that NaN is out of range.
     let holds = value >= low && value <= high;
     demand(holds, field, format!("{value} is not in {low}..={high}"))
 }
 
 impl FaultPlan {
-    /// Whether the plan makes sense; if not, the field and what is wrong with it.
+    /// Validates the plan. On failure, returns the field and a description of the problem.
     pub fn check(&self) -> Result<(), (String, String)> {
         demand(
             self.version == PLAN_VERSION,
@@ -172,7 +172,7 @@ impl FaultPlan {
             demand(
                 before.is_none_or(|before| before < call.number),
                 field("number"),
-                format!("client {} makes a later call before it", call.client),
+                format!("call numbers of client {} must increase", call.client),
             )?;
         }
         Ok(())
@@ -197,7 +197,7 @@ impl FaultPlan {
             demand(
                 seen.insert(node),
                 field,
-                format!("node {node} is one already"),
+                format!("node {node} is listed twice"),
             )?;
         }
         for (place, outcast) in self.outcasts.iter().enumerate() {
@@ -205,7 +205,7 @@ impl FaultPlan {
                 demand(
                     to < self.nodes && !seen.contains(&to),
                     format!("outcasts[{place}].kind.bridged.to"),
-                    format!("node {to} is not one of the others"),
+                    format!("node {to} does not exist or is itself an outcast"),
                 )?;
             }
         }
@@ -216,7 +216,7 @@ impl FaultPlan {
         demand(
             self.faults.len() <= MAX_FAULTS,
             "faults",
-            format!("{} faults, at most {MAX_FAULTS}", self.faults.len()),
+            format!("{} faults, but the maximum is {MAX_FAULTS}", self.faults.len()),
         )?;
         let mut ids = BTreeSet::new();
         let mut latest = 0;
@@ -225,12 +225,12 @@ impl FaultPlan {
             demand(
                 ids.insert(fault.id),
                 field("id"),
-                format!("{} is taken by an earlier fault", fault.id),
+                format!("{} is already used by an earlier fault", fault.id),
             )?;
             demand(
                 fault.at_ns >= latest,
                 field("at_ns"),
-                format!("{} is before the fault ahead of it", fault.at_ns),
+                format!("{} is earlier than the previous fault", fault.at_ns),
             )?;
             latest = fault.at_ns;
             demand(
@@ -245,7 +245,7 @@ impl FaultPlan {
                 demand(
                     fault.kind.lasts(),
                     field("until_ns"),
-                    format!("a {} does not last", fault.kind.name()),
+                    format!("a {} fault has no duration", fault.kind.name()),
                 )?;
                 demand(
                     until > fault.at_ns,
@@ -261,7 +261,7 @@ impl FaultPlan {
     fn check_kind(&self, place: usize, kind: &FaultKind) -> Result<(), Complaint> {
         let field = |name| format!("faults[{place}].kind.{}.{name}", kind.name());
         for (name, targets) in kind.targets() {
-            demand(!targets.is_empty(), field(name), "names nobody")?;
+            demand(!targets.is_empty(), field(name), "must not be empty")?;
             for (at, target) in targets.iter().enumerate() {
                 if let Target::Node(node) = target {
                     demand(
@@ -276,7 +276,7 @@ impl FaultPlan {
             FaultKind::Bridge { bridge, .. } => demand(
                 *bridge != Target::All,
                 field("bridge"),
-                "a bridge is one node",
+                "the bridge must be a single node",
             ),
             FaultKind::Loss { probability, .. } => {
                 within(*probability, 0.0, 1.0, field("probability"))
@@ -369,7 +369,7 @@ impl DiskProfile {
         demand(
             sum > 0.0,
             "disk.power_cut",
-            "all weights of sectors are zero",
+            "at least one sector weight must be positive",
         )
     }
 }

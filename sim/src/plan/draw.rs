@@ -1,4 +1,5 @@
-//! Drawing a plan from a seed, swarm-style: no seed does everything, each does a few things often.
+//! Generates a plan from a seed, using swarm testing: each seed enables only a few kinds of fault and injects them
+//! often.
 
 use super::{
     Affliction, DiskProfile, FaultPlan, Menu, NetworkProfile, Outcast, PLAN_VERSION, PacketOrder,
@@ -12,7 +13,7 @@ use crate::{
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
 
-/// The entities of [`Domain::Plan`]: what one part of a plan draws does not move the others.
+/// The entities of [`Domain::Plan`]. Each part of a plan draws independently of the others.
 #[derive(Clone, Copy)]
 enum Part {
     Shape = 1,
@@ -23,15 +24,15 @@ enum Part {
     Spares,
     Upgrade,
     Twists,
-    /// And above: the episodes, one each.
+    /// The first episode. Each later episode uses the next entity.
     Episode = 1_000,
 }
 
 impl FaultPlan {
-    /// The plan of `seed` for a scenario with this menu.
+    /// Generates the plan of `seed` for a scenario with this menu.
     ///
     /// # Panics
-    /// When the menu contradicts itself: no node count, no time.
+    /// Panics if the menu is invalid, for example if it has no node counts or a zero duration.
     pub fn draw(seed: u64, menu: &Menu) -> FaultPlan {
         let part = |part: Part| Draws::new(seed, Domain::Plan, part as u64);
         let mut shape = part(Part::Shape);
@@ -58,7 +59,7 @@ impl FaultPlan {
             clocks: clocks(&mut clock_draws, menu, drift, nodes),
             drift_bound_ppm: drift,
             faults: Vec::new(),
-            // Who belongs to the group in the end nobody knows yet.
+            // With spare nodes, the final membership is not known yet.
             outcasts: match spares {
                 0 => outcasts(&mut part(Part::Outcasts), menu, nodes),
                 _ => Vec::new(),
@@ -68,12 +69,12 @@ impl FaultPlan {
         };
         plan.faults = faults(seed, &mut shape, menu, &plan, None);
         let checked = plan.check();
-        assert_eq!(checked, Ok(()), "a drawn plan is a good one");
+        assert_eq!(checked, Ok(()), "a generated plan must be valid");
         plan
     }
 
-    /// A variant of this plan: the same until `at_ns`, with new faults from just after that moment on. `variant` draws them.
-    /// [`Menu::max_down`] bounds only the new faults.
+    /// Returns a variant of this plan: identical until `at_ns`, with new faults from just after that time. `variant`
+    /// seeds the new faults. [`Menu::max_down`] limits only the new faults.
     pub fn vary(&self, menu: &Menu, at_ns: u64, variant: u64) -> FaultPlan {
         let mut shape = Draws::new(variant, Domain::Plan, Part::Shape as u64);
         let from = at_ns + shape.magnitude(10 * US, menu.tempo_ns.max(MS));
@@ -94,13 +95,13 @@ fn twists(draws: &mut Draws, menu: &Menu) -> Vec<Twist> {
     on.map(|(twist, _)| *twist).collect()
 }
 
-/// A probability in millionths: what JSON prints of it reads back as the same number.
+/// Draws a probability rounded to millionths, so that it round-trips through JSON.
 fn chance(draws: &mut Draws, low: f64, high: f64) -> f64 {
     let millionths = (low + draws.unit() * (high - low)) * 1e6;
     millionths.round() / 1e6
 }
 
-/// Off in half of the seeds; otherwise small values are as likely as large ones.
+/// Draws a rate that is zero in half of the seeds, and log-uniform otherwise.
 fn swarm_rate(draws: &mut Draws, highest: f64) -> f64 {
     let millionths = (highest * 1e6) as u64;
     let on = draws.chance(0.5);
@@ -113,7 +114,7 @@ fn swarm_rate(draws: &mut Draws, highest: f64) -> f64 {
 fn network(draws: &mut Draws, menu: &Menu) -> NetworkProfile {
     let most = menu.max_delay_ns.max(200 * US);
     let mean = draws.magnitude(100 * US, most);
-    // How much of the mean is jitter: from none to nearly all.
+    // The share of the mean that is jitter ranges from none to nearly all.
     let tail = (mean as f64 * draws.unit()) as u64;
     NetworkProfile {
         delay_min_ns: mean - tail,
@@ -159,7 +160,7 @@ fn disk(draws: &mut Draws) -> DiskProfile {
 
 fn power_cut(draws: &mut Draws) -> PowerCutProfile {
     let mut weights = [0.0; 4];
-    // Losing is always possible: the commonest thing a power cut does.
+    // Loss is always enabled, since it is the most common effect of a power cut.
     let always = 1;
     for (place, weight) in weights.iter_mut().enumerate() {
         let drawn = chance(draws, 0.5, 4.0);
@@ -181,7 +182,7 @@ fn power_cut(draws: &mut Draws) -> PowerCutProfile {
     }
 }
 
-/// Mostly what quartz does; in other seeds anything that the menu allows.
+/// Draws the drift bound: either typical of a quartz oscillator, or anything up to the menu's maximum.
 fn drift_bound(draws: &mut Draws, menu: &Menu) -> u32 {
     let (usual, most) = (
         u64::from(menu.max_drift_ppm.clamp(1, 200)),
@@ -217,7 +218,7 @@ fn clocks(draws: &mut Draws, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockPr
         .collect()
 }
 
-/// Nodes that do not belong to the group at first.
+/// Draws the number of nodes that are not initial members.
 fn spares(draws: &mut Draws, menu: &Menu) -> u32 {
     let some = draws.range(1, 3) as u32;
     match draws.chance(menu.spares) {
@@ -226,7 +227,7 @@ fn spares(draws: &mut Draws, menu: &Menu) -> u32 {
     }
 }
 
-/// A minority that stays unwell.
+/// Draws a minority of nodes that stay faulty.
 fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
     let most = u64::from(nodes.saturating_sub(1) / 2);
     let count = draws.range(0, most.max(1)) as usize + 1;
@@ -244,7 +245,7 @@ fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
                 0 => Affliction::Down,
                 1 => Affliction::Deaf,
                 2 => Affliction::Mute,
-                // Of three nodes it would make a majority with the one that it reaches, and might well lead.
+                // With three nodes, it would form a majority with the node that it reaches, and could become leader.
                 3 if nodes > 3 => Affliction::Bridged { to: core[0] },
                 _ => Affliction::CutOff,
             },
@@ -254,9 +255,9 @@ fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
     outcasts
 }
 
-/// The recipes of one seed, each with its weight.
+/// Draws the recipes enabled for one seed, each with its weight.
 fn swarm(draws: &mut Draws, menu: &Menu) -> Vec<(Recipe, u64)> {
-    // Some seeds cook nearly everything, some one thing only.
+    // Some seeds enable nearly all recipes, and some only one.
     let appetite = chance(draws, 0.15, 0.9);
     let mut chosen = Vec::new();
     for recipe in &menu.recipes {
@@ -305,7 +306,7 @@ fn faults(
             })
             .expect("the lot is below the sum of weights");
         let end = episodes.cook(*recipe, at, &mut draws);
-        // Either on the heels of what was just done, or after a while.
+        // The next episode starts either right after this one starts, or after a gap.
         at = match draws.chance(haste) {
             true => at + draws.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1),
             false => end.min(at + gap) + draws.exponential(gap),

@@ -1,4 +1,4 @@
-//! Single faults: what they are, whom they hit, and what that means once it is known who leads.
+//! Individual faults: their kinds and targets, and their resolution to nodes once the leader is known.
 
 use crate::{
     draw::{Domain, Draws},
@@ -6,138 +6,139 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Whom a fault hits. Who that is gets decided when the fault begins.
+/// The target of a fault. It is resolved to nodes when the fault begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Target {
-    /// This node.
+    /// A specific node.
     Node(u32),
-    /// Who leads; a random node when nobody does.
+    /// The current leader, or a random node if there is none.
     Leader,
-    /// A random node that does not lead and that the fault does not hit yet.
+    /// A random node that is not the leader and not yet a target of this fault.
     Follower,
     /// Every node.
     All,
 }
 
-/// What happens. Those that last end at the fault's `until_ns`, or with the safety phase.
+/// The kind of a fault. Faults with a duration end at `until_ns`, or at the end of the safety phase.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum FaultKind {
-    /// The nodes of `side` and the others cannot talk; clients reach all. Lasts.
+    /// The nodes in `side` cannot communicate with the others; clients reach all nodes. Has a duration.
     Partition {
         /// One side.
         side: Vec<Target>,
     },
-    /// The same, but one node talks with both sides. Lasts.
+    /// A partition in which one node reaches both sides. Has a duration.
     Bridge {
         /// One side.
         side: Vec<Target>,
-        /// The node between.
+        /// The node that reaches both sides.
         bridge: Target,
     },
-    /// Nobody, clients included, can talk with these. Lasts.
+    /// The targets cannot communicate with any node or client. Has a duration.
     Isolate {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
     },
-    /// Packets from these to those are lost, the other direction works. Lasts.
+    /// Packets from `from` to `to` are dropped; the other direction works. Has a duration.
     OneWay {
         /// Senders.
         from: Vec<Target>,
         /// Receivers.
         to: Vec<Target>,
     },
-    /// Packets from these to those wait and are let go at the end. Lasts.
+    /// Packets from `from` to `to` are held until the fault ends. Has a duration.
     Hold {
         /// Senders.
         from: Vec<Target>,
         /// Receivers.
         to: Vec<Target>,
     },
-    /// More packets from these to those are lost. Lasts.
+    /// Packets from `from` to `to` suffer additional loss. Has a duration.
     Loss {
         /// Senders.
         from: Vec<Target>,
         /// Receivers.
         to: Vec<Target>,
-        /// Of each packet, on top of the profile's.
+        /// The loss probability per packet, in addition to the profile's.
         probability: f64,
     },
-    /// The processes end; what they wrote stays in the page cache. They are started at the end.
+    /// The processes are killed; their writes stay in the page cache. They restart when the fault ends.
     Kill {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
     },
-    /// Whoever is elected while this lasts dies soon afterwards, before it has done much, and is started again.
+    /// Every leader elected during the fault is killed shortly afterwards, and then restarted.
     Ambush {
-        /// How long a leader lives, nanoseconds.
+        /// The time from election to kill, in nanoseconds.
         lives_ns: u64,
-        /// How long it is down, nanoseconds.
+        /// The downtime, in nanoseconds.
         down_ns: u64,
     },
-    /// Messages of a later term reach a node that leads only when this ends. Fast lane only.
+    /// Messages from a later term are withheld from a leader until the fault ends. Fast lane only.
     LateNews,
-    /// While this lasts, a candidate is cut off from the other nodes when it gets its first vote. Fast lane only.
+    /// During the fault, a candidate is partitioned from the other nodes when it receives its first vote. Fast lane
+    /// only.
     CutCandidates {
-        /// How long it is cut off, nanoseconds.
+        /// The duration of each partition, in nanoseconds.
         cut_ns: u64,
     },
-    /// The machines lose power, all at the same moment; what was not synced is at risk. They are started at the end.
+    /// The machines lose power simultaneously, and may lose unsynced data. They restart when the fault ends.
     PowerCut {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
     },
-    /// The processes stand still, then go on as if nothing had been. Lasts.
+    /// The processes are paused, and resume without being notified. Has a duration.
     Pause {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
     },
-    /// The disks take so many times as long. Lasts.
+    /// Disk operations are slowed by a factor. Has a duration.
     SlowDisk {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
-        /// How many times.
+        /// The slowdown factor.
         factor: u32,
     },
-    /// The next sync of a file fails. A node that stops because of it is started at the end.
+    /// The next fsync fails. A node that stops as a result restarts when the fault ends.
     SyncError {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
     },
-    /// The processes end, and their disks lose files. They are started at the end. It does not befall a node whose loss
-    /// would leave less than a majority that has lost nothing.
+    /// The processes are killed and their disks lose files. They restart when the fault ends. A node is skipped if its
+    /// loss would not leave a majority with intact disks.
     LoseDisk {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
-        /// What is lost.
+        /// The data that is lost.
         loss: Loss,
     },
-    /// The wall clocks are moved, once.
+    /// The wall clocks are stepped once.
     ClockStep {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
-        /// By how much, nanoseconds; negative: backwards.
+        /// The step in nanoseconds. Negative means backwards.
         delta_ns: i64,
     },
-    /// Both clocks run at another rate, in place of the profile's. Lasts.
+    /// Both clocks drift at this rate instead of the profile's. Has a duration.
     ClockDrift {
-        /// Whom.
+        /// The affected nodes.
         targets: Vec<Target>,
-        /// Parts per million; negative: slow.
+        /// The drift in parts per million. Negative means slow.
         drift_ppm: i32,
     },
 }
 
-/// What a disk loses.
+/// The data that a disk loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Loss {
-    /// Everything: there is a new disk in its place.
+    /// Everything: the disk is replaced with an empty one.
     Everything,
-    /// The log. Whoever finds the rest must notice, and is given a new disk.
+    /// The log. The node must detect the loss, and is then given an empty disk.
     Log,
-    /// Term and vote; likewise.
+    /// The term and vote. The node must detect the loss, and is then given an empty disk.
     Vote,
 }
 
@@ -145,96 +146,96 @@ pub enum Loss {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// Its number, unique in the plan. What the fault draws depends on it and not on its place in the list, so that
-    /// removing others changes nothing.
+    /// The fault's id, unique within the plan. Its random draws depend on the id, not on its position in the list, so
+    /// removing other faults does not affect it.
     pub id: u32,
-    /// When it begins.
+    /// The start time.
     pub at_ns: u64,
-    /// When it ends; absent: with the safety phase. Never present for what does not last.
+    /// The end time; if absent, the end of the safety phase. Always absent for faults without a duration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ns: Option<u64>,
-    /// What happens.
+    /// The kind of fault and its parameters.
     pub kind: FaultKind,
 }
 
-/// A node that stays unwell when the faults end.
+/// A node that stays faulty during the liveness phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Outcast {
-    /// Which.
+    /// The node.
     pub node: u32,
-    /// What ails it.
+    /// Its permanent fault.
     pub kind: Affliction,
 }
 
-/// What ails a node in the liveness phase. Clients reach it all the same, unless it is down.
+/// A node's permanent fault in the liveness phase. Clients can still reach the node unless it is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Affliction {
-    /// Its process has ended.
+    /// Its process is not running.
     Down,
-    /// No packet gets to another node, or from one.
+    /// It can neither send to nor receive from other nodes.
     CutOff,
-    /// It hears no other node, and is heard.
+    /// It can send to other nodes, but not receive from them.
     Deaf,
-    /// It hears the other nodes, and is not heard.
+    /// It can receive from other nodes, but not send to them.
     Mute,
-    /// It talks with one node only.
+    /// It can communicate with only one other node.
     Bridged {
-        /// Which.
+        /// The node that it can reach.
         to: u32,
     },
 }
 
-/// A fault whose targets are known: what a world has to do.
+/// A fault with resolved targets: the action that a simulation must perform.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Strike {
     /// Pass it to [`Links::disturb`](crate::link::Links::disturb) under the fault's id, and heal it at the end.
     Network(Disturbance),
-    /// End these processes, start them at the end.
+    /// Kill these processes, and restart them at the end.
     Kill(Vec<u32>),
-    /// Until the end kill each new leader after so many nanoseconds, and start it after so many more.
+    /// Until the end, kill each new leader after `lives_ns`, and restart it after `down_ns`.
     Ambush {
-        /// How long a leader lives.
+        /// The time from election to kill.
         lives_ns: u64,
-        /// How long it is down.
+        /// The downtime.
         down_ns: u64,
     },
-    /// Until the end hold back messages that would tell a leader of a later term.
+    /// Until the end, withhold messages from a later term from leaders.
     LateNews,
-    /// Until the end cut off each candidate at its first vote.
+    /// Until the end, partition each candidate at its first vote.
     CutCandidates {
-        /// For how long, nanoseconds.
+        /// The duration of each partition, in nanoseconds.
         cut_ns: u64,
     },
-    /// Cut these machines' power, start them at the end.
+    /// Cut power to these machines, and restart them at the end.
     PowerCut(Vec<u32>),
-    /// Stop these processes, let them go on at the end.
+    /// Pause these processes, and resume them at the end.
     Pause(Vec<u32>),
     /// Slow these disks down until the end.
     SlowDisk {
         /// The nodes.
         nodes: Vec<u32>,
-        /// How many times as slow.
+        /// The slowdown factor.
         factor: u32,
     },
-    /// Let the next sync of these disks fail; start, at the end, who stopped because of it.
+    /// Fail the next sync on these disks. At the end, restart the nodes that stopped as a result.
     SyncError(Vec<u32>),
-    /// End these processes and take this from their disks, start them at the end.
+    /// Kill these processes and remove data from their disks, then restart them at the end.
     LoseDisk {
         /// The nodes.
         nodes: Vec<u32>,
-        /// What is lost.
+        /// The data that is lost.
         loss: Loss,
     },
     /// Step these wall clocks.
     ClockStep {
         /// The nodes.
         nodes: Vec<u32>,
-        /// By how much, nanoseconds.
+        /// The step, in nanoseconds.
         delta_ns: i64,
     },
-    /// Let these clocks run at another rate until the end.
+    /// Change the drift of these clocks until the end.
     ClockDrift {
         /// The nodes.
         nodes: Vec<u32>,
@@ -244,7 +245,7 @@ pub enum Strike {
 }
 
 impl Strike {
-    /// Whom it strikes, as endpoints; of a network fault those that it names, some twice.
+    /// Returns the affected endpoints. For a network fault, these are the ones it names, possibly with duplicates.
     pub fn endpoints(&self) -> Vec<u32> {
         match self {
             Strike::Network(disturbance) => disturbance.endpoints().collect(),
@@ -262,7 +263,7 @@ impl Strike {
 }
 
 impl FaultKind {
-    /// Its name, as in the plan's JSON and in reports.
+    /// Returns the name used in the plan's JSON and in reports.
     pub fn name(&self) -> &'static str {
         match self {
             FaultKind::Partition { .. } => "partition",
@@ -285,12 +286,12 @@ impl FaultKind {
         }
     }
 
-    /// Whether it has an end at which a world must do something.
+    /// Returns whether the fault has a duration, so that the simulation must act at its end.
     pub fn lasts(&self) -> bool {
         !matches!(self, FaultKind::ClockStep { .. })
     }
 
-    /// All targets, by the field that names them.
+    /// Returns all targets, grouped by field name.
     pub(super) fn targets(&self) -> Vec<(&'static str, &[Target])> {
         match self {
             FaultKind::Partition { side } => vec![("side", side)],
@@ -317,7 +318,7 @@ impl FaultKind {
 }
 
 impl Fault {
-    /// When the fault ends in a plan with this horizon.
+    /// Returns the fault's end time in a plan with this horizon.
     pub fn ends(&self, horizon_ns: u64) -> u64 {
         self.until_ns.unwrap_or(horizon_ns).min(horizon_ns)
     }
@@ -397,7 +398,7 @@ impl Fault {
     }
 }
 
-/// Who plays which part at the moment a fault begins.
+/// Resolves symbolic targets to nodes when a fault begins.
 struct Cast {
     nodes: u32,
     leader: Option<u32>,
@@ -405,19 +406,19 @@ struct Cast {
 }
 
 impl Cast {
-    /// The nodes that these targets mean, each once, in increasing order.
+    /// Resolves targets to nodes, sorted and without duplicates.
     fn nodes(&mut self, targets: &[Target]) -> Vec<u32> {
         self.nodes_beside(targets, &[])
     }
 
-    /// Senders and receivers; a random receiver is not a sender.
+    /// Resolves senders and receivers. A randomly chosen receiver is not a sender.
     fn both(&mut self, from: &[Target], to: &[Target]) -> (Vec<u32>, Vec<u32>) {
         let from = self.nodes(from);
         let to = self.nodes_beside(to, &from);
         (from, to)
     }
 
-    /// The node between `side` and the others: one of the others, since one of the side would block nothing.
+    /// Resolves the bridge node. It is chosen outside `side`, since a bridge within the side would block nothing.
     fn bridge(&mut self, target: Target, side: &[u32]) -> u32 {
         let bridge = self.one(target, side);
         if matches!(target, Target::Node(_)) || !side.contains(&bridge) {
@@ -441,8 +442,8 @@ impl Cast {
         nodes
     }
 
-    /// One node for one target; `hit` are those that a random choice avoids while it can. Always draws once for each
-    /// symbolic target, so that the choice for the next one does not depend on who leads.
+    /// Resolves one target. A random choice avoids the nodes in `hit` if possible. Each symbolic target consumes
+    /// exactly one draw, so that later choices do not depend on which node is leader.
     fn one(&mut self, target: Target, hit: &[u32]) -> u32 {
         let leader = match target {
             Target::Node(node) => return node,

@@ -1,65 +1,67 @@
-//! What may be drawn for a scenario.
+//! The faults and limits from which a scenario's plans are generated.
 
 use super::Twist;
 
-/// An episode of one or several faults that belong together.
+/// A pattern of one or more related faults, injected together as an episode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Recipe {
-    /// Two sides; often the leader is in the smaller one.
+    /// A two-way partition, often with the leader in the minority.
     Partition,
-    /// The same partition comes and goes.
+    /// The same partition repeatedly starts and heals.
     Flap,
-    /// Two sides and one node that talks with both.
+    /// A two-way partition with one node that reaches both sides.
     Bridge,
     /// Packets get through in one direction only.
     OneWay,
-    /// The leader is cut off, another is elected, the old one comes back, the new one dies.
+    /// The leader is partitioned and another is elected; then the old leader rejoins and the new one is killed.
     Depose,
-    /// A leader that reaches few followers dies, and so does the next one: entries of many terms are on some nodes
-    /// only (Raft, figure 8).
+    /// Successive leaders that reach only a few followers are killed, which leaves partially replicated entries from
+    /// many terms (Raft, figure 8).
     Splinter,
-    /// For a while each new leader dies as soon as it has sent its first messages.
+    /// For a while, each new leader is killed as soon as it has sent its first messages.
     Ambush,
-    /// Whoever leads is attacked, again and again, before it has settled.
+    /// Repeated faults target the current leader before it has stabilized.
     LeaderHunt,
-    /// One process ends.
+    /// One process is killed.
     Kill,
-    /// The processes end one after the other.
+    /// The processes are killed one after another.
     RollingKills,
-    /// One node dies as soon as it is back.
+    /// One node repeatedly crashes right after it restarts.
     CrashLoop,
     /// One machine loses power.
     PowerCut,
     /// All machines, or all but one, lose power at the same moment.
     Blackout,
-    /// One process stands still.
+    /// One process is paused.
     Pause,
     /// Links are clogged one by one and unclogged in another order.
     Swizzle,
-    /// Many packets are lost.
+    /// A burst of heavy packet loss.
     LossBurst,
-    /// One disk is slow; its node may die meanwhile, or live through an election that takes less time than one batch.
+    /// One disk is slow. Its node may crash meanwhile, or go through an election that is shorter than one disk batch.
     SlowDisk,
     /// A sync fails.
     SyncError,
-    /// A wall clock is moved.
+    /// A wall clock is stepped.
     ClockStep,
-    /// A clock runs at another rate.
+    /// A clock's drift changes.
     ClockDrift,
-    /// A disk is lost, or files on it.
+    /// A disk, or some of its files, is lost.
     LoseDisk,
-    /// The leader is replaced, and goes on hearing what was said in its own term. Fast lane only.
+    /// The leader is replaced, but keeps receiving messages from its own term. Fast lane only.
     LateNews,
-    /// The leader fails, and candidates are cut off at their first vote. Fast lane only.
+    /// The leader fails, and candidates are partitioned at their first vote. Fast lane only.
     CutCandidates,
-    /// A minority falls behind, another node loses its disk, and the leader dies. It asks of a world what `LoseDisk` does.
+    /// A minority falls behind, another node loses its disk, and the leader is killed. Has the same requirements as
+    /// `LoseDisk`.
     Amnesia,
 }
 
 impl Recipe {
-    /// The recipes that every world can play. Not among them are those of the fast lane, [`SyncError`](Recipe::SyncError), which asks of a world that it starts nodes which stopped by
-    /// themselves, [`Ambush`](Recipe::Ambush), which asks that it sees elections as they happen, and
-    /// [`LoseDisk`](Recipe::LoseDisk), which asks that it knows who has lost what.
+    /// The recipes that every simulation supports. This excludes the fast-lane recipes;
+    /// [`SyncError`](Recipe::SyncError), which requires restarting nodes that exit on their own;
+    /// [`Ambush`](Recipe::Ambush), which requires observing elections as they happen; and
+    /// [`LoseDisk`](Recipe::LoseDisk), which requires tracking which nodes have lost data.
     pub const USUAL: [Recipe; 18] = [
         Recipe::Partition,
         Recipe::Flap,
@@ -82,52 +84,52 @@ impl Recipe {
     ];
 }
 
-/// What may happen to a scenario, and how bad it may get. Each seed turns recipes on and off and draws its own rates
-/// within these bounds.
+/// The faults allowed in a scenario, and their limits. Each seed enables a subset of the recipes and draws its own
+/// rates within these limits.
 #[derive(Clone, Debug)]
 pub struct Menu {
     /// The scenario's name.
     pub scenario: String,
-    /// How many nodes there may be; each seed picks one of these.
+    /// The possible node counts. Each seed picks one.
     pub node_counts: Vec<u32>,
-    /// The probability that there are one or two nodes more, which do not belong to the group at first.
+    /// The probability of one or two extra nodes that are not initial members.
     pub spares: f64,
-    /// The probability that the members of a group with such nodes are upgraded from version 1 meanwhile.
+    /// The probability that a group with spare nodes is also upgraded from version 1 during the run.
     pub upgrades: f64,
-    /// How long faults fly.
+    /// The duration of the safety phase, in which faults are injected.
     pub horizon_ns: u64,
-    /// How long the system has to recover.
+    /// The time allowed for recovery.
     pub liveness_ns: u64,
-    /// The recipes that may be turned on.
+    /// The recipes that may be enabled.
     pub recipes: Vec<Recipe>,
-    /// The twists that may be turned on, each with its probability.
+    /// The swarm options that may be enabled, each with its probability.
     pub twists: Vec<(Twist, f64)>,
-    /// The mean number of episodes in a run; each seed draws its own between these.
+    /// The range from which each seed draws its mean number of episodes.
     pub episodes: (u32, u32),
-    /// How long the system takes to replace a leader, roughly: attacks on leaders come at this pace.
+    /// The approximate failover time, which sets the pace of faults aimed at leaders.
     pub tempo_ns: u64,
-    /// How many nodes may be down at once; absent: all of them.
+    /// Maximum number of nodes down at once; `None` means no limit.
     pub max_down: Option<u32>,
-    /// The largest mean of a one-way delay.
+    /// Maximum mean one-way delay.
     pub max_delay_ns: u64,
-    /// The largest probability of loss while no fault is on.
+    /// Maximum packet loss probability while no fault is active.
     pub max_loss: f64,
-    /// The largest probability of duplication.
+    /// Maximum packet duplication probability.
     pub max_duplication: f64,
-    /// How late a duplicate may come.
+    /// Maximum delay of a duplicate packet.
     pub max_duplicate_ns: u64,
-    /// The largest drift of a clock, parts per million. Each seed draws its own bound up to this one, for leases to
-    /// rely on, and goes to it.
+    /// Maximum clock drift, in parts per million. Each seed draws its own bound up to this value; leases rely on that
+    /// bound, and clocks drift up to it.
     pub max_drift_ppm: u32,
-    /// The probability that some nodes stay unwell through the liveness phase.
+    /// The probability that some nodes stay faulty throughout the liveness phase.
     pub outcasts: f64,
-    /// The largest step and initial error of a wall clock.
+    /// Maximum step and initial offset of a wall clock.
     pub max_step_ns: u64,
 }
 
 impl Menu {
-    /// Three or five nodes, a minute of all the usual recipes, half a minute to recover, clocks within 200 ppm and
-    /// an hour.
+    /// Creates the default menu: three or five nodes, one minute of all the usual recipes, 30 seconds to recover, and
+    /// clocks within 200 ppm of drift and one hour of offset.
     pub fn new(scenario: &str) -> Self {
         const MS: u64 = 1_000_000;
         Menu {

@@ -1,8 +1,8 @@
-//! The fault plan: everything that happens to one run from outside, as data.
+//! The fault plan: all external events of one run, as data.
 //!
-//! A plan is drawn from a seed ([`FaultPlan::draw`]), written to a file, edited, shrunk, replayed and kept as a
-//! regression. It says how network, disks and clocks behave and lists every fault with its time. Together with the
-//! binary it is the whole run: a world takes no other input.
+//! A plan can be generated from a seed ([`FaultPlan::draw`]), saved to a file, edited, shrunk, replayed and kept as a
+//! regression test. It describes the network, disks and clocks, and lists every fault with its time. The plan and the
+//! binary fully determine a run: the simulation has no other input.
 
 mod calls;
 mod check;
@@ -33,65 +33,65 @@ use serde::{Deserialize, Serialize};
 /// The version of the format that this build reads and writes.
 pub const PLAN_VERSION: u32 = 1;
 
-/// Everything that happens to one run from outside. Times are simulated nanoseconds since the run began.
+/// All external events of one run. Times are simulated nanoseconds since the run began.
 ///
-/// A run has two phases. Until [`horizon_ns`](FaultPlan::horizon_ns) faults fly and only safety is asked for. Then
-/// every fault ends, what is down is started, nothing is lost or duplicated and no clock is touched any more: within
-/// [`liveness_ns`](FaultPlan::liveness_ns) the system must be well again, the [`outcasts`](FaultPlan::outcasts)
-/// excepted. A plan without a liveness phase ends at its horizon, and is judged by its safety alone.
+/// A run has two phases. Until [`horizon_ns`](FaultPlan::horizon_ns), faults are injected and only safety is checked.
+/// Then all faults end, stopped nodes restart, packet loss and duplication stop, and clocks are left alone. The system
+/// must recover within [`liveness_ns`](FaultPlan::liveness_ns), except for the [`outcasts`](FaultPlan::outcasts). A
+/// plan without a liveness phase ends at its horizon, and is checked only for safety.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FaultPlan {
     /// The format's version: [`PLAN_VERSION`].
     pub version: u32,
-    /// The scenario that the plan was drawn for.
+    /// The scenario that the plan was generated for.
     pub scenario: String,
-    /// The lane that the plan was drawn for; the fast lane where a file does not say.
+    /// The lane that the plan was generated for. Defaults to the fast lane.
     #[serde(default = "fast", skip_serializing_if = "is_fast")]
     pub lane: Lane,
-    /// The seed of all that the plan leaves to chance: which packets are lost, which sectors.
+    /// The seed for all random choices that the plan leaves open, such as which packets and sectors are lost.
     pub seed: u64,
-    /// Varies which packets and sectors are lost. Clients and settings stay as the seed draws them.
+    /// A seed offset that varies which packets and sectors are lost. It does not affect clients or settings.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub luck: u32,
-    /// Whether programs have the lowest limits that they may have, so that few calls reach one: snapshots after a few entries,
-    /// short files. Otherwise the seed draws them.
+    /// Whether programs use their lowest allowed limits, so that a few calls reach them: snapshots after a few entries,
+    /// and small files. Otherwise the limits are drawn from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tight: bool,
-    /// The unusual inputs and settings of this run.
+    /// The swarm options enabled in this run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub twists: Vec<Twist>,
-    /// How many nodes there are.
+    /// The number of nodes.
     pub nodes: u32,
-    /// How many of them, the last ones, do not belong to the group at first. Where there are any, somebody adds, removes
-    /// and replaces members while faults fly.
+    /// The number of nodes, counted from the last, that are not initial members. If nonzero, members are added, removed
+    /// and replaced during the safety phase.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub spares: u32,
-    /// Whether the members begin with the program of version 1, and are upgraded one after the other while faults fly.
+    /// Whether the members start on version 1, and are upgraded one at a time during the safety phase.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upgrade: bool,
-    /// Where the safety phase ends.
+    /// The end of the safety phase.
     pub horizon_ns: u64,
-    /// How long the liveness phase lasts.
+    /// The duration of the liveness phase.
     pub liveness_ns: u64,
-    /// How packets travel.
+    /// The network's baseline behaviour.
     pub network: NetworkProfile,
-    /// How disks behave.
+    /// The disks' baseline behaviour.
     pub disk: DiskProfile,
-    /// How each node's clocks start out.
+    /// The initial state of each node's clocks.
     pub clocks: Vec<ClockProfile>,
-    /// How far clocks may drift, parts per million: what the nodes are told to allow for.
+    /// The clock drift that nodes are configured to tolerate, in parts per million.
     #[serde(default = "usual_drift_bound")]
     pub drift_bound_ppm: u32,
-    /// The faults, in order of their beginning.
+    /// The faults, in order of start time.
     pub faults: Vec<Fault>,
-    /// Who stays unwell when they end: less than half of the nodes. The others must recover without them.
+    /// The nodes that stay faulty after the faults end: fewer than half. The others must recover without them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outcasts: Vec<Outcast>,
-    /// Changes the random draws and drops later faults from a moment on.
+    /// A point from which random draws change and later faults are dropped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<Fork>,
-    /// The calls that clients make, in order of time; absent: all that the seed draws.
+    /// The client calls, in time order. If absent, clients make all the calls that the seed generates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calls: Option<Vec<PlannedCall>>,
 }
@@ -100,9 +100,9 @@ pub struct FaultPlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fork {
-    /// When.
+    /// The time of the fork.
     pub at_ns: u64,
-    /// Selects the random draws.
+    /// The seed offset for the later draws.
     pub luck: u32,
 }
 
@@ -122,28 +122,28 @@ fn is_fast(lane: &Lane) -> bool {
     *lane == Lane::Fast
 }
 
-/// Which end of a fault.
+/// The start or the end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// It ends. Before the beginnings of the same instant.
+    /// The fault ends. Ends are ordered before starts at the same instant.
     End,
-    /// It begins.
+    /// The fault starts.
     Begin,
 }
 
 /// One step of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// When, simulated nanoseconds.
+    /// The time, in simulated nanoseconds.
     pub at_ns: u64,
-    /// Beginning or end.
+    /// Whether the fault starts or ends.
     pub phase: Phase,
-    /// Its place in [`FaultPlan::faults`].
+    /// The fault's index in [`FaultPlan::faults`].
     pub fault: usize,
 }
 
 impl FaultPlan {
-    /// Adds a fault with a new id, at its place in time.
+    /// Adds a fault with a new id, keeping the list in time order.
     pub fn add(&mut self, at_ns: u64, until_ns: Option<u64>, kind: FaultKind) {
         let id = self.faults.iter().map(|fault| fault.id + 1).max();
         self.faults.push(Fault {
@@ -155,7 +155,7 @@ impl FaultPlan {
         self.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
     }
 
-    /// A plan in which nothing happens: good links, good disks, right clocks, no faults.
+    /// Creates a plan without faults, with healthy links and disks and accurate clocks.
     pub fn quiet(scenario: &str, seed: u64, nodes: u32, horizon_ns: u64) -> Self {
         FaultPlan {
             version: PLAN_VERSION,
@@ -181,25 +181,25 @@ impl FaultPlan {
         }
     }
 
-    /// Whether a twist is on.
+    /// Returns whether a swarm option is enabled.
     pub fn has(&self, twist: Twist) -> bool {
         self.twists.contains(&twist)
     }
 
-    /// Whether some nodes have to find out what became of the group before they take part: new members, and those that
-    /// lose their disks.
+    /// Returns whether some nodes must query the group's state before they join: new members, and nodes that lose their
+    /// disks.
     pub fn has_newcomers(&self) -> bool {
         let loses = |fault: &Fault| matches!(fault.kind, FaultKind::LoseDisk { .. });
         self.spares > 0 || self.faults.iter().any(loses)
     }
 
-    /// The seed of what happens outside of programs: to packets, to disks, between two events of one instant.
+    /// Returns the seed for the environment: packets, disks and the order of simultaneous events.
     pub fn chance(&self) -> u64 {
         self.seed ^ u64::from(self.luck).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 
-    /// Every beginning and end in the order in which a world performs them. What lasts and says no end, or one after
-    /// the horizon, ends at the horizon.
+    /// Returns the start and end of every fault, in execution order. A fault with no end time, or one after the
+    /// horizon, ends at the horizon.
     pub fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::with_capacity(self.faults.len() * 2);
         let end = self.fork.map_or(u64::MAX, |fork| fork.at_ns);
@@ -222,19 +222,19 @@ impl FaultPlan {
         steps
     }
 
-    /// What a fault means now: its targets as nodes. `leader` is who leads at this moment, if anybody does.
+    /// Resolves a fault's targets to nodes. `leader` is the current leader, if any.
     pub fn strike(&self, fault: &Fault, leader: Option<u32>) -> Strike {
         fault.strike(self.seed, self.nodes, leader, self.horizon_ns)
     }
 
-    /// The plan as indented JSON.
+    /// Serializes the plan as indented JSON.
     pub fn to_json(&self) -> String {
         let mut json = serde_json::to_string_pretty(self).expect("a plan is plain data");
         json.push('\n');
         json
     }
 
-    /// The plan as JSON with one line for each field, fault and call.
+    /// Serializes the plan as JSON with one line per field, fault and call.
     pub fn to_short_json(&self) -> String {
         let mut short = String::new();
         for line in self.to_json().lines() {

@@ -1,28 +1,28 @@
-//! How the network and the disks of one run behave while no fault is on.
+//! The baseline behaviour of the network and the disks, while no fault is active.
 
 use serde::{Deserialize, Serialize};
 
-/// In which order packets of one link arrive.
+/// The arrival order of packets on one link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PacketOrder {
-    /// As they were sent; duplicates excepted.
+    /// In send order, except for duplicates.
     #[default]
     Sent,
-    /// Each packet takes its own time, whatever was sent before.
+    /// Each packet has an independent delay, so packets may be reordered.
     Independent,
 }
 
-/// How packets travel. Probabilities are per packet.
+/// The network's baseline behaviour. Probabilities are per packet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NetworkProfile {
-    /// The least one-way delay, nanoseconds.
+    /// The minimum one-way delay, in nanoseconds.
     pub delay_min_ns: u64,
-    /// The mean of the exponentially distributed delay on top of it, nanoseconds.
+    /// The mean of the additional, exponentially distributed delay, in nanoseconds.
     pub delay_tail_ns: u64,
-    /// Each directed link multiplies its delays by its own factor between `1 / variation` and `variation`, so that
-    /// the two directions of one cable differ too. 1: all links are alike.
+    /// Each directed link scales its delays by its own factor between `1 / variation` and `variation`, so the two
+    /// directions of a link also differ. With 1, all links are identical.
     #[serde(default = "one")]
     pub variation: f64,
     /// The probability that a packet is lost.
@@ -31,13 +31,13 @@ pub struct NetworkProfile {
     /// The probability that a packet arrives twice.
     #[serde(default)]
     pub duplication: f64,
-    /// The second arrival is up to this much later, nanoseconds; each order of magnitude is as likely as the next.
+    /// The maximum extra delay of a duplicate, in nanoseconds. The delay is log-uniform.
     #[serde(default = "millisecond")]
     pub duplicate_within_ns: u64,
-    /// Whether packets overtake each other.
+    /// Whether packets can be reordered.
     #[serde(default)]
     pub order: PacketOrder,
-    /// What one directed link carries, bytes per second; absent: anything.
+    /// The bandwidth of one directed link, in bytes per second; unlimited if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<u64>,
 }
@@ -51,7 +51,7 @@ fn millisecond() -> u64 {
 }
 
 impl Default for NetworkProfile {
-    /// A quiet local network: half a millisecond, give or take, and nothing lost.
+    /// Returns an idle local network: a delay of about half a millisecond, and no loss.
     fn default() -> Self {
         NetworkProfile {
             delay_min_ns: 300_000,
@@ -66,22 +66,22 @@ impl Default for NetworkProfile {
     }
 }
 
-/// How a disk takes its time, and how it fails. Probabilities are per operation.
+/// A disk's latencies and failure rates. Probabilities are per operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskProfile {
-    /// What a read takes, nanoseconds.
+    /// The latency of a read, in nanoseconds.
     pub read_ns: u64,
-    /// What a write into the page cache takes, nanoseconds.
+    /// The latency of a write to the page cache, in nanoseconds.
     pub write_ns: u64,
-    /// The least time that a sync of a file or directory takes, nanoseconds.
+    /// The minimum latency of a file or directory sync, in nanoseconds.
     pub sync_min_ns: u64,
-    /// The mean of the exponentially distributed time on top of it, nanoseconds.
+    /// The mean of the additional, exponentially distributed sync latency, in nanoseconds.
     pub sync_tail_ns: u64,
-    /// What each dirty sector adds to a sync, nanoseconds.
+    /// The additional sync latency per dirty sector, in nanoseconds.
     #[serde(default)]
     pub sector_ns: u64,
-    /// The probability that a read or write of several bytes moves only some of them.
+    /// The probability that a read or write of several bytes is short.
     #[serde(default)]
     pub short_io: f64,
     /// The probability that a read fails.
@@ -93,17 +93,17 @@ pub struct DiskProfile {
     /// The probability that a sync fails.
     #[serde(default)]
     pub sync_error: f64,
-    /// The probability that a write which changes a sector not yet synced finds its former content already written
-    /// back: then a power cut can bring that version to light.
+    /// The probability that an unsynced sector was already written back when it is overwritten. A power cut can then
+    /// expose that intermediate version.
     #[serde(default)]
     pub write_back: f64,
-    /// What a power cut leaves.
+    /// The effects of a power cut.
     #[serde(default)]
     pub power_cut: PowerCutProfile,
 }
 
 impl Default for DiskProfile {
-    /// A good SSD: a tenth of a millisecond for a sync, no errors.
+    /// Returns a healthy SSD: a tenth of a millisecond per sync, and no errors.
     fn default() -> Self {
         DiskProfile {
             read_ns: 2_000,
@@ -121,33 +121,34 @@ impl Default for DiskProfile {
     }
 }
 
-/// What a power cut does to what was not synced. Weights are relative to each other; not all may be zero.
+/// The effects of a power cut on unsynced data. Weights are relative, and at least one must be nonzero.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PowerCutProfile {
-    /// The probability that a cut loses everything that was not synced: bytes, lengths, names.
+    /// The probability that a cut loses all unsynced data, file lengths and directory changes.
     pub lose_all: f64,
     /// The probability that a cut loses nothing at all.
     pub keep_all: f64,
-    /// In all other cuts, each 512-byte sector for itself. Weight: the sector was written.
+    /// Weight: the sector was written. In all other cuts, the outcome of each 512-byte sector is drawn independently by
+    /// these weights.
     pub keep: f64,
     /// Weight: the sector was not written.
     pub lose: f64,
     /// Weight: the sector was written up to, or from, a random byte.
     pub tear: f64,
-    /// Weight: the bytes that were changed are garbage.
+    /// Weight: the changed bytes contain garbage.
     pub garbage: f64,
-    /// The probability that a file's length not yet synced was written.
+    /// The probability that an unsynced file length is persisted.
     pub keep_length: f64,
-    /// The probability that a change of names not yet synced was written.
+    /// The probability that an unsynced directory change is persisted.
     pub keep_name: f64,
-    /// The probability that a directory keeps its changes in order, as a journal does: then one that is lost takes
-    /// all later ones with it. Otherwise each is kept or lost for itself.
+    /// The probability that a directory persists its changes in order, as a journal does, so that losing one loses all
+    /// later ones. Otherwise each is kept or lost independently.
     pub names_in_order: f64,
 }
 
 impl Default for PowerCutProfile {
-    /// Everything may happen.
+    /// Returns a profile in which every outcome is possible.
     fn default() -> Self {
         PowerCutProfile {
             lose_all: 0.3,

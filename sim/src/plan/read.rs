@@ -1,4 +1,4 @@
-//! Reads plans, and names the line and the field of a mistake.
+//! Parses plans, and reports the line and field of each error.
 
 use super::{FaultPlan, PlanError};
 use holdfast_record::text::decode;
@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use std::{collections::BTreeMap, io, path::Path};
 
 impl FaultPlan {
-    /// Reads a plan from JSON and checks it. `file` is what errors call it.
+    /// Parses and validates a plan from JSON. `file` is the name used in errors.
     pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
         let mut reader = serde_json::Deserializer::from_str(json);
         let plan: FaultPlan = serde_path_to_error::deserialize(&mut reader).map_err(|error| {
@@ -25,7 +25,7 @@ impl FaultPlan {
         }
     }
 
-    /// Reads a plan from a file and checks it.
+    /// Loads and validates a plan from a file.
     #[allow(
         clippy::disallowed_methods,
         reason = "plans are read before anything is simulated"
@@ -39,7 +39,7 @@ impl FaultPlan {
     }
 }
 
-/// The line of a field such as `faults[3].at_ns`, or of the nearest one around it.
+/// Returns the line of a field such as `faults[3].at_ns`, or of its nearest enclosing field.
 fn line_of(json: &str, field: &str) -> usize {
     let mut value = json;
     for step in field.split(['.', '[', ']']).filter(|step| !step.is_empty()) {

@@ -1,18 +1,18 @@
-//! The recipes: how each episode is made of faults.
+//! Expands each recipe into an episode of faults.
 
 use super::{Fault, FaultKind, Loss, Menu, Recipe, Target};
 use crate::draw::Draws;
 
 const MS: u64 = 1_000_000;
 
-/// The episodes of one plan while it is drawn.
+/// The episodes of a plan that is being generated.
 pub(super) struct Episodes<'a> {
     menu: &'a Menu,
-    /// The largest drift of a clock, parts per million.
+    /// Maximum clock drift, in parts per million.
     drift: u32,
     nodes: u32,
     faults: Vec<Fault>,
-    /// Who may be down when: beginning, end, how many.
+    /// Intervals in which nodes may be down: start, end and number of nodes.
     down: Vec<(u64, u64, u32)>,
 }
 
@@ -27,7 +27,7 @@ impl<'a> Episodes<'a> {
         }
     }
 
-    /// Adds one episode from `at` on and says when its last fault begins or ends.
+    /// Adds one episode starting at `at`. Returns the time at which its last fault begins or ends.
     pub(super) fn cook(&mut self, recipe: Recipe, at: u64, draws: &mut Draws) -> u64 {
         match recipe {
             Recipe::Partition => self.partition(at, draws),
@@ -71,7 +71,7 @@ impl<'a> Episodes<'a> {
         }
     }
 
-    /// The faults in order of their beginning; numbered as they were drawn.
+    /// Returns the faults in order of start time. Their ids follow the order of generation.
     pub(super) fn finish(mut self) -> Vec<Fault> {
         self.faults.truncate(super::MAX_FAULTS);
         self.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
@@ -93,7 +93,7 @@ impl<'a> Episodes<'a> {
         until
     }
 
-    /// Adds a fault that takes `count` nodes down, if the menu lets so many be down at once.
+    /// Adds a fault that takes `count` nodes down, unless that would exceed the menu's limit.
     fn take_down(&mut self, at: u64, until: u64, count: u32, kind: FaultKind) -> u64 {
         let most = self.menu.max_down.unwrap_or(u32::MAX);
         let already: u32 = self
@@ -119,7 +119,7 @@ impl<'a> Episodes<'a> {
         self.take_down(at, until, 1, FaultKind::PowerCut { targets })
     }
 
-    /// One node: often whoever leads.
+    /// Picks one node, often the leader.
     fn someone(&self, draws: &mut Draws) -> Vec<Target> {
         let node = draws.range(0, u64::from(self.nodes)) as u32;
         vec![match draws.range(0, 10) {
@@ -129,11 +129,11 @@ impl<'a> Episodes<'a> {
         }]
     }
 
-    /// One side of a partition, neither empty nor everybody while there are two nodes.
+    /// Picks one side of a partition. With two or more nodes, it is a non-empty proper subset.
     fn side(&self, draws: &mut Draws) -> Vec<Target> {
         let most = u64::from(self.nodes.max(2));
         if draws.chance(0.5) {
-            // The leader with less than half of the nodes: it goes on leading, in vain.
+            // The leader in a minority: it stays leader but cannot commit.
             let minority = draws.range(1, most / 2 + 1) as usize;
             let mut side = vec![Target::Leader];
             side.resize(minority, Target::Follower);
@@ -166,7 +166,7 @@ impl<'a> Episodes<'a> {
 
     fn bridge(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let mut side = self.side(draws);
-        // Beside the bridge there is somebody to be separated from.
+        // Leave at least one node other than the bridge on the far side.
         side.truncate((self.nodes.max(3) - 2) as usize);
         let bridge = match draws.chance(0.3) {
             true => Target::Leader,
@@ -198,7 +198,7 @@ impl<'a> Episodes<'a> {
             false => FaultKind::Partition { side: targets },
         };
         let healed = self.add(at, at + draws.magnitude(2 * tempo, 10 * tempo), cut);
-        // Around the moment at which the old leader is back.
+        // Around the time at which the old leader rejoins.
         let strike = healed - tempo / 2 + draws.range(0, 2 * tempo);
         let targets = vec![Target::Leader];
         match draws.chance(0.5) {
@@ -212,7 +212,7 @@ impl<'a> Episodes<'a> {
         let tempo = self.menu.tempo_ns;
         let majority = u64::from(self.nodes / 2 + 1);
         for _ in 0..draws.range(3, 9) {
-            // The leader and some followers, up to a majority; what the others lack differs from round to round.
+            // The leader and some followers, up to a majority. The other nodes miss different entries in each round.
             let mut side = vec![Target::Leader];
             side.resize(draws.range(1, majority + 1) as usize, Target::Follower);
             let lonely = draws.magnitude(tempo / 8 + 1, 3 * tempo);
@@ -238,7 +238,8 @@ impl<'a> Episodes<'a> {
         self.add(at, until, FaultKind::Ambush { lives_ns, down_ns })
     }
 
-    /// The others lose the leader and elect another one. Then the old one gets their old answers, and only later the news.
+    /// Partitions the leader so that the others elect a new one. The old leader then receives their delayed responses,
+    /// and learns of the new term only later.
     fn late_news(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let tempo = self.menu.tempo_ns;
         let (leader, all) = (vec![Target::Leader], vec![Target::All]);
@@ -325,7 +326,7 @@ impl<'a> Episodes<'a> {
             };
             return self.take_down(at, together, count, FaultKind::PowerCut { targets });
         }
-        // Power goes at once and comes back house by house.
+        // Power fails everywhere at once, and returns machine by machine.
         let mut last = at;
         for node in nodes {
             let targets = vec![Target::Node(node)];
@@ -395,8 +396,8 @@ impl<'a> Episodes<'a> {
         until
     }
 
-    /// A node whose disk takes longer for one batch than an election takes: entries, the next term and more entries come
-    /// to wait for one and the same batch, and power fails there.
+    /// Slows a node's disk until one batch outlasts an election. Entries, the next term and more entries then queue up
+    /// in a single batch, during which power fails.
     fn slow_voter(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let tempo = self.menu.tempo_ns;
         let slow = Target::Node(draws.range(0, u64::from(self.nodes)) as u32);
@@ -411,7 +412,7 @@ impl<'a> Episodes<'a> {
         until
     }
 
-    /// A disk is lost; often whoever has most of what it had dies while the node comes back with nothing.
+    /// Loses a node's disk. Often the leader, which holds the most data, is then killed while the node rejoins empty.
     fn lose_disk(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let targets = match draws.chance(0.7) {
             true => vec![Target::Follower],
@@ -463,8 +464,8 @@ impl<'a> Episodes<'a> {
         self.add(at, until, FaultKind::ClockDrift { targets, drift_ppm })
     }
 
-    /// The leader's clock is as slow and the others' are as fast as may be, and then it is cut off, again and again:
-    /// while it thinks that its lease lasts, the others have waited long enough.
+    /// Repeatedly partitions the leader while its clock is as slow, and the others' as fast, as allowed. The others'
+    /// timeouts can then expire while the leader still considers its lease valid.
     fn slow_leader(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let (tempo, most) = (self.menu.tempo_ns, self.drift as i32);
         let others = vec![Target::Follower; self.nodes.clamp(2, 10) as usize - 1];
@@ -483,7 +484,7 @@ impl<'a> Episodes<'a> {
     }
 }
 
-/// How long a node is down.
+/// Draws a node's downtime.
 fn down_time(draws: &mut Draws) -> u64 {
     draws.magnitude(100 * MS, 5_000 * MS)
 }

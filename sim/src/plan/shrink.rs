@@ -1,18 +1,18 @@
-//! Shrinks a fault plan that breaks a property.
+//! Shrinks a fault plan that violates a property.
 
 use super::{
     Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, Twist, usual_drift_bound,
 };
 use holdfast_record::PlannedCall;
 
-/// How many smaller plans are handed over at a time: all processors have something to do, and few runs are made in vain.
+/// The number of candidate plans per batch: enough to keep all processors busy, with few wasted runs.
 const WIDTH: usize = 4;
-/// How often all is tried again at most, since what could not be left out at first may be left out later.
+/// Maximum number of shrinking rounds. Something that cannot be removed at first may become removable later.
 const ROUNDS: usize = 4;
-/// A story with more faults or calls than this is long.
+/// A plan with more faults or calls than this counts as long.
 const SHORT: (usize, usize) = (5, 10);
-/// The efforts that are made in turn while a story is long. Many failures depend on what a power cut leaves, or on which packet comes
-/// first. Large cuts with other luck then get further than small ones.
+/// The effort levels tried in turn while a plan is long. Many failures depend on what survives a power cut, or on
+/// packet order. Removing large parts and retrying with other seed offsets then works better than removing small parts.
 const EFFORTS: [Effort; 5] = [
     Effort {
         courses: 1,
@@ -35,23 +35,25 @@ const EFFORTS: [Effort; 5] = [
         parts: usize::MAX,
     },
 ];
-/// How long a run goes on after its failure while it is shrunk, since a smaller one may fail a little later; nanoseconds.
+/// The time in nanoseconds that a run continues past its failure during shrinking, since a smaller plan may fail
+/// slightly later.
 const SLACK_NS: u64 = 2_000_000_000;
-/// Faults are not made shorter than this, which stories would tell as no time; nanoseconds.
+/// Minimum fault duration in nanoseconds. Reports would show anything shorter as zero.
 const SHORTEST_NS: u64 = 1_000_000;
-/// Pauses that are longer than this are shortened, nanoseconds.
+/// Gaps between events longer than this many nanoseconds are shortened.
 const PAUSE_NS: u64 = 50_000_000;
-/// Times are rounded to the coarsest of these that leaves the failure as it is, nanoseconds.
+/// Rounding units in nanoseconds. Times are rounded to the coarsest one that preserves the failure.
 const UNITS_NS: [u64; 4] = [100_000_000, 10_000_000, 1_000_000, 1_000];
 
-/// Runs plans, in any order. Returns the place of the first one in the list that fails as the plan did which is made smaller, and when
-/// it fails, in simulated nanoseconds. Says `None`, too, when there is no more time.
+/// Runs plans in any order. Returns the index of the first one that fails in the same way as the original, and its
+/// failure time in simulated nanoseconds. Returns `None` if none fails or time runs out.
 pub type Trial<'a> = dyn FnMut(&[FaultPlan]) -> Option<(usize, u64)> + 'a;
 
-/// Makes a plan smaller that breaks a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a better network and better
-/// disks, less time. `calls` are those that clients made in its run; empty if a plan cannot say which they make.
+/// Shrinks a plan that violates a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a more
+/// reliable network and disks, and less time. `calls` lists the client calls of its run, and is empty if plans cannot
+/// specify calls.
 ///
-/// The same trials lead to the same plan.
+/// The result is deterministic for the same trial results.
 pub fn shrink(
     plan: &FaultPlan,
     calls: &[PlannedCall],
@@ -63,7 +65,7 @@ pub fn shrink(
         failed_at,
         trial,
     };
-    // First, while the run is still exactly the one in which they were made.
+    // Pin the calls first, while the run is still exactly the one that made them.
     if story.plan.calls.is_none() && !calls.is_empty() {
         let mut calls = calls.to_vec();
         calls.sort_by_key(|call| (call.at_ns, call.client));
@@ -79,7 +81,7 @@ pub fn shrink(
     story.end_early(SLACK_NS);
     story.simplify_twists(1);
     for effort in EFFORTS {
-        // So that few calls reach a limit, if one matters.
+        // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
         story.attempt_with(
             effort.courses,
             vec![FaultPlan {
@@ -102,12 +104,12 @@ pub fn shrink(
     story.plan
 }
 
-/// How hard to try.
+/// The effort to spend on shrinking.
 #[derive(Clone, Copy)]
 struct Effort {
-    /// With how many courses of chance a smaller plan is run.
+    /// The number of seed offsets tried for each candidate plan.
     courses: u32,
-    /// Into how many parts a list is cut at most.
+    /// Maximum number of parts into which a list is split.
     parts: usize,
 }
 
@@ -118,7 +120,7 @@ struct Story<'a, 'b> {
 }
 
 impl Story<'_, '_> {
-    /// Leaves out whatever can be left out.
+    /// Removes everything that is not needed to reproduce the failure.
     fn settle(&mut self, effort: Effort) {
         for _ in 0..ROUNDS {
             let before = self.plan.clone();
@@ -128,7 +130,7 @@ impl Story<'_, '_> {
             self.mend_surroundings();
             self.simplify_twists(effort.courses);
             self.end_early(SLACK_NS);
-            // Tight times leave little room for other luck, so they come last.
+            // Tight timing rarely reproduces under other seed offsets, so shorten times last.
             if !self.is_long() {
                 self.shorten_faults();
                 self.hurry();
@@ -139,13 +141,13 @@ impl Story<'_, '_> {
         }
     }
 
-    /// Whether there is more than a person likes to read.
+    /// Returns whether the plan is too long to read comfortably.
     fn is_long(&self) -> bool {
         let calls = self.plan.calls.as_ref().map_or(0, Vec::len);
         self.plan.faults.len() > SHORT.0 || calls > SHORT.1
     }
 
-    /// Takes the first of these plans that fails in the same way. Returns its place.
+    /// Adopts the first of these plans that fails in the same way. Returns its index.
     fn attempt(&mut self, plans: Vec<FaultPlan>) -> Option<usize> {
         let is_new = |plan: &FaultPlan| *plan != self.plan && plan.check().is_ok();
         let (places, mut plans): (Vec<usize>, Vec<FaultPlan>) = plans
@@ -162,11 +164,11 @@ impl Story<'_, '_> {
         Some(places[first])
     }
 
-    /// Like [`attempt`](Story::attempt), and runs each plan with so many courses of chance.
+    /// Like [`attempt`](Story::attempt), but runs each plan with `courses` different seed offsets.
     fn attempt_with(&mut self, courses: u32, plans: Vec<FaultPlan>) -> Option<usize> {
         let mut all = Vec::new();
         for plan in plans {
-            // Other luck alone makes nothing smaller.
+            // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
             all.extend((0..courses).map(|course| FaultPlan {
                 luck: plan.luck.wrapping_add(course * step),
@@ -176,7 +178,8 @@ impl Story<'_, '_> {
         self.attempt(all).map(|place| place / courses as usize)
     }
 
-    /// Ends the run `slack` nanoseconds after the property breaks. One that is found broken in the end may be broken in a shorter run.
+    /// Ends the run `slack` nanoseconds after the violation. A violation detected at the end may also occur in a
+    /// shorter run.
     fn end_early(&mut self, slack: u64) {
         let horizon = self.plan.horizon_ns;
         let ends = match self.failed_at < horizon {
@@ -193,7 +196,7 @@ impl Story<'_, '_> {
         }
     }
 
-    /// The plan with another horizon and another time to recover.
+    /// Returns the plan with a different horizon and recovery time.
     fn until(&self, horizon_ns: u64, liveness_ns: u64) -> FaultPlan {
         let mut plan = self.plan.clone();
         (plan.horizon_ns, plan.liveness_ns) = (horizon_ns, liveness_ns);
@@ -224,7 +227,7 @@ impl Story<'_, '_> {
         self.leave_out(effort, calls, with);
     }
 
-    /// Leaves out as much of a list as possible: all of it, halves, quarters, and so on.
+    /// Removes as much of a list as possible: first all of it, then halves, quarters and so on.
     fn leave_out<T: Clone>(
         &mut self,
         effort: Effort,
@@ -248,7 +251,7 @@ impl Story<'_, '_> {
                 if plans.is_empty() {
                     break;
                 }
-                // What comes behind the part that is gone has its place now.
+                // The elements after the removed part have shifted into its position.
                 at += self.attempt_with(effort.courses, plans).unwrap_or(WIDTH) * length;
             }
             length /= 2;
@@ -286,7 +289,7 @@ impl Story<'_, '_> {
         }
     }
 
-    /// Lets network, disks and clocks be as good as possible.
+    /// Makes the network, disks and clocks as reliable as the failure allows.
     fn mend_surroundings(&mut self) {
         let changes: [fn(&mut FaultPlan); 11] = [
             |plan| plan.network = NetworkProfile::default(),
@@ -317,7 +320,7 @@ impl Story<'_, '_> {
         }
     }
 
-    /// Lets faults last less long, and strike fewer.
+    /// Shortens faults and reduces their targets.
     fn shorten_faults(&mut self) {
         for place in 0..self.plan.faults.len() {
             let shorter = |part: u64| {
@@ -346,7 +349,7 @@ impl Story<'_, '_> {
         }
     }
 
-    /// Shortens the pauses between what happens.
+    /// Shortens the gaps between events.
     fn hurry(&mut self) {
         let mut after = 0;
         while let Some(next) = times(&self.plan).into_iter().find(|at| *at > after) {
@@ -362,7 +365,7 @@ impl Story<'_, '_> {
         }
     }
 
-    /// The plan with everything after an instant earlier by so much.
+    /// Returns the plan with all events later than `after` moved earlier by `by`.
     fn earlier(&self, after: u64, by: u64) -> FaultPlan {
         let mut plan = self.plan.clone();
         let moved = |at: u64| if at > after { at - by } else { at };
@@ -377,7 +380,7 @@ impl Story<'_, '_> {
         plan
     }
 
-    /// Rounds times, for those who read the plan.
+    /// Rounds times for readability.
     fn round(&mut self) {
         let rounded = |unit: u64| {
             let mut plan = self.plan.clone();
@@ -399,7 +402,7 @@ impl Story<'_, '_> {
     }
 }
 
-/// The largest drift of any clock. Nodes that are told a lower bound fail without a bug.
+/// Returns the largest drift of any clock. Nodes configured with a lower bound would fail without a bug.
 fn most_drift(plan: &FaultPlan) -> u32 {
     let of_faults = plan.faults.iter().filter_map(|fault| match fault.kind {
         FaultKind::ClockDrift { drift_ppm, .. } => Some(drift_ppm),
@@ -409,7 +412,7 @@ fn most_drift(plan: &FaultPlan) -> u32 {
     all.map(i32::unsigned_abs).max().unwrap_or(0)
 }
 
-/// The plan for the first of its nodes alone.
+/// Returns the plan restricted to its first `nodes` nodes.
 fn among(plan: &FaultPlan, nodes: u32) -> FaultPlan {
     let mut plan = plan.clone();
     plan.nodes = nodes;
@@ -431,7 +434,7 @@ fn among(plan: &FaultPlan, nodes: u32) -> FaultPlan {
     plan
 }
 
-/// The fault with one target fewer, in each way; `None` if it has none to spare.
+/// Returns every variant of the fault with one target removed, or `None` if no target can be removed.
 fn fewer_targets(fault: &Fault) -> Option<Vec<Fault>> {
     let mut fewer = Vec::new();
     for list in 0..targets_mut(&mut fault.kind.clone()).len() {
@@ -466,7 +469,7 @@ fn targets_mut(kind: &mut FaultKind) -> Vec<&mut Vec<Target>> {
     }
 }
 
-/// The instants at which something happens, in order.
+/// Returns the times of all events, in order.
 fn times(plan: &FaultPlan) -> Vec<u64> {
     let faults = plan
         .faults

@@ -1,9 +1,9 @@
-//! Finds the turning point of a failed run.
+//! Finds the turning point of a failed run: the time from which most forks reproduce the failure.
 
 use super::{FaultPlan, Fork};
 use holdfast_record::worker::TurnInfo;
 
-/// The number of forks tried at each moment.
+/// The number of forks tried at each point in time.
 const FORKS: u32 = 12;
 /// The precision in nanoseconds, or a thousandth of the run if that is coarser.
 const EXACTLY_NS: u64 = 100_000;

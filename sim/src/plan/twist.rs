@@ -1,19 +1,20 @@
-//! Unusual inputs and settings, which each seed turns on or off.
+//! Swarm options: unusual inputs and settings that each seed enables or disables.
 
 use serde::{Deserialize, Serialize};
 
-/// An unusual kind of input or setting. A scenario ignores those that it does not know.
+/// A swarm option: an unusual kind of input or setting. A scenario ignores options that it does not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Twist {
-    /// Queues, batches and files have bounds from tiny upwards, so that a minute reaches what takes months in production.
+    /// Queues, batches and files get limits that may be tiny, so that one minute reaches states that take months in
+    /// production.
     TinyLimits,
-    /// Clients use the whole interface, also with requests that must be refused.
+    /// Clients use the whole API, including requests that must be rejected.
     OddRequests,
-    /// Clients wait long for an answer, and there are times in which none asks for anything.
+    /// Clients use long timeouts, and there are idle periods without requests.
     LongWaits,
     /// No value is longer than a few bytes. Shrinking tries this.
     ShortValues,
-    /// No operator hands leadership over. Shrinking tries this.
+    /// No leadership transfers are requested. Shrinking tries this.
     NoHandovers,
 }

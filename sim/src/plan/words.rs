@@ -32,10 +32,10 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             }
             Disturbance::Isolate { endpoints } => format!("{} alone", names(endpoints)),
             Disturbance::OneWay { from, to } => {
-                format!("nothing gets from {} to {}", names(from), names(to))
+                format!("packets from {} to {} are dropped", names(from), names(to))
             }
             Disturbance::Hold { from, to, .. } => format!(
-                "messages from {} to {} are held back",
+                "messages from {} to {} are delayed",
                 names(from),
                 names(to)
             ),
@@ -44,20 +44,20 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
                 to,
                 probability,
             } => format!(
-                "{:.1} % of what {} sends to {}",
+                "{:.1} % of packets from {} to {}",
                 probability * 100.0,
                 names(from),
                 names(to)
             ),
         },
         Strike::Ambush { lives_ns, down_ns } => format!(
-            "every new leader dies after {:.3} s, for {:.3} s",
+            "every new leader is killed after {:.3} s and stays down for {:.3} s",
             *lives_ns as f64 / 1e9,
             *down_ns as f64 / 1e9
         ),
-        Strike::LateNews => "leaders hear nothing of later terms".into(),
+        Strike::LateNews => "messages from later terms are withheld from leaders".into(),
         Strike::CutCandidates { cut_ns } => format!(
-            "candidates are cut off at their first vote ({:.3} s each)",
+            "candidates are partitioned at their first vote ({:.3} s each)",
             *cut_ns as f64 / 1e9
         ),
         Strike::Kill(of) | Strike::PowerCut(of) | Strike::Pause(of) | Strike::SyncError(of) => {

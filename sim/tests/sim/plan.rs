@@ -69,11 +69,11 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
             Box::new(|p| p.drift_bound_ppm = 600_000),
         ),
         (
-            "faults[1].id: 0 is taken by an earlier fault",
+            "faults[1].id: 0 is already used by an earlier fault",
             Box::new(|p| p.faults[1].id = 0),
         ),
         (
-            "faults[1].at_ns: 5 is before the fault ahead of it",
+            "faults[1].at_ns: 5 is earlier than the previous fault",
             Box::new(|p| p.faults[1].at_ns = 5),
         ),
         (
@@ -85,7 +85,7 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
             Box::new(|p| p.faults[0].kind = kill(3)),
         ),
         (
-            "faults[0].kind.kill.targets: names nobody",
+            "faults[0].kind.kill.targets: must not be empty",
             Box::new(|p| p.faults[0].kind = FaultKind::Kill { targets: vec![] }),
         ),
         (
@@ -99,7 +99,7 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
             Box::new(move |p| p.outcasts = vec![outcast(3, Affliction::Mute)]),
         ),
         (
-            "outcasts[0].kind.bridged.to: node 1 is not one of the others",
+            "outcasts[0].kind.bridged.to: node 1 does not exist or is itself an outcast",
             Box::new(move |p| p.outcasts = vec![outcast(1, Affliction::Bridged { to: 1 })]),
         ),
     ];

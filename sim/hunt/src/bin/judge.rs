@@ -1,4 +1,4 @@
-//! Judges a history in a file. `cargo xtask check` builds and calls it.
+//! Checks the consistency of a history in a file. Built and run by `cargo xtask check`.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -9,8 +9,8 @@ use holdfast_hunt::history::{Level, Outcome, judge, read};
 use holdfast_record::text::decode;
 use std::{io::Read, process::ExitCode};
 
-const USAGE: &str = "judge FILE [LEVEL]\n\nFILE has one event a line, in JSON or EDN; `-` is standard input. Levels: linearizable, sessions, \
-                     serializable, snapshot-isolation, read-committed.";
+const USAGE: &str = "judge FILE [LEVEL]\n\nFILE contains one event per line, in JSON or EDN; `-` is standard input. Levels: linearizable, \
+ sessions, serializable, snapshot-isolation, read-committed.";
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -25,7 +25,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether the history keeps to the level.
+/// Returns whether the history satisfies the consistency level.
 fn run(file: Option<&str>, level: Option<&str>) -> Result<bool, String> {
     let file = file.ok_or(USAGE)?;
     let level = level.map_or(Ok(Level::Strict), str::parse)?;
@@ -42,11 +42,11 @@ fn run(file: Option<&str>, level: Option<&str>) -> Result<bool, String> {
     let text = decode(bytes).map_err(|problem| format!("{file}, {problem}"))?;
     let operations = read(&text).map_err(|malformed| format!("{file}, {malformed}"))?;
     if operations.is_empty() {
-        return Err(format!("{file}: no client asks for anything in it"));
+        return Err(format!("{file}: the history contains no client operations"));
     }
     if operations.iter().all(|one| one.outcome != Outcome::Done) {
         return Err(format!(
-            "{file}: no call ends with `ok`, so there is nothing to judge"
+            "{file}: no operation completed with `ok`, so there is nothing to check"
         ));
     }
     let judged = judge(&operations);

@@ -1,12 +1,12 @@
-//! EDN, as Clojure prints data, read as JSON: keywords and symbols are texts, tags are left out.
+//! Parses EDN, Clojure's data notation, into JSON values. Keywords and symbols become strings; tags are dropped.
 
 use super::Malformed;
 use serde_json::{Map, Number, Value};
 
-/// What is nested deeper is refused.
+/// Maximum nesting depth.
 const DEEPEST: usize = 100;
 
-/// Reads all values of a text with their lines. Those of one vector around everything are read as if it were not there.
+/// Parses all values in `text`, each with its line number. An enclosing top-level vector is unwrapped.
 pub(super) fn read(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     let mut reader = Reader {
         text,
@@ -20,7 +20,7 @@ pub(super) fn read(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     loop {
         reader.skip_blanks();
         match reader.peek() {
-            None if is_wrapped => return Err(reader.wrong("the list has no end")),
+            None if is_wrapped => return Err(reader.wrong("unterminated list")),
             None => return Ok(values),
             Some(']') if is_wrapped => return Ok(values),
             Some(_) => values.push((reader.line, reader.value(0)?)),
@@ -50,7 +50,7 @@ impl<'a> Reader<'a> {
         Some(next)
     }
 
-    /// Commas are blanks.
+    /// Skips whitespace, commas and comments.
     fn skip_blanks(&mut self) {
         while let Some(next) = self.peek() {
             if next == ';' {
@@ -70,7 +70,7 @@ impl<'a> Reader<'a> {
             return Err(self.wrong("too deeply nested"));
         }
         match self.peek() {
-            None => Err(self.wrong("something is missing at the end")),
+            None => Err(self.wrong("unexpected end of input")),
             Some('"') => self.string().map(Value::String),
             Some('[') => self.list(']', depth).map(Value::Array),
             Some('(') => self.list(')', depth).map(Value::Array),
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
                 if self.peek() == Some('{') {
                     return self.list('}', depth).map(Value::Array);
                 }
-                // A tag, as of a record.
+                // A tag, such as that of a record.
                 self.word();
                 self.skip_blanks();
                 self.value(depth + 1)
@@ -127,7 +127,7 @@ impl<'a> Reader<'a> {
         let mut string = String::new();
         loop {
             match self.next() {
-                None => return Err(self.wrong("a text has no end")),
+                None => return Err(self.wrong("unterminated string")),
                 Some('"') => return Ok(string),
                 Some('\\') => match self.next() {
                     Some('n') => string.push('\n'),
@@ -156,7 +156,7 @@ impl<'a> Reader<'a> {
         let word = self.word();
         Ok(match word {
             "" => {
-                return Err(self.wrong(format!("`{}` is not expected", self.peek().unwrap_or(' '))));
+                return Err(self.wrong(format!("unexpected `{}`", self.peek().unwrap_or(' '))));
             }
             "nil" => Value::Null,
             "true" => Value::Bool(true),

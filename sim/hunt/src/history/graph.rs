@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Edges between numbered things, of several kinds.
+/// A directed graph with numbered nodes and several kinds of edge.
 #[derive(Default)]
 pub(super) struct Graph {
     edges: BTreeMap<u32, Vec<(u32, u8)>>,
@@ -20,20 +20,21 @@ impl Graph {
         self.edges.get(&node).map_or(&[], |edges| &edges[..])
     }
 
-    /// A short cycle of edges of these kinds: each node, and the kind of the edge that leads to the next one.
+    /// Finds a short cycle of edges of the given kinds. Returns each node with the kind of the edge that leads to the
+    /// next.
     pub(super) fn cycle(&self, kinds: &[u8]) -> Option<Vec<(u32, u8)>> {
         let group = self.knot(kinds)?;
         let members: BTreeMap<u32, ()> = group.iter().map(|node| (*node, ())).collect();
-        // Each of a few nodes is asked for its shortest way back.
+        // Find the shortest cycle through each of a limited number of nodes.
         let tried = group.iter().take(100);
         tried
             .filter_map(|from| self.path(*from, *from, kinds, &members))
             .min_by_key(Vec::len)
     }
 
-    /// A cycle of edges of these kinds and of `one`, in which no two of the latter follow each other.
+    /// Finds a cycle of edges of the given kinds and of kind `one`, in which no two `one` edges are adjacent.
     pub(super) fn cycle_without_two(&self, kinds: &[u8], one: u8) -> Option<Vec<(u32, u8)>> {
-        // An edge of `one` and the next one are taken in one step.
+        // Merge each `one` edge and its successor into a single step.
         let mut steps = Graph::default();
         let mut over = BTreeMap::new();
         for (from, edges) in &self.edges {
@@ -66,7 +67,7 @@ impl Graph {
         Some(cycle)
     }
 
-    /// The shortest way between two nodes, over at least one edge.
+    /// Finds the shortest path of at least one edge between two nodes.
     fn path(
         &self,
         from: u32,
@@ -96,7 +97,7 @@ impl Graph {
         None
     }
 
-    /// Several nodes that lead to each other, by Tarjan's algorithm (1972); the smallest such group.
+    /// Finds the smallest strongly connected component that contains a cycle, using Tarjan's algorithm (1972).
     fn knot(&self, kinds: &[u8]) -> Option<Vec<u32>> {
         let mut state = Tarjan::default();
         for start in self.edges.keys() {
@@ -110,9 +111,9 @@ impl Graph {
 
 #[derive(Default)]
 struct Tarjan {
-    /// When a node was found, and the earliest one that it leads back to.
+    /// Each node's discovery index and lowlink.
     found: BTreeMap<u32, (u32, u32)>,
-    /// Nodes whose group is not known yet.
+    /// Nodes not yet assigned to a component.
     open: Vec<u32>,
     is_open: BTreeMap<u32, bool>,
     knots: Vec<Vec<u32>>,

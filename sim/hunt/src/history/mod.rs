@@ -1,8 +1,9 @@
-//! Judges histories: what clients asked and were told, whatever system answered them.
+//! Checks histories of client requests and responses, from any system.
 //!
-//! A history is a text as Jepsen and Maelstrom write it, with one event a line: `{"process": 0, "type": "invoke", "f": "write",
-//! "value": 3}`, and later a line with `"type": "ok"`, `"fail"` (it has not happened) or `"info"` (nobody knows). EDN does, too.
-//! Lines stand in the order of time, unless they have a `time`. See [`judge`] for what clients may do.
+//! A history is text in the format of Jepsen and Maelstrom, with one event per line: `{"process": 0, "type": "invoke",
+//! "f": "write", "value": 3}`, and later a line with `"type": "ok"`, `"fail"` (did not take effect) or `"info"`
+//! (indeterminate). EDN is also accepted. Lines are in time order, unless they have a `time` field. See [`judge`] for
+//! the supported operations.
 
 mod edn;
 mod graph;
@@ -17,17 +18,18 @@ use std::fmt;
 /// Consistency levels, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// None of the others holds.
+    /// None of the other levels holds.
     Nothing,
-    /// Transactions read only what was committed, whole transactions, and in one order.
+    /// Transactions read only committed data, never intermediate states, and agree on the order of writes.
     ReadCommitted,
-    /// Each reads from one state of everything, and no update is lost.
+    /// Each transaction reads from a consistent snapshot, and no update is lost.
     SnapshotIsolation,
-    /// Transactions seem to happen one after the other.
+    /// Transactions appear to execute in some serial order.
     Serializable,
-    /// That, and each client's in its own order. Of registers: nobody sees a value, and an older one later.
+    /// Serializable, and the order respects each client's own order. For registers: no client sees an older value after
+    /// a newer one.
     Sessions,
-    /// That, and none before another that had ended when it began. Of registers: linearizable.
+    /// Strictly serializable: the order also respects real time. For registers: linearizable.
     Strict,
 }
 
@@ -51,17 +53,17 @@ impl std::str::FromStr for Level {
         let found = Level::NAMES.iter().find(|(known, _)| *known == name);
         found.map(|(_, level)| *level).ok_or_else(|| {
             let names: Vec<_> = Level::NAMES.iter().map(|(name, _)| *name).collect();
-            format!("no level `{name}`: there are {}", names.join(", "))
+            format!("unknown level `{name}`: expected one of {}", names.join(", "))
         })
     }
 }
 
-/// The result of judging a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
-    /// How many operations there are.
+    /// The number of operations.
     pub operations: usize,
-    /// Whether they are transactions.
+    /// Whether the operations are transactions.
     pub are_transactions: bool,
     /// The strongest level that holds, or `None` if the search reached its limit.
     pub level: Option<Level>,
@@ -72,44 +74,44 @@ pub struct Judgement {
 impl fmt::Display for Judgement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let level = match (self.level, self.are_transactions) {
-            (None, _) => "undecided: the search would take too long",
+            (None, _) => "undecided: search limit reached",
             (Some(Level::Strict), false) => "linearizable",
             (Some(Level::Strict), true) => "strictly serializable",
             (Some(Level::Sessions), false) => {
-                "not linearizable; each client sees values in one order"
+                "not linearizable; all clients see values in a consistent order"
             }
             (Some(Level::Sessions), true) => {
-                "serializable, each client's transactions in its order; not strictly serializable"
+                "serializable in each client's order; not strictly serializable"
             }
             (Some(Level::Serializable), _) => {
-                "serializable; a client's transactions may seem to happen in another order"
+                "serializable; a client's transactions may appear reordered"
             }
             (Some(Level::SnapshotIsolation), _) => {
-                "not serializable; nothing speaks against snapshot isolation"
+                "not serializable; no violation of snapshot isolation found"
             }
             (Some(Level::ReadCommitted), _) => {
-                "not snapshot isolated; nothing speaks against read committed"
+                "not snapshot isolated; no violation of read committed found"
             }
             (Some(Level::Nothing), false) => {
-                "not linearizable, and clients see what they must not see in any order"
+                "not linearizable, and no order of values is consistent with what clients read"
             }
-            (Some(Level::Nothing), true) => "not even read committed",
+            (Some(Level::Nothing), true) => "violates read committed",
         };
         writeln!(f, "{} operations: {level}", self.operations)?;
         self.why.iter().try_for_each(|line| writeln!(f, "  {line}"))
     }
 }
 
-/// Judges a history of registers or of transactions.
+/// Checks a history of register operations or of transactions.
 ///
-/// Registers: `f` is `read`, `write` or `cas` (compare and set), whose value is `[from, to]`. If there are several registers, each
-/// value is `[key, value]`. Before the first write a register has `null`.
+/// Registers: `f` is `read`, `write` or `cas` (compare-and-set, whose value is `[from, to]`). With several registers,
+/// each value is `[key, value]`. A register's initial value is `null`.
 ///
-/// Transactions: `f` is `txn`, and its value a list of steps: `["r", key, what was read]`, `["append", key, element]` to a list, or
-/// `["w", key, value]`. What is written under a key is written once.
+/// Transactions: `f` is `txn`, and its value is a list of steps: `["r", key, value read]`, `["append", key, element]`
+/// for a list, or `["w", key, value]`. The values written to a key must be unique.
 ///
 /// # Errors
-/// When an operation is none of these.
+/// Fails if an operation has none of these forms.
 pub fn judge(operations: &[Operation]) -> Result<Judgement, Malformed> {
     let are_transactions = operations.iter().any(|operation| operation.f == "txn");
     let (level, why) = match are_transactions {

@@ -1,15 +1,15 @@
-//! Events as a text has them, and the operations that they make.
+//! Parses events from text and pairs them into operations.
 
 use super::edn;
 use serde_json::{Value, value::RawValue};
 use std::{cmp::Ordering, collections::BTreeMap, fmt};
 
-/// A line that says nothing that can be judged.
+/// An invalid line in a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed {
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What is wrong with it.
+    /// A description of the problem.
     pub problem: String,
 }
 
@@ -30,41 +30,41 @@ impl fmt::Display for Malformed {
 
 impl std::error::Error for Malformed {}
 
-/// How an operation ended.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
+    /// The operation took effect.
     Done,
-    /// It was not done, and never will be.
+    /// The operation did not take effect, and never will.
     Failed,
-    /// Nobody knows.
+    /// The outcome is indeterminate.
     Unknown,
 }
 
-/// Something that a client asked for.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operation {
     /// The client.
     pub process: i64,
-    /// What it asked for: `read`, `write`, `txn` and so on.
+    /// The function: `read`, `write`, `txn` and so on.
     pub f: String,
-    /// What it asked with, and was told if it was told something.
+    /// The value of the response if there is one, otherwise that of the invocation.
     pub value: Value,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The place of its call among all events: that is the clock of a history.
+    /// The index of the invocation among all events. Indexes serve as the history's logical clock.
     pub called: usize,
-    /// The place of its answer.
+    /// The index of the response.
     pub ended: Option<usize>,
-    /// The lines of call and answer, for people.
+    /// The line numbers of the invocation and the response, for reports.
     pub lines: (usize, Option<usize>),
 }
 
-/// Reads a history. Events of the process `nemesis` are left out, and other names get the next free numbers. If every event has a
-/// number in `time`, that decides their order. A `key` names the register.
+/// Parses a history. Events of the process `nemesis` are skipped, and other named processes get the next free numbers.
+/// If every event has a numeric `time`, events are sorted by it. A `key` field names the register.
 ///
 /// # Errors
-/// When a line cannot be understood, or a client answers what it was not asked.
+/// Fails if a line cannot be parsed, or a response does not match an invocation.
 pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut operations: Vec<Operation> = Vec::new();
@@ -73,7 +73,7 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
         let Some(outcome) = event.outcome else {
             if open.insert(event.process, operations.len()).is_some() {
                 let problem = format!(
-                    "process {} calls again before its last call has ended",
+                    "process {} invokes an operation before its previous one has completed",
                     event.process
                 );
                 return Err(Malformed::new(line, problem));
@@ -90,13 +90,13 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
             continue;
         };
         let Some(place) = open.remove(&event.process) else {
-            let problem = format!("process {} ends a call that it has not made", event.process);
+            let problem = format!("process {} completes an operation that it did not invoke", event.process);
             return Err(Malformed::new(line, problem));
         };
         let operation = &mut operations[place];
         if event.f != operation.f || !fits(&operation.f, &operation.value, &event.value) {
             let problem = format!(
-                "process {} was asked `{} {}` in line {}, and this answers `{} {}`",
+                "process {} invoked `{} {}` on line {}, but this line completes `{} {}`",
                 event.process,
                 operation.f,
                 operation.value,
@@ -118,7 +118,7 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
     Ok(operations)
 }
 
-/// The events of clients with their lines, in the order of time.
+/// Returns the client events with their line numbers, in time order.
 fn client_events(text: &str) -> Result<Vec<(usize, Event)>, Malformed> {
     let all = events(text)?;
     let numbers = all
@@ -144,7 +144,7 @@ fn field<'a>(event: &'a Value, name: &str) -> Option<&'a Value> {
     event.get(name).or_else(|| event.get(format!(":{name}")))
 }
 
-/// A value in which 3.0 is 3.
+/// Normalizes whole floating-point numbers to integers, so that 3.0 equals 3.
 fn plain(value: &Value) -> Value {
     match (value, value.as_f64()) {
         (Value::Array(items), _) => items.iter().map(plain).collect(),
@@ -153,13 +153,13 @@ fn plain(value: &Value) -> Value {
     }
 }
 
-/// Whether an answer can be one to a question: it says the same, but for what was read.
+/// Returns whether a response matches an invocation: they must be equal except for the values read.
 fn fits(f: &str, asked: &Value, told: &Value) -> bool {
     if asked.is_null() || told.is_null() {
         return true;
     }
     match (f, asked, told) {
-        // Of several registers a value is a key and what was read.
+        // With several registers, the value is a pair of the key and the value read.
         ("read", Value::Array(asked), Value::Array(told))
             if asked.len() == 2 && told.len() == 2 =>
         {
@@ -178,7 +178,7 @@ fn fits(f: &str, asked: &Value, told: &Value) -> bool {
     }
 }
 
-/// All events with their lines: JSON a line, one JSON array, or EDN.
+/// Parses all events with their line numbers, from JSON Lines, a JSON array or EDN.
 fn events(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
     let mut start = text.trim_start().chars().filter(|c| !c.is_whitespace());
     let (first, second) = (start.next(), start.next());
@@ -224,7 +224,7 @@ struct Event {
     f: String,
     value: Value,
     time: Option<f64>,
-    /// `None`: it is a call.
+    /// `None` for an invocation.
     outcome: Option<Outcome>,
 }
 
@@ -237,14 +237,14 @@ impl Event {
         if !event.is_object() {
             return Err(Malformed::new(
                 line,
-                "an event is an object with `process`, `type` and `f`",
+                "an event must be an object with `process`, `type` and `f`",
             ));
         }
         let field = |name: &str| field(event, name);
         let text = |name: &str| {
             let text = field(name).and_then(Value::as_str);
             text.map(|text| text.trim_start_matches(':').to_owned())
-                .ok_or_else(|| Malformed::new(line, format!("`{name}` is missing, or no text")))
+                .ok_or_else(|| Malformed::new(line, format!("`{name}` is missing or not a string")))
         };
         let process = match field("process") {
             Some(Value::Number(number)) if number.is_i64() => number.as_i64().unwrap_or(0),
@@ -255,7 +255,7 @@ impl Event {
             _ => {
                 return Err(Malformed::new(
                     line,
-                    "`process` is missing, or no whole number",
+                    "`process` is missing or not an integer",
                 ));
             }
         };
@@ -265,18 +265,18 @@ impl Event {
             "fail" => Some(Outcome::Failed),
             "info" => Some(Outcome::Unknown),
             other => {
-                let problem = format!("`type` is `{other}`: there are invoke, ok, fail and info");
+                let problem = format!("`type` is `{other}`: expected invoke, ok, fail or info");
                 return Err(Malformed::new(line, problem));
             }
         };
         let f = text("f")?;
-        // A read has its value in the answer, all others in the call.
+        // A read carries its value in the response; all other operations carry it in the invocation.
         let has_value = outcome == (f == "read").then_some(Outcome::Done);
         let value = match (field("value").map(plain), field("key")) {
             (None, _) if has_value && ["read", "write", "cas", "txn"].contains(&f.as_str()) => {
                 return Err(Malformed::new(
                     line,
-                    "`value` is missing; `null` stands for none",
+                    "`value` is missing; use `null` for no value",
                 ));
             }
             (value, Some(key))

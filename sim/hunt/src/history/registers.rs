@@ -1,14 +1,14 @@
-//! Histories of registers.
+//! Checks histories of registers.
 
 use super::{Level, Malformed, Operation, Outcome, graph::Graph};
 use holdfast_sim::check::linearizability::{self, Model, Verdict, check};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most search steps per register.
+/// Maximum number of search steps per register.
 const MAX_STEPS: u64 = 20_000_000;
 
-/// The index of a value. Registers begin with index 0.
+/// The index of a value. Index 0 is the initial value.
 type Number = u32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ enum Call {
     Set { from: Number, to: Number },
 }
 
-/// The operations on one register, and their places in the history.
+/// The operations on one register, and their indexes in the history.
 #[derive(Default)]
 struct Register {
     calls: Vec<linearizability::Operation<Call, Number>>,
@@ -48,7 +48,7 @@ impl Model for Values {
             Call::Read => returned.is_none_or(|read| read == state).then_some(*state),
             Call::Write(value) => Some(*value),
             Call::Set { from, to } if from == state => Some(*to),
-            // Nobody heard, so it may have failed.
+            // With no response, the comparison may have failed.
             Call::Set { .. } => returned.is_none().then_some(*state),
         }
     }
@@ -64,7 +64,7 @@ impl Model for Values {
 
 pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<String>), Malformed> {
     let mut values = Values(BTreeMap::from([(Value::Null.to_string(), 0)]));
-    // A pair that is written is a key and a value.
+    // A written pair is interpreted as a key and a value.
     let has_keys = operations
         .iter()
         .any(|one| one.f == "write" && one.value.as_array().is_some_and(|pair| pair.len() == 2));
@@ -73,7 +73,7 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
         let (key, value) = match (&operation.value, has_keys) {
             (Value::Array(pair), true) if pair.len() == 2 => (pair[0].to_string(), &pair[1]),
             (_, true) => {
-                let problem = "a value is `[key, value]` in other lines, and not here";
+                let problem = "expected a `[key, value]` pair, as on other lines";
                 return Err(Malformed::new(operation.lines.0, problem));
             }
             (value, false) => (String::new(), value),
@@ -88,11 +88,11 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             ("cas", _) => {
                 return Err(Malformed::new(
                     operation.lines.0,
-                    "the value of `cas` is `[from, to]`",
+                    "the value of `cas` must be `[from, to]`",
                 ));
             }
             (other, _) => {
-                let problem = format!("`f` is `{other}`: there are read, write, cas and txn");
+                let problem = format!("`f` is `{other}`: expected read, write, cas or txn");
                 return Err(Malformed::new(operation.lines.0, problem));
             }
         };
@@ -124,8 +124,8 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             Verdict::Violation { longest, stuck } => {
                 let tell = |place: &usize| told(&operations[register.places[*place]]);
                 why.push(match key.as_str() {
-                    "" => "nothing explains this, whatever the order:".to_owned(),
-                    key => format!("register {key}: nothing explains this, whatever the order:"),
+                    "" => "no valid order exists for these operations:".to_owned(),
+                    key => format!("register {key}: no valid order exists for these operations:"),
                 });
                 let before = longest.iter().rev().take(3).rev().map(tell);
                 why.extend(before.map(|line| format!("  after {line}")));
@@ -156,7 +156,7 @@ fn unwritten(operations: &[Operation], registers: &BTreeMap<String, Register>) -
                 && !written.contains(value)
             {
                 why.push(format!(
-                    "nobody has written this, or it failed: {}",
+                    "read of a value that was never written, or whose write failed: {}",
                     told(&operations[*place])
                 ));
             }
@@ -176,14 +176,14 @@ fn told(operation: &Operation) -> String {
     } = operation;
     let (called, ended) = lines;
     let until = ended.map_or_else(
-        || "never answered".to_owned(),
+        || "no response".to_owned(),
         |ended| format!("to {ended}"),
     );
     format!("{f} {value} by process {process} (line {called}, {until})")
 }
 
-/// Whether there is an order of each register's values in which every client sees and writes them. Tells nothing about values
-/// that are written more than once.
+/// Returns whether each register's values have an order that is consistent with every client's reads and writes. Values
+/// written more than once are ignored.
 fn are_sessions_right(operations: &[Operation], registers: &BTreeMap<String, Register>) -> bool {
     registers.values().all(|register| {
         let mut writers: BTreeMap<Number, usize> = BTreeMap::new();

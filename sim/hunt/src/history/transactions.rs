@@ -1,4 +1,5 @@
-//! Histories of transactions, judged by cycles: Adya's classes (1999), found as Elle does (Kingsbury and Alvaro 2020).
+//! Checks histories of transactions for dependency cycles: Adya's anomaly classes (1999), detected as in Elle
+//! (Kingsbury and Alvaro 2020).
 
 use super::{Level, Malformed, Operation, Outcome, graph::Graph};
 use serde_json::Value;
@@ -10,15 +11,16 @@ const READ: u8 = 1;
 const MISSED: u8 = 2;
 const SAME_CLIENT: u8 = 3;
 const ENDED_BEFORE: u8 = 4;
-/// A client, or anybody, has seen what the next one wrote after what this one has seen.
+/// Inferred edges: this transaction saw a value that was observed before the next transaction's, in client order or in
+/// real time.
 const SEEN_LATER: u8 = 5;
 const SEEN_LATER_BY_TIME: u8 = 6;
-/// Of more values under one key only neighbours are compared by time.
+/// If a key has more values than this, only adjacent values are compared by time.
 const MANY_VALUES: usize = 500;
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Reads a list of elements, or one value, as a list of at most one.
+    /// A read of a list, or of a single value represented as a list of at most one element.
     Read(String, Option<Vec<String>>),
     Append(String, String),
     Write(String, String),
@@ -38,7 +40,7 @@ impl<'a> Transaction<'a> {
             .filter(|_| operation.f == "txn")
             .ok_or_else(|| {
                 let problem = format!(
-                    "`f` is `{}`: a history with `txn` has nothing else, and its value is a list of steps",
+                    "`f` is `{}`: a transactional history may contain only `txn` operations whose value is a list of steps",
                     operation.f
                 );
                 wrong(problem)
@@ -46,12 +48,12 @@ impl<'a> Transaction<'a> {
         let step = |step: &Value| {
             let Some([kind, key, value]) = step.as_array().map(Vec::as_slice) else {
                 return Err(wrong(format!(
-                    "{step} is no step: it is `[kind, key, value]`"
+                    "invalid step {step}: expected `[kind, key, value]`"
                 )));
             };
             let (key, text) = (key.to_string(), value.to_string());
             match kind.as_str().unwrap_or_default() {
-                // A call does not know yet what it reads.
+                // The values read are unknown unless the transaction succeeded.
                 "r" if operation.outcome != Outcome::Done => Ok(Step::Read(key, None)),
                 "r" => Ok(Step::Read(
                     key,
@@ -64,7 +66,7 @@ impl<'a> Transaction<'a> {
                 "append" => Ok(Step::Append(key, text)),
                 "w" => Ok(Step::Write(key, text)),
                 _ => Err(wrong(format!(
-                    "{kind} is no kind of step: there are r, append and w"
+                    "invalid step kind {kind}: expected r, append or w"
                 ))),
             }
         };
@@ -101,12 +103,12 @@ struct Seen {
 struct Judge<'a> {
     transactions: Vec<Transaction<'a>>,
     writers: HashMap<(String, String), Writer>,
-    /// Who has written each key that is no list.
+    /// The writers of each key that is not a list.
     written: BTreeMap<String, Vec<usize>>,
-    /// The elements of each list, as far as somebody has read them.
+    /// The longest observed prefix of each list.
     orders: BTreeMap<String, Vec<String>>,
     graph: Graph,
-    /// Several that have replaced the same value.
+    /// A lost update: several transactions that overwrote the same value.
     lost: Option<Vec<usize>>,
     why: Vec<String>,
 }
@@ -160,7 +162,7 @@ impl Judge<'_> {
                 }
                 if let Some(other) = self.writers.insert((key.clone(), value.clone()), writer) {
                     let problem = format!(
-                        "{value} is written under {key} here and in line {}: nobody can tell who read which",
+                        "{value} is written to {key} both here and on line {}: written values must be unique per key",
                         self.transactions[other.transaction].operation.lines.0
                     );
                     return Err(Malformed::new(transaction.operation.lines.0, problem));
@@ -170,7 +172,7 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Finds the order of each list: all that was read of it has to agree.
+    /// Infers the order of each list. All reads of a list must agree on it.
     fn read_orders(&mut self) {
         let mut why = Vec::new();
         for transaction in &self.transactions {
@@ -192,16 +194,17 @@ impl Judge<'_> {
                             || read.len() < mine.len()
                         {
                             why.push(format!(
-                                "it does not read what it appended itself: {}",
+                                "transaction does not read its own append: {}",
                                 transaction.told()
                             ));
                         }
                         let known = self.orders.entry(key.clone()).or_default();
                         let common = known.len().min(read.len());
-                        // The elements of this transaction itself may come later, if it fails to commit where it seems to.
+                        // The transaction's own elements may come later, if it does not commit at the point where it
+                        // appears to.
                         if known[..common] != read[..common] {
                             why.push(format!(
-                                "{key} has another order here than elsewhere: {}",
+                                "incompatible order of elements in {key}: {}",
                                 transaction.told()
                             ));
                         } else if read.len() > known.len() {
@@ -210,7 +213,7 @@ impl Judge<'_> {
                         let distinct: BTreeSet<_> = read.iter().collect();
                         if distinct.len() < read.len() {
                             why.push(format!(
-                                "{key} has an element twice: {}",
+                                "duplicate element in {key}: {}",
                                 transaction.told()
                             ));
                         }
@@ -221,12 +224,12 @@ impl Judge<'_> {
         self.why.extend(why);
     }
 
-    /// Notes who has to come before whom by what was read, and finds values that nobody should read.
+    /// Adds the dependencies implied by reads, and detects reads of values that should not be visible.
     fn read_values(&mut self) {
         let mut edges = Vec::new();
         let mut why = Vec::new();
         let writer = |key: &str, value: &str| self.writers.get(&(key.to_owned(), value.to_owned()));
-        // One element of a list comes after the other.
+        // Consecutive list elements give a write-write dependency.
         for (key, order) in &self.orders {
             for pair in order.windows(2) {
                 if let (Some(one), Some(next)) = (writer(key, &pair[0]), writer(key, &pair[1])) {
@@ -234,7 +237,7 @@ impl Judge<'_> {
                 }
             }
         }
-        // Elements that were appended, and that nobody has read, come behind those that somebody has.
+        // Appended elements that were never read come after all observed elements.
         let mut unread: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (place, transaction) in self.transactions.iter().enumerate() {
             for step in &transaction.steps {
@@ -249,7 +252,7 @@ impl Judge<'_> {
                 }
             }
         }
-        // Who writes after it has read replaces what it has read.
+        // A write that follows a read overwrites the value that was read.
         let mut replaced: BTreeMap<(&str, Option<&str>), Vec<usize>> = BTreeMap::new();
         for (place, transaction) in self.transactions.iter().enumerate() {
             let mut read: BTreeMap<&str, Option<&str>> = BTreeMap::new();
@@ -291,7 +294,7 @@ impl Judge<'_> {
                 if let Some(last) = last {
                     match writer(key, last) {
                         None => why.push(format!(
-                            "{last} was never written under {key}: {}",
+                            "{last} was never written to {key}: {}",
                             transaction.told()
                         )),
                         Some(one) if one.transaction == place => {}
@@ -299,14 +302,14 @@ impl Judge<'_> {
                             let other = &self.transactions[one.transaction];
                             if !one.is_last {
                                 why.push(format!(
-                                    "it reads the middle of another one: {}",
+                                    "intermediate read of another transaction: {}",
                                     transaction.told()
                                 ));
                             }
                             edges.push((one.transaction, place, READ));
                             if other.operation.outcome == Outcome::Failed {
                                 why.push(format!(
-                                    "it reads what was not committed: {}",
+                                    "read of an aborted write: {}",
                                     transaction.told()
                                 ));
                             }
@@ -317,7 +320,7 @@ impl Judge<'_> {
                     edges.extend(by.iter().map(|by| (place, *by, MISSED)));
                 }
                 if last.is_none() {
-                    // Nothing was there yet.
+                    // The key had no value yet.
                     let later = self.written.get(key).into_iter().flatten();
                     edges.extend(later.map(|later| (place, *later, MISSED)));
                 }
@@ -342,8 +345,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Finds in which order single values were there, by what was seen: in one order of everything, who sees a value comes before
-    /// whoever wrote another one that was seen later.
+    /// Infers the version order of registers from observations: in a serial order, a transaction that sees a value
+    /// precedes the writer of any value that was observed later.
     fn follow_values(&mut self) {
         let mut edges = Vec::new();
         for key in self.written.keys() {
@@ -408,7 +411,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Notes who ended before whom, and the order of each client.
+    /// Adds real-time and per-client ordering edges.
     fn follow_time(&mut self) {
         let mut events = Vec::new();
         for (place, transaction) in self.transactions.iter().enumerate() {
@@ -421,7 +424,7 @@ impl Judge<'_> {
         }
         events.sort_unstable();
         let mut last: BTreeMap<i64, usize> = BTreeMap::new();
-        // Those that have ended, but for those that come before one that has ended since.
+        // The frontier of completed transactions: those that do not precede another completed transaction.
         let mut ended: BTreeSet<usize> = BTreeSet::new();
         for (_, is_end, place) in events {
             let operation = self.transactions[place].operation;
@@ -444,7 +447,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The strongest level that no cycle speaks against, and the cycle that speaks against the next one.
+    /// Returns the strongest level that no cycle violates, and the cycle that violates the next level.
     fn weakest_cycle(&self) -> (Level, Option<Vec<String>>) {
         let data = [REPLACED, READ, MISSED];
         let told = |cycle: Vec<(u32, u8)>| Some(self.told(&cycle));
@@ -453,7 +456,7 @@ impl Judge<'_> {
         }
         if let Some(lost) = &self.lost {
             let mut lines = vec![
-                "each of these replaces the same value, so that the others' are lost:".to_owned(),
+                "lost update: each of these transactions overwrites the same value:".to_owned(),
             ];
             lines.extend(
                 lost.iter()
@@ -461,7 +464,7 @@ impl Judge<'_> {
             );
             return (Level::ReadCommitted, Some(lines));
         }
-        // Snapshot isolation knows only cycles in which two that miss something follow each other.
+        // Snapshot isolation permits only cycles with two adjacent anti-dependency edges.
         if let Some(cycle) = self.graph.cycle_without_two(&[REPLACED, READ], MISSED) {
             return (Level::ReadCommitted, told(cycle));
         }
@@ -485,19 +488,19 @@ impl Judge<'_> {
 
     fn told(&self, cycle: &[(u32, u8)]) -> Vec<String> {
         let mut lines = vec![
-            "each of these has to come before the next one, and the last before the first:"
+            "dependency cycle: each transaction must precede the next, and the last must precede the first:"
                 .to_owned(),
         ];
         for (place, kind) in cycle {
             let why = match *kind {
-                REPLACED => "the next one replaces what it wrote",
-                READ => "the next one reads what it wrote",
-                MISSED => "it does not see what the next one wrote",
-                SAME_CLIENT => "the next one is the same client's, and later",
+                REPLACED => "the next transaction overwrites its write",
+                READ => "the next transaction reads its write",
+                MISSED => "it does not see the next transaction's write",
+                SAME_CLIENT => "the same client runs the next transaction later",
                 SEEN_LATER | SEEN_LATER_BY_TIME => {
-                    "it sees a value that somebody saw before the next one's"
+                    "it sees a value that was observed before the next transaction's write"
                 }
-                _ => "it has ended when the next one begins",
+                _ => "it completes before the next transaction begins",
             };
             lines.push(format!(
                 "  {}: {why}",

@@ -153,7 +153,7 @@ fn what_is_no_history_is_refused_with_its_line() {
         ("\n{\"process\": 0,, }\n", "line 2: column 15"),
         (
             "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1}",
-            "ends a call that it has not made",
+            "completes an operation that it did not invoke",
         ),
         (
             "{\"process\":0,\"type\":\"invoke\",\"f\":\"rad\"}",
@@ -167,7 +167,7 @@ fn what_is_no_history_is_refused_with_its_line() {
         (
             "[{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":1},\n\
              {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"value\":2}]",
-            "line 2: process 0 was asked `write 1`",
+            "line 2: process 0 invoked `write 1`",
         ),
     ] {
         let wrong = match read(text) {

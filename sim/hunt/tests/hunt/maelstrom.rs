@@ -75,8 +75,8 @@ fn what_is_no_node_is_told() {
         String::from_utf8_lossy(&output.stderr).into_owned()
     };
     assert!(run(&["-w", "echo", "--bin", "/nowhere/node"]).contains("/nowhere/node"));
-    assert!(run(&["-w", "eco", "--bin", "cat"]).contains("there are echo, "));
-    assert!(run(&["-w", "echo", "--bin", "true"]).contains("n0 has ended"));
+    assert!(run(&["-w", "eco", "--bin", "cat"]).contains("expected one of echo, "));
+    assert!(run(&["-w", "echo", "--bin", "true"]).contains("n0 exited"));
     let chatty = run(&["-w", "echo", "--bin", "echo", "--", "Hello"]);
     assert!(
         chatty.contains("logs belong on standard error: Hello"),
@@ -87,6 +87,6 @@ fn what_is_no_node_is_told() {
 #[test]
 fn an_answer_of_the_wrong_type_fails() {
     if let Some((said, has_passed)) = play(&["--workload=echo", "--log-stderr"], "parrot") {
-        assert!(!has_passed && said.contains("not with `echo_ok`"), "{said}");
+        assert!(!has_passed && said.contains("expected `echo_ok`"), "{said}");
     }
 }

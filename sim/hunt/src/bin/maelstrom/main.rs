@@ -1,5 +1,5 @@
-//! Nodes in any language, which speak Maelstrom's protocol over standard input and output, on our network. `cargo xtask maelstrom`
-//! builds and calls it. It runs in real time, so that no run is like another.
+//! Runs nodes written in any language on the simulated network, using Maelstrom's protocol over standard input and
+//! output. Built and run by `cargo xtask maelstrom`. It runs in real time, so runs are not reproducible.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -14,9 +14,8 @@ use network::{Network, Settings};
 use std::{process::ExitCode, time::Duration};
 use workload::Workload;
 
-const USAGE: &str = "maelstrom -w WORKLOAD --bin PROGRAM [--node-count N] [--concurrency N] [--time-limit SECONDS] [--rate N] \
-                     [--latency MILLISECONDS] [--loss PERCENT] [--nemesis partition] [--nemesis-interval SECONDS] [--seed N] \
-                     [-- ARGUMENTS OF THE PROGRAM]";
+const USAGE: &str = "maelstrom -w WORKLOAD --bin PROGRAM [--node-count N] [--concurrency N] [--time-limit SECONDS] [--rate N] [--latency \
+ MILLISECONDS] [--loss PERCENT] [--nemesis partition] [--nemesis-interval SECONDS] [--seed N] [-- PROGRAM ARGUMENTS]";
 
 fn main() -> ExitCode {
     match run(std::env::args().skip(1)) {
@@ -35,7 +34,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Plays a workload. `Err`: it could not be played; `Ok(Err)`: something is broken.
+/// Runs a workload. Returns `Err` if it could not be started, and `Ok(Err)` if the test failed.
 fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, String>, String> {
     let mut settings = Settings::default();
     let (mut workload, mut seconds) = (None, 10.0);
@@ -53,16 +52,16 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
             None => (argument, arguments.next()),
         };
         let value =
-            value.ok_or_else(|| format!("{argument} is not known, or needs a value\n{USAGE}"))?;
+            value.ok_or_else(|| format!("unknown option or missing value: {argument}\n{USAGE}"))?;
         let number = || {
             let number = value.parse::<f64>().ok().filter(|number| *number >= 0.0);
-            number.ok_or_else(|| format!("{argument}: {value} is no number"))
+            number.ok_or_else(|| format!("{argument}: {value} is not a valid number"))
         };
         match argument.as_str() {
             "-w" | "--workload" => workload = Some(value),
             "--bin" => settings.program = value,
             "--node-count" => settings.nodes = number()? as u32,
-            // Maelstrom writes `4n` for four clients a node.
+            // In Maelstrom, `4n` means four clients per node.
             "--concurrency" => {
                 settings.clients = match value.strip_suffix('n') {
                     Some(each) => each.parse::<u32>().unwrap_or(1) * settings.nodes,
@@ -74,10 +73,10 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
             "--latency" => settings.latency = Duration::from_secs_f64(number()? / 1e3),
             "--loss" => settings.loss = number()? / 100.0,
             "--nemesis" if value == "partition" => settings.has_partitions = true,
-            "--nemesis" => return Err(format!("no nemesis `{value}`: there is partition")),
+            "--nemesis" => return Err(format!("unknown nemesis `{value}`: expected partition")),
             "--nemesis-interval" => settings.interval = Duration::from_secs_f64(number()?),
             "--seed" => settings.seed = number()? as u64,
-            _ => return Err(format!("{argument} is not known\n{USAGE}")),
+            _ => return Err(format!("unknown option {argument}\n{USAGE}")),
         }
     }
     let workload: Workload = workload.ok_or(USAGE)?.parse()?;
@@ -85,7 +84,7 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
         return Err(USAGE.to_owned());
     }
     settings.lasts = Duration::from_secs_f64(seconds);
-    // In the end each node is asked.
+    // The final reads need one client per node.
     settings.clients = settings.clients.max(settings.nodes);
     let network = Network::start(settings, workload)?;
     let operations = match network.run() {

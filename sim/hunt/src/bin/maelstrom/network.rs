@@ -18,9 +18,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long a client waits for an answer.
+/// The client request timeout.
 const PATIENCE_NS: u64 = 5_000_000_000;
-/// How long nodes may take to become equal after the last partition.
+/// Time allowed for the nodes to converge after the last partition.
 const RECOVERY: Duration = Duration::from_secs(3);
 
 pub struct Settings {
@@ -29,7 +29,7 @@ pub struct Settings {
     pub nodes: u32,
     pub clients: u32,
     pub lasts: Duration,
-    /// Calls a second, of all clients.
+    /// Requests per second, across all clients.
     pub rate: f64,
     pub latency: Duration,
     pub loss: f64,
@@ -63,31 +63,31 @@ pub struct Message {
     pub body: Value,
 }
 
-/// A client's request and its answer.
+/// A client request and its response.
 pub struct Operation {
     pub client: u32,
-    /// The node that it asked.
+    /// The node that received the request.
     pub node: u32,
     pub asked: Value,
     pub answer: Answer,
     /// Whether it is one of the final reads.
     pub is_last: bool,
-    /// Places in the order of all calls and answers, from 1.
+    /// Positions in the sequence of all invocations and responses, starting at 1.
     pub called: usize,
     pub ended: Option<usize>,
 }
 
 pub enum Answer {
     Done(Value),
-    /// It was certainly not done.
+    /// A definite failure: the operation did not take effect.
     Refused(u64),
-    /// Nobody knows.
+    /// The outcome is indeterminate.
     Unknown,
 }
 
 enum Event {
     Deliver(u32, Message),
-    /// A client asks.
+    /// A client sends a request.
     Ask(u32),
     TimeOut(u32, u64),
     Partition(bool),
@@ -106,7 +106,7 @@ struct Node {
 }
 
 struct Client {
-    /// The pending request: its message id, and its place in the list of operations.
+    /// The pending request: its message id and its index in the list of operations.
     waits: Option<(u64, usize)>,
     next: u64,
 }
@@ -125,12 +125,12 @@ pub struct Network {
     draws: Draws,
     events: usize,
     is_over: bool,
-    /// Messages between nodes.
+    /// Number of messages between nodes.
     between: u64,
 }
 
 impl Network {
-    /// Starts all nodes, and tells them who they are.
+    /// Starts and initializes all nodes.
     pub fn start(settings: Settings, workload: Workload) -> Result<Network, String> {
         let (sender, heard) = channel();
         let nodes = (0..settings.nodes).map(|node| Node::start(&settings, node, &sender));
@@ -170,7 +170,7 @@ impl Network {
         Ok(network)
     }
 
-    /// Has every node answer who it is, before anybody else asks.
+    /// Sends `init` (and `topology`, if needed) to every node and waits for the responses before any client starts.
     fn introduce(&mut self) -> Result<(), String> {
         let names: Vec<String> = (0..self.settings.nodes).map(node_name).collect();
         let mut questions = vec![("init", Value::Null)];
@@ -197,14 +197,15 @@ impl Network {
                 match self.heard.recv_timeout(Duration::from_secs(10)) {
                     Ok(Heard::Line(node, line)) => {
                         let message = read(node, &line)?;
-                        // What nodes say to each other already is as lost as if the network came up later.
+                        // Messages between nodes are dropped at this stage, as if the network came up later.
                         silent -=
                             usize::from(message.dest == "c0" && message.body["in_reply_to"] == 0);
                     }
                     Ok(Heard::End(node)) => return Err(self.ended(node)),
                     Err(_) => {
                         return Err(format!(
-                            "{silent} of the nodes gave no answer to `{kind}` within 10 s: is each line flushed, and has it `in_reply_to`?"
+                            "{silent} of the nodes did not respond to `{kind}` within 10 s; check that each line is \
+                             flushed and has `in_reply_to`"
                         ));
                     }
                 }
@@ -213,7 +214,7 @@ impl Network {
         Ok(())
     }
 
-    /// Plays the workload to its end.
+    /// Runs the workload to completion.
     pub fn run(mut self) -> Result<Vec<Operation>, String> {
         self.began = Instant::now();
         for client in 0..self.settings.clients {
@@ -239,7 +240,7 @@ impl Network {
             if self.is_over && self.clients.iter().all(|client| client.waits.is_none()) {
                 let count = self.operations.len().max(1) as f64;
                 eprintln!(
-                    "{:.1} messages between nodes for each operation",
+                    "{:.1} inter-node messages per operation",
                     self.between as f64 / count
                 );
                 return Ok(std::mem::take(&mut self.operations));
@@ -256,7 +257,7 @@ impl Network {
                 }
                 Ok(Heard::End(node)) => return Err(self.ended(node)),
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Err("all nodes have ended".into()),
+                Err(RecvTimeoutError::Disconnected) => return Err("all nodes have exited".into()),
             }
         }
     }
@@ -268,7 +269,7 @@ impl Network {
     fn ended(&mut self, node: u32) -> String {
         let status = self.nodes[node as usize].process.wait();
         let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
-        format!("{} has ended: {status}", node_name(node))
+        format!("{} exited: {status}", node_name(node))
     }
 
     fn happen(&mut self, now: u64, event: Event) -> Result<(), String> {
@@ -312,7 +313,7 @@ impl Network {
                 self.is_over = true;
                 if let Some(body) = self.workload.last() {
                     for node in 0..self.settings.nodes {
-                        // Whoever still waits has waited long enough.
+                        // Any request that this client still has pending is abandoned.
                         self.ask(node, node, body.clone(), true)?;
                     }
                 }
@@ -354,16 +355,16 @@ impl Network {
         self.send(self.settings.nodes + client, message)
     }
 
-    /// Gives a message to the network.
+    /// Submits a message to the network.
     fn send(&mut self, from: u32, message: Message) -> Result<(), String> {
         let Some(to) = self.place(&message.dest) else {
             return Err(format!(
-                "{} writes to `{}`, whom nobody knows",
+                "{} sent a message to unknown destination `{}`",
                 message.src, message.dest
             ));
         };
         let now = self.now();
-        // Clients and services are near: what they say is not lost.
+        // Messages to and from clients and services are never delayed or lost.
         let between_nodes = from < self.settings.nodes && to < self.settings.nodes;
         if !between_nodes {
             self.heap.push(now, Event::Deliver(to, message));
@@ -412,11 +413,11 @@ impl Network {
         let waits = self.clients[client as usize].waits;
         if message.body["in_reply_to"].is_null() {
             return Err(format!(
-                "an answer of {} has no `in_reply_to`: {}",
+                "response from {} is missing `in_reply_to`: {}",
                 message.src, message.body
             ));
         }
-        // An answer to what the client has given up comes too late.
+        // Ignore responses to requests that the client has abandoned.
         let Some((_, place)) = waits.filter(|(number, _)| message.body["in_reply_to"] == *number)
         else {
             return Ok(());
@@ -425,12 +426,12 @@ impl Network {
         self.events += 1;
         let operation = &mut self.operations[place];
         operation.answer = match (message.body["type"].as_str(), message.body["code"].as_u64()) {
-            // A time that is over, and a crash.
+            // Codes 0 (timeout) and 13 (crash) are indeterminate.
             (Some("error"), Some(0 | 13)) => Answer::Unknown,
             (Some("error"), Some(code)) => Answer::Refused(code),
             (Some("error"), None) => {
                 return Err(format!(
-                    "an error of {} has no `code`: {}",
+                    "error from {} is missing `code`: {}",
                     message.src, message.body
                 ));
             }
@@ -450,7 +451,7 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         for node in &mut self.nodes {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = node.process.kill();
             let _ = node.process.wait();
         }
@@ -473,7 +474,7 @@ impl Node {
                     return;
                 }
             }
-            // Nobody may listen any more.
+            // The receiver may have been dropped.
             let _ = heard.send(Heard::End(number));
         });
         let input = process.stdin.take().expect("it was piped");
@@ -482,21 +483,21 @@ impl Node {
 
     fn tell(&mut self, message: &Message) {
         let line = serde_json::to_string(message).expect("a message is plain data");
-        // One that has ended is found out by its silence.
+        // If the node has exited, the end of its output reveals that.
         let _ = writeln!(self.input, "{line}");
     }
 }
 
-/// Checks that an answer has the type and the fields that its request asks for.
+/// Checks that a response has the type and fields that its request requires.
 fn check_answer(asked: &Value, Message { src, body, .. }: &Message) -> Result<(), String> {
     let expected = format!("{}_ok", asked["type"].as_str().unwrap_or_default());
     if body["type"] != *expected {
         return Err(format!(
-            "{src} answers {asked} with {body}, and not with `{expected}`"
+            "{src} responded to {asked} with {body}; expected `{expected}`"
         ));
     }
     if asked["type"] == "read" && asked.get("key").is_some() && body.get("value").is_none() {
-        return Err(format!("an answer of {src} has no `value`: {body}"));
+        return Err(format!("response from {src} is missing `value`: {body}"));
     }
     Ok(())
 }
@@ -508,13 +509,13 @@ pub fn node_name(node: u32) -> String {
 fn read(node: u32, line: &str) -> Result<Message, String> {
     serde_json::from_str(line).map_err(|error| {
         format!(
-            "{} prints a line that is no message ({error}); logs belong on standard error: {line}",
+            "{} printed a line that is not a valid message ({error}); logs belong on standard error: {line}",
             node_name(node)
         )
     })
 }
 
-/// Neighbours in a grid that is about as wide as it is high.
+/// Returns each node's neighbours in a roughly square grid.
 fn topology(names: &[String]) -> Value {
     let width = (names.len() as f64).sqrt().ceil() as usize;
     let neighbours = |at: usize| {

@@ -1,5 +1,5 @@
-//! Stores that the network offers to nodes: `lin-kv`, `seq-kv` and `lww-kv`. All are linearizable, which is more than the last two
-//! promise.
+//! Key-value services available to nodes: `lin-kv`, `seq-kv` and `lww-kv`. All are linearizable, which is stronger than
+//! the last two guarantee.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
