@@ -19,26 +19,25 @@ use std::{
     time::Duration,
 };
 
-/// The longest silence of a node that copies its tables, or checks its files.
+/// Idle timeout while a node copies its tables or verifies its files.
 const PATIENCE: Duration = Duration::from_secs(600);
-/// The time between two lines that say how much has come.
+/// Interval between progress lines.
 const TELL: Duration = Duration::from_secs(5);
 
-/// Save the data of all services from a running cluster into one file
+/// Back up the data of all services from a running cluster to one file
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The file has every write that was acknowledged before the command began. It is checked as it comes, and gets its name only
-when it is whole. It is not encrypted. Needs the scope `admin`. `engine restore` reads it.")]
+#[command(after_help = "The file contains every write acknowledged before the command started. It is verified as it is received, and is renamed into
+place only when complete. It is not encrypted. Requires the `admin` scope. Restore it with `engine restore`.")]
 pub struct Backup {
-    /// Where to save it; `-` is standard output. In a folder it is named after the time
+    /// Output file, or `-` for standard output. If it is a directory, the file is named after the current time
     file: PathBuf,
-    /// Include the blobs of the node that answers
+    /// Include the blobs of the node that serves the backup
     #[arg(long)]
     blobs: bool,
-    /// Take what the node has, without asking the others; works without a majority
+    /// Back up the node's local state without contacting the other members; works without a quorum
     #[arg(long)]
     stale: bool,
-    /// Succeed even if a service of the cluster is switched off at the node that answers, and so is not in the file
+    /// Succeed even if a service is missing from the backup because it is disabled on the node that serves it
     #[arg(long)]
     partial: bool,
 }
@@ -68,19 +67,19 @@ impl BackupSink for Sink {
         let To::File(draft) = &mut self.to else {
             return Ok(false);
         };
-        eprintln!("beginning again: {why}");
+        eprintln!("restarting the backup: {why}");
         self.bytes = 0;
         draft.clear().map(|()| true)
     }
 }
 
-/// Takes the backup. A signal removes what has come of it.
+/// Takes the backup. A signal removes the partial file.
 pub async fn run(host: Host, backup: Backup, connection: Connection) -> ExitCode {
     finish(
         match first(backup.save(&host, &connection), stop_signal()).await {
             First::One(saved) => saved,
             First::Other(signal) => {
-                Err(Failure::Incomplete(format!("{signal}: there is no backup")))
+                Err(Failure::Incomplete(format!("{signal}: no backup was saved")))
             }
         },
     )
@@ -128,7 +127,7 @@ impl Backup {
             (false, _) => eprintln!("{line}"),
         }
         if !head.left_out.is_empty() && !self.partial {
-            let told = "the backup is not whole. Take it at a node that has all services, or say --partial";
+            let told = "the backup is incomplete. Take it from a node that runs all services, or pass --partial";
             return Err(Failure::Incomplete(told.to_owned()));
         }
         Ok(())
@@ -138,7 +137,7 @@ impl Backup {
         if self.file.as_os_str() == "-" {
             return match io::stdout().is_terminal() {
                 true => Err(Failure::Invalid(
-                    "a backup is not for a terminal: name a file".to_owned(),
+                    "cannot write a backup to a terminal: specify a file".to_owned(),
                 )),
                 false => Ok(To::Stream(Output::open(None)?)),
             };
@@ -148,7 +147,7 @@ impl Backup {
             Place::find(&mut self.file, &format!("holdfast-{time}.backup")).and_then(|place| {
                 match place {
                     Place::File(path) if !may_replace(&path, MAGIC) => {
-                        Err(io::Error::other("it is there, and is no backup"))
+                        Err(io::Error::other("it already exists and is not a backup"))
                     }
                     Place::File(path) => Draft::begin(&path).map(To::File),
                     Place::Stream => Output::open(Some(&self.file)).map(To::Stream),
@@ -157,24 +156,24 @@ impl Backup {
         opened.map_err(|error| self.unwritten(error))
     }
 
-    /// A closed pipe is a failure, too: the reader has no backup.
+    /// Converts a write error. A closed pipe is a failure too, because the reader's backup is incomplete.
     fn unwritten(&self, error: io::Error) -> Failure {
         Failure::Incomplete(format!(
-            "{} cannot be written: {error}",
+            "cannot write {}: {error}",
             self.file.display()
         ))
     }
 }
 
-/// Adds advice to a failure.
+/// Adds a hint to an error.
 fn explain(error: ClientError) -> Failure {
     match error.refusal() {
         Some(ProblemKind::UnknownRoute) => Failure::Incomplete(
-            "this node runs a version that takes no backups: stop it, and copy its data folder"
+            "this node's version does not support backups: stop it and copy its data directory"
                 .to_owned(),
         ),
         Some(ProblemKind::NoLeader | ProblemKind::ReadTimeout) => Failure::Incomplete(format!(
-            "{error}. Without a majority, --stale saves what one node has"
+            "{error}. Without a quorum, use --stale to back up one node's local state"
         )),
         _ => error.into(),
     }
@@ -206,13 +205,14 @@ pub fn warn_of_gaps(head: &Head) {
     }
     if head.unconfirmed > 0 {
         eprintln!(
-            "warning: the last {} entries of that node's log are not in it. Keep its folder: `engine cluster recover` goes on with all of them",
+            "warning: the last {} entries of that node's log are not in the backup. Keep its data directory: `engine \
+             cluster recover` preserves all of them",
             head.unconfirmed
         );
     }
     for name in &head.left_out {
         eprintln!(
-            "warning: `{name}` is switched off at node {}, so its data are not in the backup",
+            "warning: `{name}` is disabled on node {}, so its data is not in the backup",
             head.node
         );
     }

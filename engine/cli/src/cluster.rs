@@ -14,77 +14,76 @@ use std::{
     time::Duration,
 };
 
-/// How often the command checks whether the change is complete.
+/// Interval at which the command polls for completion of the change.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How long the command waits in silence.
+/// Delay before the command reports that it is still waiting.
 const QUIET: Duration = Duration::from_secs(2);
 
-/// See and change who belongs to the cluster
+/// Show and change cluster membership
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// Show the members, and how far each has the log
+    /// List the members and their replication progress
     Status,
-    /// Add a member, and start its node with all members as --peer, itself included; or tell where a member is now
+    /// Add a member, or update a member's address. Start the new node with all members as --peer, including itself
     Add(Member),
     /// Remove a member
     Remove(Number),
-    /// Put a new node in the place of a member, dead or alive, as soon as it has the data
+    /// Replace a member, running or not, with a new node once that node has caught up
     Replace(Replace),
-    /// Ask the leader to hand its office to this member
+    /// Transfer leadership to a member
     Lead(Number),
-    /// Go on with one node alone when a majority of the members is lost for good
+    /// Recover a single-member cluster from one node after a permanent loss of quorum
     Recover(Recover),
-    /// Write a new cluster key into a file, for `engine serve --cluster-key` on all members
+    /// Write a new cluster key to a file, for `engine serve --cluster-key` on all members
     Key(KeyFile),
 }
 
 /// The file for a new cluster key.
 #[derive(Debug, Args)]
 pub struct KeyFile {
-    /// It must not exist yet; only you can read it afterwards
+    /// The file to create; it must not exist, and will be readable only by its owner
     file: PathBuf,
 }
 
-/// A node and where it is.
+/// A node ID and its peer address.
 #[derive(Debug, Args)]
 pub struct Member {
-    /// The new node's number
+    /// The new node's ID
     node: u64,
-    /// Where the new node listens for its peers
+    /// The new node's peer address
     #[arg(value_name = "HOST:PORT")]
     address: String,
 }
 
-/// A node.
+/// A node ID.
 #[derive(Debug, Args)]
 pub struct Number {
-    /// The member's number
+    /// The member's ID
     node: u64,
 }
 
-/// The member to replace and the node that takes its place.
+/// The member to replace and its replacement.
 #[derive(Debug, Args)]
 pub struct Replace {
-    /// The number of the member that leaves
+    /// The ID of the member to remove
     old: u64,
     #[command(flatten)]
     new: Member,
 }
 
-/// The data folder of the node that goes on.
+/// The data directory of the surviving node.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The node must not run. Afterwards it is the cluster's only member: what only others had is lost. At its next start it first
-listens for a few seconds, and stops if the other members still work. Give every other node an empty data folder before it
-starts again, then add it with `engine cluster add`.")]
+#[command(after_help = "The node must be stopped. Afterwards it is the cluster's only member: data held only by other members is lost. On its next
+start it listens for a few seconds, and exits if the other members are still active. Give every other node an empty data
+directory before restarting it, then add it with `engine cluster add`.")]
 pub struct Recover {
-    /// The data folder of the node that has the newest data
+    /// The data directory of the node with the most recent data
     #[arg(long, value_name = "FOLDER")]
     pub data: PathBuf,
-    /// Say that what only the other members had may be lost
+    /// Confirm that data held only by the other members may be lost
     #[arg(long)]
     pub accept_loss: bool,
-    /// Take a node that was removed from the cluster, because none of its members is left
+    /// Allow a node that was removed from the cluster, for when no member survives
     #[arg(long)]
     pub removed: bool,
 }
@@ -94,9 +93,9 @@ impl Cluster {
     pub fn conflict(&self, connection: &Connection) -> Option<&'static str> {
         let message = match self {
             Cluster::Recover(_) => {
-                "`cluster recover` works on a folder of this machine and asks no node"
+                "`cluster recover` works on a local directory and does not contact a node"
             }
-            Cluster::Key(_) => "`cluster key` writes a file on this machine and asks no node",
+            Cluster::Key(_) => "`cluster key` writes a local file and does not contact a node",
             _ => return None,
         };
         connection.is_for_nodes().then_some(message)
@@ -138,15 +137,15 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
         }
         Cluster::Lead(Number { node }) => return hand_over(host, &client, node, connection).await,
         Cluster::Remove(Number { node }) => client.remove_member(node).await?,
-        Cluster::Recover(_) | Cluster::Key(_) => unreachable!("they ask no node"),
+        Cluster::Recover(_) | Cluster::Key(_) => unreachable!("these commands do not contact a node"),
     };
     let reply = wait(host, &client, reply, connection).await;
     print(connection, &reply)?;
     if reply.changing {
         for member in reply.members.iter().filter(|m| m.answers == Some(false)) {
-            eprintln!("node {} does not answer at {}", member.node, member.address);
+            eprintln!("node {} is unreachable at {}", member.node, member.address);
         }
-        eprintln!("under way; `engine cluster status` shows how far it is");
+        eprintln!("change in progress; check it with `engine cluster status`");
     }
     Ok(())
 }
@@ -161,7 +160,7 @@ async fn hand_over(
         .now()
         .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
     while host.now() < until {
-        // A leader gives a handover up that takes too long.
+        // Repeat the request, because the leader aborts a transfer that takes too long.
         client.transfer_leader(node).await?;
         host.sleep(LOOK_EVERY).await;
         if let Ok(reply) = ask(client).await
@@ -171,7 +170,7 @@ async fn hand_over(
         }
     }
     Err(Failure::Incomplete(format!(
-        "node {node} does not lead: does it answer, and has it caught up?"
+        "node {node} did not become the leader: check that it is reachable and has caught up"
     )))
 }
 
@@ -189,8 +188,8 @@ fn write_key(host: &Host, file: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Asks the endpoints one after another for the members until the leader answers. If none is the leader, the first answer
-/// counts.
+/// Queries the endpoints in turn and returns the leader's member list. If none is the leader, returns the first
+/// response.
 async fn ask(client: &Client) -> Result<ClusterReply, ClientError> {
     let (mut known, mut failed) = (None, None);
     for endpoint in client.endpoints() {
@@ -218,10 +217,10 @@ async fn wait(
             let silent = reply.members.iter().filter(|m| m.answers == Some(false));
             let silent: Vec<String> = silent.map(|m| format!("node {}", m.node)).collect();
             match silent.is_empty() {
-                true => eprintln!("accepted; waiting until the members have the data"),
+                true => eprintln!("accepted; waiting for the members to catch up"),
                 false => eprintln!(
-                    "accepted; waiting until enough members answer. These do not: {}. `engine cluster add` of a member that is \
-                     leaving takes its removal back",
+                    "accepted; waiting for enough members to respond. Unreachable: {}. To cancel a member's removal, \
+                     run `engine cluster add` for it",
                     silent.join(", ")
                 ),
             }
@@ -244,9 +243,9 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
     for member in &reply.members {
         let behind = member.behind.map_or("-".to_owned(), |b| b.to_string());
         let state = match (Some(member.node) == reply.leader, member.answers) {
-            (true, _) => "leads",
-            (_, Some(true)) => "answers",
-            (_, Some(false)) => "does not answer",
+            (true, _) => "leader",
+            (_, Some(true)) => "reachable",
+            (_, Some(false)) => "unreachable",
             _ => "",
         };
         let line = format!(
@@ -258,16 +257,17 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
     if let Some(leader) = reply.leader.filter(|leader| *leader != reply.node) {
         writeln!(
             out,
-            "node {leader} leads: only it knows who answers and how far the others are (--endpoint)"
+            "node {leader} is the leader: only it reports reachability and replication lag (use --endpoint)"
         )?;
     }
     if let Some(waiting) = &reply.waiting {
-        writeln!(out, "node {} takes no part: {waiting}", reply.node)?;
+        writeln!(out, "node {} is not participating: {waiting}", reply.node)?;
     }
     Ok(out.flush()?)
 }
 
-/// Recovers, and leaves the files to the user who runs the node. Even a look at the data writes some of them anew.
+/// Runs the recovery, then restores ownership of the files to the user who runs the node. Even a dry run rewrites some
+/// files.
 async fn recover_for_owner(
     host: &Host,
     recover: Recover,
@@ -276,11 +276,11 @@ async fn recover_for_owner(
     let folder = recover.data.clone();
     make_files_private();
     let recovered = recover_here(host, recover, connection).await;
-    // The node has made `replica`, whoever has made the data folder.
+    // `replica` was created by the node, regardless of who created the data directory.
     let given = give_to_owner(&folder, &folder.join("replica"));
     if let (Ok(()), Err(error)) = (&recovered, given) {
         eprintln!(
-            "warning: give all in {} to the user who runs the node (chown -R): {error}",
+            "warning: change the owner of everything in {} to the user who runs the node (chown -R): {error}",
             folder.display()
         );
     }
@@ -301,16 +301,16 @@ async fn recover_here(
         let ((node, reach), groups) = data.await.map_err(|e| Failure::Invalid(e.to_string()))?;
         let groups = groups.iter().map(|(name, reach)| match reach {
             Ok(reach) => format!(
-                "\n`{name}` has a log of its own, to be compared likewise: entry {} of term {}",
+                "\n`{name}` has its own log; compare it in the same way: entry {} of term {}",
                 reach.last_index, reach.last_term
             ),
-            Err(error) => format!("\n`{name}` has a log of its own, which cannot be read: {error}"),
+            Err(error) => format!("\n`{name}` has its own log, which cannot be read: {error}"),
         });
         let groups: String = groups.collect();
         return Err(Failure::Invalid(format!(
-            "nothing was changed. Node {node} has everything up to entry {} of term {}; the members are {:?}. What only the \
-             others have would be lost: recover the node with the highest term, and among those the one with the highest \
-             entry, and say --accept-loss{groups}",
+            "nothing was changed. Node {node} has everything up to entry {} of term {}; the members are {:?}. Data \
+             held only by the other members would be lost: choose the node with the highest term, then the highest \
+             entry, and recover it with --accept-loss{groups}",
             reach.last_index, reach.last_term, reach.members
         )));
     }
@@ -328,16 +328,16 @@ async fn recover_here(
         return Ok(());
     }
     println!(
-        "node {} is the only member now, with everything up to entry {}; the members were {:?}",
+        "node {} is now the only member, with everything up to entry {}; the members were {:?}",
         recovered.node, recovered.last_index, recovered.members
     );
     println!(
-        "invoices and payouts, if there are any, pause as after a restore: `engine status` will say what to do"
+        "invoices and payouts, if any, are paused as after a restore: see `engine status` for the next steps"
     );
     let mut others = recovered.members.iter();
     if others.any(|member| *member != recovered.node) {
         println!(
-            "the others may come back with empty data folders: start them, and say `engine cluster add` here"
+            "the other nodes can rejoin with empty data directories: start them, then run `engine cluster add` against this node"
         );
     }
     Ok(())

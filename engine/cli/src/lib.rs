@@ -1,5 +1,5 @@
-//! Shared code of all `engine` commands: the connection to a node, errors and exit codes, files, and commands derived from
-//! operations. Also the commands for the cluster itself. It serves the binary, and is not a stable interface.
+//! Code shared by all `engine` commands: node connections, errors and exit codes, files, and commands derived from
+//! operations. Also contains the cluster administration commands. Internal to the binary; not a stable interface.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 pub mod backup;
@@ -25,34 +25,34 @@ use std::{
 
 /// Exit code when no node could be reached.
 const UNREACHABLE: u8 = 3;
-/// Exit code when a command may or may not have been carried out.
+/// Exit code when the outcome of a command is unknown.
 const UNKNOWN: u8 = 4;
 
-/// How log lines look.
+/// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// For people
+    /// Human-readable text
     Text,
-    /// One JSON object a line
+    /// One JSON object per line
     Json,
 }
 
-/// Where a node listens for clients when nothing else is said.
+/// The default client address of a node.
 const ENDPOINT: &str = "127.0.0.1:7480";
-/// How long a command goes on trying when nothing else is said.
+/// The default time for which a command retries.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The variable of the environment that holds an API key.
+/// The environment variable that holds an API key.
 const API_KEY_VARIABLE: &str = "HOLDFAST_API_KEY";
-/// Largest file with a key or certificates that is read.
+/// Maximum size of a key or certificate file.
 const MAX_CREDENTIAL_BYTES: u64 = 1 << 20;
 
 /// Connection and output options. They may precede or follow the command.
 #[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Talking to nodes")]
+#[command(next_help_heading = "Connection options")]
 pub struct Connection {
-    /// A node's client address; give several to go on when one is down [default: HOLDFAST_ENDPOINT of the
-    /// environment, with commas between several; else 127.0.0.1:7480]
+    /// A node's client address; specify several for failover
+    /// [default: the environment variable HOLDFAST_ENDPOINT, comma-separated; otherwise 127.0.0.1:7480]
     #[arg(
         long = "endpoint",
         value_name = "HOST:PORT",
@@ -60,34 +60,34 @@ pub struct Connection {
         global = true
     )]
     endpoints: Vec<String>,
-    /// How long to go on trying, such as 5s [default: 15s]
+    /// Time to keep retrying, such as 5s [default: 15s]
     #[arg(long, value_name = "DURATION", global = true,
           value_parser = holdfast_api::units::parse_duration)]
     pub timeout: Option<Duration>,
-    /// A file that holds the API key to show to nodes; without it, HOLDFAST_API_KEY of the environment is taken
+    /// File containing the API key to send to nodes [default: the key in the environment variable HOLDFAST_API_KEY]
     #[arg(long, value_name = "FILE", global = true)]
     api_key_file: Option<PathBuf>,
-    /// A PEM file with the certificates by which nodes at https:// are known: their own, or that of who signed them
-    /// [default: HOLDFAST_CA_FILE of the environment]
+    /// PEM file with the certificates used to verify https:// nodes: their own, or their issuer's
+    /// [default: the environment variable HOLDFAST_CA_FILE]
     #[arg(long, value_name = "FILE", global = true)]
     ca_file: Option<PathBuf>,
-    /// Answer in JSON
+    /// Print the output as JSON
     #[arg(long, global = true)]
     pub json: bool,
 }
 
 impl Connection {
-    /// Whether anything was said.
+    /// Whether any option was given.
     pub fn is_given(&self) -> bool {
         self.is_for_nodes() || self.json
     }
 
-    /// Whether anything was said that only matters when a node is asked.
+    /// Whether an option was given that only applies when a node is contacted.
     pub fn is_for_nodes(&self) -> bool {
         self.names_nodes() || self.timeout.is_some()
     }
 
-    /// Whether it was said which nodes are asked, or how they are to be known.
+    /// Whether endpoints, an API key file or a CA file were given.
     pub fn names_nodes(&self) -> bool {
         let has_file = self.api_key_file.is_some() || self.ca_file.is_some();
         !self.endpoints.is_empty() || has_file
@@ -97,7 +97,8 @@ impl Connection {
         self.client_for(host, None).await
     }
 
-    /// Like [`Self::client`], for requests that must soon go to another node if one hangs. --timeout does not change that.
+    /// Like [`Self::client`], for requests that must fail over quickly if a node hangs. --timeout does not raise the
+    /// per-attempt limit.
     pub async fn client_within(&self, host: &Host, attempt: Duration) -> Result<Client, Failure> {
         let mut config = self.client_config(host, None).await?;
         config.attempt_timeout = config.attempt_timeout.min(attempt);
@@ -132,10 +133,10 @@ impl Connection {
         }
         let secure = endpoints.iter().find(|one| one.starts_with("https://"));
         if let (Some(endpoint), None) = (secure, &ca_file) {
-            // To try again would not help.
+            // Retrying would not help.
             return Err(Failure::Client(ClientError::Unreachable {
                 endpoint: endpoint.clone(),
-                detail: "say with --ca-file by whose certificates the node is known: its own, or that of who signed it".to_owned(),
+                detail: "pass --ca-file with the node's certificate or its issuer's".to_owned(),
             }));
         }
         let timeout = self.timeout.unwrap_or(TIMEOUT);
@@ -157,7 +158,7 @@ impl Connection {
         Ok(config)
     }
 
-    /// Never an argument of the command line, which every user of the machine can read.
+    /// Reads the API key. It is never a command-line argument, because every local user can read those.
     async fn api_key(&self, host: &Host) -> Result<Option<ApiKey>, Failure> {
         let (whence, text) = match &self.api_key_file {
             Some(file) => {
@@ -170,7 +171,7 @@ impl Connection {
                 None => return Ok(None),
             },
         };
-        // A file may have all that `engine keys` has printed.
+        // The file may contain the whole output of `engine keys`.
         let mut words =
             text.split(|letter: char| letter.is_whitespace() || "\"\u{feff}".contains(letter));
         let key = words.find(|word| word.starts_with(ApiKey::PREFIX));
@@ -185,7 +186,7 @@ pub async fn read_credential(host: &Host, file: &Path) -> Result<Vec<u8>, Failur
     read.map_err(Failure::Credential)
 }
 
-/// Reads a file of at most so many bytes. The error says which file it is.
+/// Reads a file of at most `most` bytes. The error names the file.
 pub async fn contents(host: &Host, file: &Path, most: u64) -> Result<Vec<u8>, String> {
     let fault = |error: io::Error| format!("{}: {error}", file.display());
     let path = without_parents(file).map_err(fault)?;
@@ -193,18 +194,18 @@ pub async fn contents(host: &Host, file: &Path, most: u64) -> Result<Vec<u8>, St
     host.blocking(read).await.map_err(fault)
 }
 
-/// Why a command of the command line ended badly.
+/// The reason a command failed.
 #[derive(Debug)]
 pub enum Failure {
-    /// A call to a node did.
+    /// A request to a node failed.
     Client(ClientError),
-    /// The command failed, or did only a part of its work.
+    /// The command failed, or completed only partially.
     Incomplete(String),
     /// The request is invalid.
     Invalid(String),
     /// The API key or the certificates cannot be used.
     Credential(String),
-    /// Standard input or output did.
+    /// Standard input or output failed.
     Io(io::Error),
 }
 
@@ -220,18 +221,18 @@ impl From<io::Error> for Failure {
     }
 }
 
-/// Says that a call is still being tried, and what may help.
+/// Reports that a request is still being retried, with a hint.
 fn tell_delay(error: &ClientError) {
     let hint = match error {
-        // TLS answers a plain request with what is no HTTP.
+        // A TLS server's response to a plaintext request is not valid HTTP.
         error if error.to_string().contains("invalid HTTP version") => {
-            " Does the node speak TLS? Then write https:// before its address"
+            " If the node uses TLS, prefix its address with https://"
         }
         error if error.to_string().contains("InvalidContentType") => {
-            " Does the node speak plain HTTP? Then leave https:// out"
+            " If the node uses plain HTTP, omit https://"
         }
         error if error.to_string().contains("certificate") => {
-            " --ca-file must have the node's certificate or its issuer's, and the endpoint must be a name in it"
+            " --ca-file must contain the node's certificate or its issuer's, and the endpoint must match a name in the certificate"
         }
         ClientError::Unreachable { .. } => " Is `engine serve` running there?",
         _ => "",
@@ -239,11 +240,11 @@ fn tell_delay(error: &ClientError) {
     eprintln!("still trying: {error}.{hint}");
 }
 
-/// Tells a failure on standard error, and the exit code that goes with it.
+/// Prints a failure to standard error and returns the matching exit code.
 pub fn finish(result: Result<(), Failure>) -> ExitCode {
     let (message, code) = match result {
         Ok(()) => return ExitCode::SUCCESS,
-        // Whoever read the output has seen enough.
+        // The reader closed the pipe because it needs no more output.
         Err(Failure::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
             return ExitCode::SUCCESS;
         }
@@ -258,7 +259,7 @@ pub fn finish(result: Result<(), Failure>) -> ExitCode {
             };
             let hint = match error.refusal() {
                 Some(ProblemKind::Unauthenticated) => {
-                    " (--api-key-file or HOLDFAST_API_KEY say which key is sent)"
+                    " (set the key with --api-key-file or HOLDFAST_API_KEY)"
                 }
                 _ => "",
             };
@@ -278,7 +279,7 @@ pub fn print_json(value: &impl serde::Serialize) -> io::Result<()> {
     out.flush()
 }
 
-/// Bytes for people: text as it is, everything else escaped.
+/// Formats bytes for display: printable text as is, anything else escaped.
 pub fn readable(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.chars().any(char::is_control) => text.to_owned(),

@@ -17,16 +17,16 @@ use std::{
     process::ExitCode,
 };
 
-/// Largest file that a command reads.
+/// Maximum size of a file that a command reads.
 const MAX_FILE_BYTES: u64 = 64 << 20;
-/// The members of a request that choose a page. The command goes through all pages.
+/// The pagination fields of a request. They get no flags, because the command fetches all pages.
 const PAGING: [&str; 2] = ["cursor", "limit"];
 
-/// A command that was given.
+/// A parsed command.
 pub struct Given {
     operation: Offered,
     members: Map<String, Value>,
-    /// The members whose values are still the names of files.
+    /// The request fields whose values are still file names.
     files: Vec<String>,
 }
 
@@ -76,7 +76,7 @@ pub fn with_operations(mut command: Command, services: &[&'static Service]) -> C
     command.mut_subcommands(with_synonyms)
 }
 
-/// Lets `show` stand for `get` in a group that has only one of them, and the other way round.
+/// Makes `show` an alias of `get`, or vice versa, in a group that has only one of them.
 fn with_synonyms(group: Command) -> Command {
     let has = |verb| group.find_subcommand(verb).is_some();
     let (known, synonym) = match (has("get"), has("show")) {
@@ -90,10 +90,10 @@ fn with_synonyms(group: Command) -> Command {
     })
 }
 
-/// Finds the derived command in what was given, if it is one.
+/// Returns the derived command that the parsed arguments select, if any.
 ///
 /// # Errors
-/// A message when the request is not as expected.
+/// Returns a message if the request is invalid.
 pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Result<Given, String>> {
     let (group, matches) = matches.subcommand()?;
     let (name, matches) = matches.subcommand()?;
@@ -125,7 +125,7 @@ pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Resu
     }))
 }
 
-/// Returns the flags of a service's command, for a command that is written by hand and takes the same request.
+/// Returns the flags of a service's command, for a hand-written command that takes the same request.
 pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
     let operation = offered(service).find(|one| one.verb.name == verb);
     let all = operation
@@ -137,22 +137,22 @@ pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<
         .collect()
 }
 
-/// A flag that is derived from a member of a request.
+/// A flag derived from a request field.
 pub struct Flag(Argument);
 
 impl Flag {
-    /// Describes it to the parser of the command line.
+    /// Returns the flag's definition for the command-line parser.
     pub fn described(self) -> Arg {
         self.0.described(&[])
     }
 
-    /// Reads the member, if it was given.
+    /// Returns the field's name and value, if the flag was given.
     pub fn member(self, matches: &ArgMatches) -> Result<Option<(String, Value)>, String> {
         Ok(self.0.value(matches)?.map(|value| (self.0.member, value)))
     }
 }
 
-/// Reads standard input for a member that is given by place as `-`, such as a value or a list of events.
+/// Reads standard input for a positional argument given as `-`, such as a value or a list of events.
 fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(), String> {
     let placed = operation
         .verb
@@ -179,8 +179,8 @@ fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(
                 one_by_one(documents, member).into()
             }
             (_, Ok(text)) => text.into(),
-            (Value::Array(_), Err(_)) => return Err("standard input is not UTF-8".to_owned()),
-            // Requests that take any bytes have this member.
+            (Value::Array(_), Err(_)) => return Err("standard input is not valid UTF-8".to_owned()),
+            // Requests that accept arbitrary bytes have this field.
             (_, Err(error)) => {
                 members.insert("is_base64".to_owned(), true.into());
                 BASE64.encode(error.as_bytes()).into()
@@ -191,7 +191,7 @@ fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(
     Ok(())
 }
 
-/// The items of a list that people give one by one, in a JSON array, or in an object as requests have it.
+/// Flattens list items given individually, as a JSON array, or wrapped in a request object.
 fn one_by_one(given: Vec<Value>, member: &str) -> Vec<Value> {
     let items = given.into_iter().flat_map(|one| match one {
         Value::Array(items) => items,
@@ -205,10 +205,10 @@ fn one_by_one(given: Vec<Value>, member: &str) -> Vec<Value> {
     items.collect()
 }
 
-/// An argument of a command: a member of the request.
+/// A command argument, corresponding to a request field.
 struct Argument {
     member: String,
-    /// Its flag; `None` when it is given by place.
+    /// The flag name, or `None` for a positional argument.
     flag: Option<String>,
     schema: Value,
     is_required: bool,
@@ -236,7 +236,7 @@ impl Offered {
                 }
             })
             .collect();
-        // By place first those of the path, then the others as they are declared.
+        // Positional arguments come first: path parameters, then the others in declaration order.
         let place = |argument: &Argument| {
             let in_path = match self.path.names(&argument.member) {
                 true => self.path.template.find(&argument.member),
@@ -262,7 +262,7 @@ impl Offered {
 }
 
 impl Argument {
-    /// The schema's part that says what one value is, and whether there may be several.
+    /// Returns the schema of a single value, and whether the argument is repeatable.
     fn item(&self) -> (&Value, bool) {
         match self.schema.get("items") {
             Some(items) => (items, true),
@@ -270,7 +270,7 @@ impl Argument {
         }
     }
 
-    /// `scopes` are those that a key can be given.
+    /// Returns the argument's definition for the parser. `scopes` lists the scopes that a key can be granted.
     fn described(self, scopes: &[Scope]) -> Arg {
         let about = self.schema["description"].as_str().unwrap_or_default();
         let (item, is_repeated) = self.item();
@@ -349,7 +349,7 @@ impl Argument {
         values.map(|value| value.clone().into()).collect()
     }
 
-    /// Makes one object of several.
+    /// Merges several objects into one.
     fn joined(&self, objects: Vec<Value>) -> Result<Value, String> {
         let mut all = Map::new();
         let members = objects.into_iter().filter_map(|one| match one {
@@ -366,14 +366,14 @@ impl Argument {
     }
 }
 
-/// The schema of a value that may be left out: the one beside null.
+/// Returns the non-null alternative of an optional value's schema.
 fn present(schema: &Value) -> &Value {
     let mut several = schema["anyOf"].as_array().into_iter().flatten();
     let one = several.find(|one| one["type"] != "null");
     one.unwrap_or(schema)
 }
 
-/// The type of a value, null aside.
+/// Returns the type of a value, ignoring null.
 fn kind(schema: &Value) -> &str {
     match &schema["type"] {
         Value::String(one) => one,
@@ -386,25 +386,25 @@ fn kind(schema: &Value) -> &str {
     }
 }
 
-/// Returns true for an object whose members have any names.
+/// Returns whether the schema describes an object with arbitrary keys.
 fn is_map(schema: &Value) -> bool {
     kind(schema) == "object" && schema["additionalProperties"].is_object()
 }
 
-/// Reads a member of an object, `NAME=VALUE`, or a whole object.
+/// Parses one object entry as `NAME=VALUE`, or a whole JSON object.
 fn pair(text: &str) -> Result<Value, String> {
     if text.starts_with('{') {
         return document(text);
     }
-    let (name, value) = text.split_once('=').ok_or("write it as NAME=VALUE")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok(json!({name: value}))
 }
 
-/// The member that names a user in an evaluation: always a text, also if it is all digits.
+/// The field that identifies a user in an evaluation. Always a string, even if it is all digits.
 const TARGETING_KEY: &str = "targetingKey";
 
-/// Reads a member of an object whose values may have any type. A value that is no JSON is a text, and so is a number that is not
-/// written as numbers are, such as the version 1.10.
+/// Parses an entry of an object whose values may have any type. Invalid JSON is treated as a string, as is a number in
+/// non-canonical form, such as the version 1.10.
 fn any_pair(text: &str) -> Result<Value, String> {
     let mut read = pair(text)?;
     if text.starts_with('{') {
@@ -426,7 +426,7 @@ fn any_pair(text: &str) -> Result<Value, String> {
     Ok(read)
 }
 
-/// The values that a text may have, if the schema lists them.
+/// Returns the allowed values of a string, if the schema enumerates them.
 fn choices(schema: &Value) -> Vec<String> {
     let plain = schema["enum"].as_array().into_iter().flatten();
     let described = schema["oneOf"].as_array().into_iter().flatten();
@@ -437,7 +437,7 @@ fn choices(schema: &Value) -> Vec<String> {
     all.filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// Reads a time of the command line: as RFC 3339 writes it, or a date, or a date and a time in UTC.
+/// Parses a time argument: an RFC 3339 timestamp, a date, or a date and time in UTC.
 pub fn time(text: &str) -> Result<String, String> {
     let (date, clock) = text.split_at_checked(10).unwrap_or((text, ""));
     let clock = clock.trim_start_matches(['T', 't', ' ']);
@@ -450,7 +450,7 @@ pub fn time(text: &str) -> Result<String, String> {
     ];
     let full = full.into_iter().find(|text| parse_rfc3339(text).is_some());
     full.ok_or_else(|| {
-        "write a time between 1970 and 2554, such as 2027-01-31 or 2027-01-31T12:00:00Z".to_owned()
+        "expected a time between 1970 and 2554, such as 2027-01-31 or 2027-01-31T12:00:00Z".to_owned()
     })
 }
 
@@ -463,10 +463,10 @@ fn document(text: &str) -> Result<Value, String> {
     if text == "-" {
         return Ok("-".into());
     }
-    serde_json::from_str(text).map_err(|error| format!("not JSON: {error}"))
+    serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))
 }
 
-/// Asks a node, and prints its reply.
+/// Sends the request to a node and prints the response.
 pub async fn run(host: Host, given: Given, connection: Connection) -> ExitCode {
     finish(given.run(&host, &connection).await)
 }
@@ -478,9 +478,9 @@ impl Given {
             let read = contents(host, name.as_ref(), MAX_FILE_BYTES).await;
             let read = read.and_then(|bytes| match bytes.is_empty() {
                 true => Err(format!(
-                    "{name} is empty, or a pipe; `-` reads standard input"
+                    "{name} is empty or is a pipe; use `-` to read standard input"
                 )),
-                false => String::from_utf8(bytes).map_err(|_| format!("{name}: is not UTF-8")),
+                false => String::from_utf8(bytes).map_err(|_| format!("{name}: not valid UTF-8")),
             });
             let text = read.map_err(Failure::Invalid)?;
             self.members.insert(member, text.into());
@@ -501,7 +501,7 @@ impl Given {
                 _ if connection.json => print_json(&reply),
                 _ => print(&(types.show)(&reply)),
             };
-            // The verdict counts even if nobody reads the output.
+            // Report a failed result even if the output could not be written.
             if let Some(fault) = (types.fault)(&reply) {
                 return Err(Failure::Incomplete(fault));
             }
@@ -513,7 +513,7 @@ impl Given {
         }
     }
 
-    /// Names flags in a refusal where it names members of the request.
+    /// Replaces request field names with flag names in an error response.
     fn worded(&self, error: ClientError) -> ClientError {
         let ClientError::Refused(mut problem) = error else {
             return error;
@@ -527,7 +527,7 @@ impl Given {
         ClientError::Refused(problem)
     }
 
-    /// The JSON that a command without a reply prints, such as `{"revoked": "…"}`.
+    /// Returns the JSON printed by a command with an empty response, such as `{"revoked": "…"}`.
     fn done(&self) -> Value {
         let Offered { path, types, .. } = self.operation;
         let done = (types.show)(&Value::Null);

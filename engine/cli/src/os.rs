@@ -1,4 +1,4 @@
-//! The one place that knows it runs on an operating system: runtime, logs, signals.
+//! The only module with direct access to the operating system: runtime, logging and signals.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 pub mod child;
@@ -25,10 +25,10 @@ use tokio::{
 };
 use tracing_subscriber::{EnvFilter, fmt::writer::BoxMakeWriter};
 
-/// The stack of a thread, which deeply nested SQL needs. Only the pages that are used take memory.
+/// Thread stack size, large enough for deeply nested SQL. Only touched pages use memory.
 const STACK_BYTES: usize = 32 << 20;
 
-/// Runs `program` on a fresh runtime, with a host whose relative paths begin at the working directory.
+/// Runs `program` on a new runtime, with a host that resolves relative paths against the working directory.
 pub fn run<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
     run_on(tokio_host::host, program)
 }
@@ -49,19 +49,19 @@ fn run_on<F: Future<Output = ExitCode>>(
     {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("error: the runtime does not start: {error}");
+            eprintln!("error: cannot start the runtime: {error}");
             return ExitCode::FAILURE;
         }
     };
     let host = host(PathBuf::from("."), runtime.handle().clone());
     let code = runtime.block_on(program(host));
-    // Detached tasks have nothing left to say; blocking jobs under way are waited for in vain.
+    // Detached tasks have no further output, so do not wait for blocking jobs in flight.
     runtime.shutdown_background();
     code
 }
 
-/// The path without any `..`, which a host's disk does not take: it keeps its files under a root. What operators write
-/// has none, and means what the operating system makes of it: the folder above the one that a link leads to.
+/// Resolves every `..` in a path. A host's disk rejects `..` because it confines files to a root. User-supplied paths
+/// have no such root and follow the operating system's rules: `..` after a symlink is the parent of the link's target.
 pub fn without_parents(path: &Path) -> io::Result<PathBuf> {
     if !path.components().any(|part| part == Component::ParentDir) {
         return Ok(path.to_owned());
@@ -79,7 +79,7 @@ pub fn without_parents(path: &Path) -> io::Result<PathBuf> {
     Ok(resolved)
 }
 
-/// Returns the file of trusted certificates: the one that was named, or else the one that OpenSSL's variable names.
+/// Returns the trusted certificates file: `named` if given, otherwise the file in OpenSSL's `SSL_CERT_FILE` variable.
 pub fn roots_file(named: Option<&Path>) -> io::Result<Option<PathBuf>> {
     let of_environment = environment("SSL_CERT_FILE").map(PathBuf::from);
     named
@@ -96,23 +96,23 @@ pub fn working_directory() -> io::Result<PathBuf> {
 /// Makes a path absolute and removes `.` and `..`.
 pub fn absolute(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(without_parents(path)?)?;
-    // A `/` at its end is none of its parts.
+    // Collecting the components drops a trailing `/`.
     Ok(path.components().collect())
 }
 
-/// A folder that is removed when it is dropped, or with [`tempfile::TempDir::close`] and a word about it.
+/// Creates a temporary directory that is removed on drop. Use [`tempfile::TempDir::close`] to observe removal errors.
 pub fn scratch_folder() -> io::Result<tempfile::TempDir> {
     tempfile::Builder::new().prefix("holdfast-").tempdir()
 }
 
-/// Where a command writes what it was asked for.
+/// The destination of a command's output.
 pub struct Output {
     writer: BufWriter<Box<dyn Write + Send>>,
     is_coloured: bool,
 }
 
 impl Output {
-    /// A file, which is created or written anew; without one, standard output.
+    /// Creates or truncates `file`, or uses standard output if it is `None`.
     pub fn open(file: Option<&Path>) -> io::Result<Output> {
         let wrap = |writer: Box<dyn Write + Send>, is_coloured| Output {
             writer: BufWriter::new(writer),
@@ -130,28 +130,28 @@ impl Output {
         Ok(wrap(Box::new(created.map_err(named)?), false))
     }
 
-    /// Whether it goes to somebody's terminal, who likes colours.
+    /// Whether the output is a terminal with colours enabled.
     pub fn is_coloured(&self) -> bool {
         self.is_coloured
     }
 
-    /// Writes.
+    /// Writes all of `bytes`.
     pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.writer.write_all(bytes)
     }
 
-    /// Writes what still waits to be written.
+    /// Flushes buffered output.
     pub fn finish(&mut self) -> io::Result<()> {
         self.writer.flush()
     }
 }
 
-/// Whether a file or folder exists.
+/// Whether a file or directory exists.
 pub fn exists(path: &Path) -> bool {
     path.exists()
 }
 
-/// Reads a text file; errors name it.
+/// Reads a text file. Errors include the path.
 pub fn read_text(path: &Path) -> io::Result<String> {
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
@@ -164,16 +164,16 @@ pub fn save_input(path: &Path) -> io::Result<()> {
     io::copy(&mut io::stdin().lock(), &mut file).map(drop)
 }
 
-/// Where a command puts a file that it was asked for.
+/// The kind of destination for a command's output file.
 pub enum Place {
-    /// A regular file, which may not be there yet.
+    /// A regular file, which may not exist yet.
     File(PathBuf),
-    /// A device or a pipe, which is written into.
+    /// A device or a pipe, written to directly.
     Stream,
 }
 
 impl Place {
-    /// Finds out what `path` is. Adds `name` if it is a folder; follows a link.
+    /// Classifies `path`, following symlinks. Appends `name` if it is a directory.
     pub fn find(path: &mut PathBuf, name: &str) -> io::Result<Place> {
         if path.is_dir() {
             path.push(name);
@@ -186,14 +186,14 @@ impl Place {
     }
 }
 
-/// Copies a file into a device or a pipe; without one, to standard output.
+/// Copies a file to a device or a pipe, or to standard output if `stream` is `None`.
 pub fn copy_file(path: &Path, stream: Option<&Path>) -> io::Result<()> {
     let mut output = Output::open(stream)?;
     io::copy(&mut std::fs::File::open(path)?, &mut output.writer)?;
     output.finish()
 }
 
-/// Makes a file that only its owner may read, on the platter when this returns. `AlreadyExists` when there is one.
+/// Creates and fsyncs a file that only its owner can read. Fails with `AlreadyExists` if the file exists.
 pub fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     let mut options = std::fs::OpenOptions::new();
     let made = options.write(true).create_new(true).mode(0o600).open(path);
@@ -204,20 +204,20 @@ pub fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     written.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
 }
 
-/// A variable of the environment, unless it is empty; what is not UTF-8 in it is replaced.
+/// Returns an environment variable unless it is empty. Invalid UTF-8 is replaced.
 pub fn environment(name: &str) -> Option<String> {
     let value = std::env::var_os(name)?.to_string_lossy().into_owned();
     (!value.is_empty()).then_some(value)
 }
 
-/// All variables of the environment, sorted by name; what is not UTF-8 in them is replaced.
+/// Returns all environment variables, sorted by name. Invalid UTF-8 is replaced.
 pub fn variables() -> Vec<(String, String)> {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
     let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
     variables.collect::<BTreeMap<_, _>>().into_iter().collect()
 }
 
-/// A filter for [`start_logs`] as it was given, or what is wrong with it.
+/// Validates a filter for [`start_logs`] and returns it unchanged.
 pub fn parse_log_filter(text: &str) -> Result<String, String> {
     match EnvFilter::try_new(text) {
         Ok(_) => Ok(text.to_owned()),
@@ -225,20 +225,20 @@ pub fn parse_log_filter(text: &str) -> Result<String, String> {
     }
 }
 
-/// Writes logs to standard error: what `filter` lets through, as text or as one JSON object a line.
+/// Starts logging the events that match `filter` to standard error, as text or as one JSON object per line.
 pub fn start_logs(filter: &str, format: LogFormat) {
     start_logs_to(filter, format, &LogOutput::Stderr).expect("no file is opened");
 }
 
-/// The place that logs go to.
+/// A log destination.
 pub enum LogOutput {
     Stderr,
     Stdout,
-    /// The end of this file.
+    /// A file, opened for appending.
     File(PathBuf),
 }
 
-/// Like [`start_logs`], to any place.
+/// Like [`start_logs`], with a configurable destination.
 pub fn start_logs_to(filter: &str, format: LogFormat, output: &LogOutput) -> io::Result<()> {
     let (writer, is_terminal) = match output {
         LogOutput::Stderr => (BoxMakeWriter::new(io::stderr), io::stderr().is_terminal()),
@@ -254,7 +254,7 @@ pub fn start_logs_to(filter: &str, format: LogFormat, output: &LogOutput) -> io:
     let filter = EnvFilter::try_new(filter).expect("the command line was checked");
     let logs = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        // Reporting that standard error cannot be written, on standard error, would end the process.
+        // Reporting a write failure of standard error to standard error would terminate the process.
         .log_internal_errors(false)
         .with_ansi(is_terminal)
         .with_writer(writer);
@@ -265,7 +265,7 @@ pub fn start_logs_to(filter: &str, format: LogFormat, output: &LogOutput) -> io:
     Ok(())
 }
 
-/// Catches SIGTERM and SIGINT from this call on; completes at the first, with its name.
+/// Installs handlers for SIGTERM and SIGINT immediately. The future resolves to the name of the first signal received.
 pub fn stop_signal() -> impl Future<Output = &'static str> {
     let listen = |kind| signal(kind).expect("the process may handle its signals");
     let mut terminate = listen(SignalKind::terminate());

@@ -1,9 +1,9 @@
-//! Progress lines of long commands.
+//! Progress output for long-running commands.
 
 use holdfast_host::{Host, Moment};
 use std::{fmt::Display, time::Duration};
 
-/// Prints progress on standard error, at most once in an interval.
+/// A progress reporter that prints to standard error at most once per interval.
 pub struct Progress {
     host: Host,
     interval: Duration,
@@ -11,7 +11,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Begins the first interval.
+    /// Creates a reporter and starts the first interval.
     pub fn every(host: &Host, interval: Duration) -> Progress {
         Progress {
             host: host.clone(),
@@ -20,7 +20,7 @@ impl Progress {
         }
     }
 
-    /// Prints `done` and "so far" if the interval is over.
+    /// Prints `done` followed by "so far" if the interval has elapsed.
     pub fn tell(&mut self, done: impl Display) {
         let now = self.host.now();
         if now.since(self.told_at) >= self.interval {

@@ -19,43 +19,43 @@ use holdfast_host::{Host, tokio_host::make_files_private};
 use rand_chacha::rand_core::RngCore;
 use std::{path::PathBuf, process::ExitCode};
 
-/// Make the data folder of a new cluster from a backup
+/// Create the data directory of a new cluster from a backup
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The new cluster has one member. Start it, then start the others with empty folders, and say `engine cluster add` for each.
-Restore only once: two restored folders are two clusters. The whole backup is checked before anything is written.")]
+#[command(after_help = "The new cluster has one member. Start it, then start the others with empty directories and run `engine cluster add` for each.
+Restore only once: two restored directories are two clusters. The whole backup is verified before anything is written.")]
 pub struct Restore {
-    /// The file that `engine backup` has saved, or `etcdctl snapshot save` from a Holdfast node
+    /// A file saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node
     file: PathBuf,
-    /// The folder to fill; it must be missing or empty
+    /// The target directory; it must be empty or not exist
     #[arg(long, value_name = "DIR", required_unless_present = "check")]
     data: Option<PathBuf>,
-    /// The node's number in the new cluster
+    /// The node's ID in the new cluster
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     id: u64,
-    /// For `engine etcd`: the node's peer URL, such as http://10.0.0.1:2380. Its number follows from that, as members that join expect
+    /// For `engine etcd`: the node's peer URL, such as http://10.0.0.1:2380. The node ID is derived from it, as joining
+    /// members expect
     #[arg(long, value_name = "URL", conflicts_with_all = ["id", "check"], value_parser = parse_peer_url)]
     peer_url: Option<(u64, String)>,
     /// The new cluster's name [default: that of the cluster in the backup]
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     cluster_name: Option<String>,
-    /// Add so much to the revision of the keys, and forget their history. Clients that have seen later revisions than the
-    /// backup's then read again, instead of waiting for changes in vain
+    /// Increase the key revision by this amount and compact the history. Clients that have seen revisions newer than
+    /// the backup then read again instead of waiting for changes indefinitely
     #[arg(long, value_name = "NUMBER", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 48))]
     skip_revisions: u64,
-    /// Only check the backup, and say what it has
+    /// Only verify the backup and show its contents
     #[arg(long, conflicts_with_all = ["data", "cluster_name"])]
     check: bool,
 }
 
-/// A peer URL, and the number of the member that has it.
+/// Parses a peer URL and returns it with the member ID derived from it.
 fn parse_peer_url(url: &str) -> Result<(u64, String), &'static str> {
     let address =
-        holdfast_kv::peer_address(url).ok_or("write http://HOST:PORT or https://HOST:PORT")?;
+        holdfast_kv::peer_address(url).ok_or("expected http://HOST:PORT or https://HOST:PORT")?;
     Ok((holdfast_kv::member_id(&address), url.to_owned()))
 }
 
-/// Restores a backup, or checks it.
+/// Restores or verifies a backup.
 pub async fn run(
     host: Host,
     restore: Restore,
@@ -77,9 +77,9 @@ impl Restore {
             return Err(Failure::Invalid(
                 match exists(&self.file) || self.file.as_os_str() == "-" {
                     true => format!(
-                        "{name}: a backup is read twice, so it must be a file, not a pipe or a folder"
+                        "{name}: a backup is read twice, so it must be a regular file, not a pipe or a directory"
                     ),
-                    false => format!("{name}: there is no such file"),
+                    false => format!("{name}: no such file"),
                 },
             ));
         };
@@ -91,7 +91,7 @@ impl Restore {
         });
         let head = done.await.map_err(|error| {
             Failure::Incomplete(match error {
-                BackupError::Write { .. } => format!("{error}. Mend that, and restore again"),
+                BackupError::Write { .. } => format!("{error}. Fix the problem and restore again"),
                 BackupError::NotEmpty(_) => format!("{error}. Nothing was changed"),
                 _ if self.check => format!("{name}: {error}"),
                 _ => format!("{name}: {error}. Nothing was changed"),
@@ -99,7 +99,7 @@ impl Restore {
         })?;
         if let Some(folder) = &self.data {
             keep_private(folder);
-            // Only root can, and others mean to run the node themselves.
+            // Only root can change ownership; any other user is assumed to run the node.
             let _ = give_to_owner(folder, folder);
         }
         warn_of_gaps(&head);
@@ -129,7 +129,7 @@ impl Restore {
 
     fn tell(&self, head: &Head) {
         let Some(folder) = &self.data else {
-            return println!("the backup is whole: {}", describe(head));
+            return println!("the backup is intact: {}", describe(head));
         };
         let name = self.cluster_name.as_ref().unwrap_or(&head.cluster);
         let (data, cluster) = (quoted(&folder.to_string_lossy()), quoted(name));
@@ -154,17 +154,18 @@ impl Restore {
         }
         println!("restored {}", describe(head));
         println!(
-            "stop what is left of the old cluster, then start this as a cluster of one:\n  {command}"
+            "stop any remaining members of the old cluster, then start this node as a single-member cluster:\n  {command}"
         );
         if head.has_auth {
             println!(
-                "the old cluster asked for API keys: add its [auth] with --config, or this one is open to everybody who reaches it"
+                "the old cluster required API keys: add its [auth] section with --config, or the new cluster will \
+                 accept unauthenticated requests"
             );
         }
     }
 }
 
-/// A word as a shell reads it.
+/// Quotes a word for the shell.
 fn quoted(word: &str) -> String {
     match word
         .chars()

@@ -10,24 +10,24 @@ use std::{
     process::ExitCode,
 };
 
-/// Show what nodes say of themselves.
+/// Show node status.
 #[derive(Debug, Args)]
 pub struct Status {
-    /// Include hashes over the keys and the tables: nodes that applied the same entries have the same
+    /// Include digests of the keys and the tables; they match on nodes that have applied the same entries
     #[arg(long)]
     digest: bool,
-    /// First wait until each of these nodes is ready, for up to --timeout; fails if one is not
+    /// First wait up to --timeout for each node to become ready; fail if one does not
     #[arg(long)]
     ready: bool,
     /// Fail if a node has an alarm
     #[arg(long)]
     healthy: bool,
-    /// List all background tasks with their last results, not only those that keep failing
+    /// List all background tasks with their last results, not only those that fail repeatedly
     #[arg(long)]
     tasks: bool,
 }
 
-/// Asks every endpoint once; fails when one does not answer.
+/// Queries every endpoint once. Fails if one does not respond.
 pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode {
     let client = match connection.client(&host).await {
         Ok(client) => client,
@@ -104,7 +104,7 @@ impl Status {
             .into_iter()
             .map(|(_, answer)| answer.map(|node| node.status))
             .collect::<Result<_, _>>()?;
-        // A cluster that has always had one member has no mark.
+        // A cluster that has always had one member has no data ID.
         let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
         let known = || {
             all.iter()
@@ -114,8 +114,8 @@ impl Status {
             known().any(|other| other.cluster_id == one.cluster_id && other.data_id != one.data_id)
         };
         if known().any(is_split) {
-            let why = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a restore, \
-                       stop the members of the old one";
+            let why = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a \
+             restore, stop the members of the old cluster";
             if self.ready || self.healthy {
                 return Err(Failure::Incomplete(why.to_owned()));
             }
@@ -168,7 +168,7 @@ fn print_table(answers: &Answers) -> io::Result<()> {
                 row[0].clone_from(endpoint);
                 row[2] = match error.refusal() {
                     Some(_) => "refused".to_owned(),
-                    None => "no answer".to_owned(),
+                    None => "no response".to_owned(),
                 };
                 rows.push(row);
                 continue;
@@ -245,7 +245,7 @@ fn leader(known: Option<u64>) -> String {
     known.map_or("-".to_owned(), |leader| leader.to_string())
 }
 
-/// Prints cells in columns as wide as they need to be.
+/// Prints rows as aligned columns.
 fn print_rows<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> io::Result<()> {
     let mut widths = [0; COLUMNS];
     for row in rows {

@@ -10,17 +10,17 @@ use http::Method;
 use serde::de::DeserializeOwned;
 use std::{path::Path, time::Duration};
 
-/// The most bytes of a file that a command reads.
+/// Maximum size of a file that a command reads.
 const MAX_FILE_BYTES: u64 = 512 << 20;
-/// The longest time that a node may take for a file.
+/// Timeout for a node to process a file.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// Returns a failure that names its file.
+/// Returns a failure prefixed with the file name.
 pub fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::Incomplete(format!("{}: {why}", file.display()))
 }
 
-/// Posts a file with those parameters that have a value. Sending it again has no second effect.
+/// Posts a file with the parameters that have a value. The request is idempotent.
 pub async fn upload<T: DeserializeOwned>(
     host: &Host,
     connection: &Connection,
@@ -32,7 +32,7 @@ pub async fn upload<T: DeserializeOwned>(
     post(host, connection, (bytes, None), path, parameters).await
 }
 
-/// The same for bytes, which may have a media type.
+/// Like `upload`, for bytes with an optional media type.
 pub async fn post<T: DeserializeOwned>(
     host: &Host,
     connection: &Connection,

@@ -8,24 +8,24 @@ use http::Method;
 use http_body_util::BodyExt;
 use std::io;
 
-/// The number of times that a backup is begun again after it broke off.
+/// Maximum number of restarts of an interrupted backup.
 const AGAIN: u32 = 3;
 
 /// The options of a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BackupQuery {
-    /// Include the blobs of the node that answers.
+    /// Whether to include the blobs of the node that serves the backup.
     pub blobs: bool,
-    /// A stale backup needs no majority, and may lack acknowledged writes.
+    /// The read consistency. A stale backup needs no quorum, but may lack acknowledged writes.
     pub consistency: Consistency,
 }
 
-/// Takes the bytes of a backup.
+/// A destination for the bytes of a backup.
 pub trait BackupSink {
-    /// Takes the next bytes.
+    /// Writes the next bytes.
     fn write(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Forgets what it has taken, since the backup begins again. Returns false if it cannot.
+    /// Discards the bytes written so far, because the backup restarts. Returns false if that is not possible.
     fn begin_again(&mut self, why: &str) -> io::Result<bool>;
 }
 
@@ -42,7 +42,8 @@ impl BackupSink for Vec<u8> {
 }
 
 impl Client {
-    /// Fetches a backup into `sink`, and checks it on the way. Returns its head and its length. The outer error is the sink's.
+    /// Streams a backup into `sink`, verifying it as it arrives. Returns its header and length. The outer error comes
+    /// from the sink.
     pub async fn backup(
         &self,
         query: BackupQuery,
@@ -58,7 +59,7 @@ impl Client {
         let mut too_old = 0;
         loop {
             let error = match self.open(&call).await {
-                // During an upgrade, another endpoint may run a version that takes backups.
+                // During an upgrade, another endpoint may run a version that supports backups.
                 Err(error)
                     if error.refusal() == Some(ProblemKind::UnknownRoute)
                         && too_old + 1 < self.endpoints().len() =>
@@ -72,7 +73,7 @@ impl Client {
                     Ok(done) => return Ok(Ok(done)),
                     Err(why) => {
                         let error = ClientError::Unreachable {
-                            endpoint: "a node to the end of its backup".to_owned(),
+                            endpoint: "a node for a complete backup".to_owned(),
                             detail: why.clone(),
                         };
                         again += 1;
@@ -103,12 +104,12 @@ impl Client {
                 .timeout(self.config().attempt_timeout, body.frame())
                 .await
             {
-                Err(_) => return Ok(Err("it fell silent".to_owned())),
-                Ok(Some(Err(_))) => return Ok(Err("it broke off; its log may say why".to_owned())),
+                Err(_) => return Ok(Err("the transfer timed out".to_owned())),
+                Ok(Some(Err(_))) => return Ok(Err("the transfer was interrupted; see the node's log".to_owned())),
                 Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
                 Ok(None) => {
                     let whole = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));
-                    return Ok(whole.ok_or_else(|| "it ended too early".to_owned()));
+                    return Ok(whole.ok_or_else(|| "the transfer ended prematurely".to_owned()));
                 }
             };
             decoder.feed(&piece);

@@ -1,4 +1,4 @@
-//! The members of the cluster, asked about and changed from outside.
+//! Client operations that query and change cluster membership.
 
 use super::{Call, Client, ClientError, Effect, decode};
 use crate::wire::cluster::{ClusterReply, MemberRequest};
@@ -8,19 +8,19 @@ const CLUSTER: &str = "/v1/cluster";
 const MEMBERS: &str = "/v1/cluster/members";
 
 impl Client {
-    /// The members, as the node at `endpoint` knows them; one attempt.
+    /// Returns the members as known to the node at `endpoint`. Makes a single attempt.
     pub async fn cluster(&self, endpoint: &str) -> Result<ClusterReply, ClientError> {
         self.ask_one(endpoint, CLUSTER).await
     }
 
-    /// Adds a member, replaces one, or says where one has moved to. Accepted, not done:
-    /// [`cluster`](Client::cluster) tells how far it is.
+    /// Adds or replaces a member, or updates its address. The change is asynchronous: [`cluster`](Client::cluster)
+    /// reports its progress.
     pub async fn add_member(&self, request: &MemberRequest) -> Result<ClusterReply, ClientError> {
         let call = Call::new(Method::POST, MEMBERS, Effect::Command);
         decode(&self.once(call.json(request)).await?)
     }
 
-    /// Removes a member. Accepted, not done.
+    /// Removes a member. The change is asynchronous.
     pub async fn remove_member(&self, node: u64) -> Result<ClusterReply, ClientError> {
         let call = Call::new(Method::DELETE, format!("{MEMBERS}/{node}"), Effect::Command);
         decode(&self.once(call).await?)

@@ -1,4 +1,4 @@
-//! The BitTorrent DHT, asked for through a node.
+//! Client operations on the BitTorrent DHT, performed through a node.
 
 use super::{Call, Client, ClientError, Effect, decode};
 use crate::wire::dht::{
@@ -14,29 +14,29 @@ use serde::{Serialize, de::DeserializeOwned};
 const DHT: &str = "/v1/dht";
 
 impl Client {
-    /// How the node fares in the DHT.
+    /// Returns the node's DHT status.
     ///
     /// # Errors
-    /// As of every call here, [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) where the node is none of the
-    /// DHT.
+    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) if the DHT is disabled on the node. This applies
+    /// to every DHT method.
     pub async fn dht_status(&self) -> Result<DhtStatusReply, ClientError> {
         self.dht_read(String::new()).await
     }
 
-    /// The contacts in its tables.
+    /// Returns the contacts in the node's routing tables.
     pub async fn dht_nodes(&self) -> Result<DhtNodesReply, ClientError> {
         self.dht_read("/nodes".to_owned()).await
     }
 
-    /// Who is closest to an id, and who was asked on the way.
+    /// Returns the nodes closest to an ID, and the nodes queried during the lookup.
     pub async fn dht_lookup(&self, target: Id) -> Result<DhtLookupReply, ClientError> {
         self.dht_read(format!("/lookup/{target}")).await
     }
 
-    /// An item; a mutable one is only found with its salt.
+    /// Fetches an item. A mutable item can only be found with its salt.
     ///
     /// # Errors
-    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) when nobody has it.
+    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) if no DHT node has the item.
     pub async fn dht_get(&self, target: Id, salt: &[u8]) -> Result<DhtItemReply, ClientError> {
         let query = match salt.is_empty() {
             true => String::new(),
@@ -50,12 +50,12 @@ impl Client {
         self.dht_store("/items".to_owned(), request).await
     }
 
-    /// The peers of a torrent.
+    /// Returns the peers of a torrent.
     pub async fn dht_peers(&self, info_hash: Id) -> Result<DhtPeersReply, ClientError> {
         self.dht_read(format!("/peers/{info_hash}")).await
     }
 
-    /// Makes a peer of a torrent known.
+    /// Announces a peer of a torrent.
     pub async fn dht_announce(
         &self,
         info_hash: Id,
@@ -64,32 +64,33 @@ impl Client {
         self.dht_store(format!("/peers/{info_hash}"), request).await
     }
 
-    /// Ids of torrents that nodes around an id know of.
+    /// Samples the info hashes known to the nodes near an ID.
     pub async fn dht_samples(&self, target: Id) -> Result<DhtSamplesReply, ClientError> {
         self.dht_read(format!("/samples/{target}")).await
     }
 
-    /// What the node stores again and again.
+    /// Lists the records that the node republishes periodically.
     pub async fn dht_kept(&self) -> Result<DhtKeptReply, ClientError> {
         self.dht_read("/kept".to_owned()).await
     }
 
-    /// Stores it no more.
+    /// Stops republishing a record.
     ///
     /// # Errors
-    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) when it was not kept.
+    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) if the record was not being republished.
     pub async fn dht_forget(&self, what: KeptKind, target: Id) -> Result<(), ClientError> {
         let target = format!("{DHT}/kept/{}s/{target}", kind(what));
         let call = Call::new(Method::DELETE, target, Effect::Command);
         self.send(&call).await.map(|_| ())
     }
 
-    /// Where the DHT says that the members are.
+    /// Returns the member addresses published in the DHT.
     pub async fn dht_cluster(&self) -> Result<DhtClusterReply, ClientError> {
         self.dht_read("/cluster".to_owned()).await
     }
 
-    /// Tells the DHT where the node is; with `replace`, also in place of an item of other members.
+    /// Publishes the node's address in the DHT. With `replace`, it also overwrites an item that lists different
+    /// members.
     pub async fn dht_publish(&self, replace: bool) -> Result<DhtClusterReply, ClientError> {
         let query = if replace { "?replace" } else { "" };
         let call = Call::new(Method::POST, format!("{DHT}/cluster{query}"), Effect::Read);
@@ -101,7 +102,7 @@ impl Client {
         self.call(call).await
     }
 
-    /// What is stored twice is stored once, so that an unknown outcome is no reason to stop.
+    /// Sends a store request. It is idempotent, so it is retried after an unknown outcome.
     async fn dht_store<T: DeserializeOwned>(
         &self,
         path: String,

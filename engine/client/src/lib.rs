@@ -1,4 +1,4 @@
-//! A client of the REST interface, over a [`Host`].
+//! A client for the REST API, built on a [`Host`].
 
 mod backup;
 #[cfg(feature = "dht")]
@@ -35,43 +35,43 @@ use holdfast_host::Host;
 use http::Method;
 use std::{fmt::Write, ops::Deref};
 
-/// Most keys in one piece of a large deletion.
+/// Maximum number of keys in one batch of a large deletion.
 const DELETED_AT_ONCE: u64 = 10_000;
 
-/// What must hold for a put or a deletion to happen.
+/// The precondition of a put or a delete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Condition {
-    /// Nothing.
+    /// No precondition.
     #[default]
     None,
-    /// The key was last changed at this revision.
+    /// The key was last modified at this revision.
     ModRevision(u64),
-    /// The key is there.
+    /// The key exists.
     Exists,
-    /// The key is not there.
+    /// The key does not exist.
     Absent,
 }
 
-/// Which keys to read, and how.
+/// The parameters of a range read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RangeQuery {
-    /// Which keys.
+    /// The keys to read.
     pub keys: KeySet,
-    /// At most so many; `None` for as many as the node allows.
+    /// Maximum number of keys; `None` for the node's limit.
     pub limit: Option<u64>,
-    /// As of this revision; the present one when `None`.
+    /// The revision to read at; `None` for the current revision.
     pub revision: Option<u64>,
-    /// Go on from there: the `next` of the page before.
+    /// The pagination cursor: the previous page's `next`.
     pub cursor: Option<String>,
-    /// Leave the values out.
+    /// Whether to omit the values.
     pub keys_only: bool,
-    /// Only count.
+    /// Whether to return only the number of keys.
     pub count_only: bool,
-    /// How much the read asks for.
+    /// The consistency level of the read.
     pub consistency: Consistency,
 }
 
-/// A client of a cluster, with a method for each operation. Clones share connections and the session.
+/// A cluster client with a method for each operation. Clones share connections and the session.
 #[derive(Clone)]
 pub struct Client(client::Client);
 
@@ -97,10 +97,10 @@ fn under(mut call: Call, condition: Condition) -> Call {
 }
 
 impl Client {
-    /// A client that has not connected yet.
+    /// Creates a client without connecting.
     ///
     /// # Panics
-    /// When there is no endpoint.
+    /// If there are no endpoints.
     pub fn new(host: &Host, config: ClientConfig) -> Self {
         Client(client::Client::new(host, config))
     }
@@ -117,7 +117,7 @@ impl Client {
         self.call(under(call, condition)).await
     }
 
-    /// Puts a key that is deleted when a lease ends.
+    /// Puts a key that is deleted when its lease ends.
     pub async fn put_leased(
         &self,
         key: &[u8],
@@ -132,7 +132,7 @@ impl Client {
         self.call(under(call, condition)).await
     }
 
-    /// Reads a key; `None` when it is not there. As of `revision`, or now.
+    /// Reads a key at `revision`, or at the current revision. Returns `None` if the key does not exist.
     pub async fn get(
         &self,
         key: &[u8],
@@ -153,7 +153,7 @@ impl Client {
         }
     }
 
-    /// Deletes a key; not an error when it is not there.
+    /// Deletes a key. Succeeds if the key does not exist.
     pub async fn delete(
         &self,
         key: &[u8],
@@ -163,15 +163,15 @@ impl Client {
         self.call(under(call, condition)).await
     }
 
-    /// Deletes many keys at once.
+    /// Deletes a set of keys atomically.
     pub async fn delete_range(&self, keys: &KeySet) -> Result<DeleteReply, ClientError> {
         let target = format!("/v1/kv/range?{}", key_set_query(keys));
         self.call(Call::new(Method::DELETE, target, Effect::Command))
             .await
     }
 
-    /// Deletes any number of keys that begin with `prefix`: at once if the cluster allows that, otherwise in pieces, each at a revision
-    /// of its own. `tell` is called after each piece, with what is deleted so far.
+    /// Deletes all keys that start with `prefix`: atomically if the cluster's limits allow, otherwise in batches, each
+    /// at its own revision. Calls `tell` after each batch with the number of keys deleted so far.
     pub async fn delete_prefix(
         &self,
         prefix: &[u8],
@@ -206,7 +206,7 @@ impl Client {
                 ..KeySet::default()
             };
             match self.delete_range(&piece).await {
-                // The keys are long, or many deleted ones are still kept between them.
+                // The keys are long, or the range still contains many tombstones.
                 Err(error) if is_too_much(&error) && page.kvs.len() > 1 => {
                     most = page.kvs.len() as u64 / 2
                 }
@@ -224,7 +224,7 @@ impl Client {
         }
     }
 
-    /// Reads many keys.
+    /// Reads a range of keys.
     pub async fn range(&self, query: &RangeQuery) -> Result<RangeReply, ClientError> {
         let mut target = format!(
             "/v1/kv/range?{}&consistency={}",
@@ -251,29 +251,29 @@ impl Client {
             .await
     }
 
-    /// Carries out a transaction.
+    /// Executes a transaction.
     pub async fn txn(&self, request: &TxnRequest) -> Result<TxnReply, ClientError> {
         let call = Call::new(Method::POST, "/v1/kv/txn", Effect::Command);
         self.call(call.json(request)).await
     }
 
-    /// Forgets what was before `revision`.
+    /// Compacts the history before `revision`.
     pub async fn compact(&self, revision: u64) -> Result<CompactReply, ClientError> {
         let call = Call::new(Method::POST, "/v1/kv/compact", Effect::Command);
         self.call(call.json(&CompactRequest { revision })).await
     }
 
-    /// Watches keys from `from` on, or from now on.
+    /// Watches keys starting at revision `from`, or at the current revision.
     pub fn watch(&self, keys: KeySet, from: Option<u64>) -> Watch {
         Watch::new(self.clone(), keys, from)
     }
 
-    /// A look at the node at `endpoint`; one attempt, whatever [`ClientConfig::retry`] says.
+    /// Returns the status of the node at `endpoint`. Makes a single attempt, regardless of [`ClientConfig::retry`].
     pub async fn status(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
         self.ask_one(endpoint, "/v1/status").await
     }
 
-    /// The same with a digest of the whole replicated state, which takes time in proportion to it.
+    /// Like `status`, with a digest of the whole replicated state. Takes time proportional to the size of that state.
     pub async fn status_with_digest(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
         self.ask_one(endpoint, "/v1/status?digest=true").await
     }
@@ -288,13 +288,13 @@ impl Client {
         self.ask_one(endpoint, "/v1/status?digest=true").await
     }
 
-    /// Succeeds when a node says that it is ready.
+    /// Succeeds when a node reports that it is ready.
     pub async fn ready(&self) -> Result<(), ClientError> {
         let call = Call::new(Method::GET, "/readyz", Effect::Read);
         self.send(&call).await.map(drop)
     }
 
-    /// Asks the leader to hand its office to node `to`; whether it happens is seen in the status.
+    /// Requests a leadership transfer to node `to`. Check the status to see whether it succeeded.
     pub async fn transfer_leader(&self, to: u64) -> Result<(), ClientError> {
         let call = Call::new(Method::POST, "/v1/cluster/transfer", Effect::Read);
         self.send(&call.json(&TransferRequest { to }))
@@ -325,7 +325,7 @@ fn key_set_query(keys: &KeySet) -> String {
     query
 }
 
-/// The first key behind all that begin with `prefix`; `None` when there is none.
+/// Returns the first key after all keys that start with `prefix`, or `None` if there is none.
 pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {

@@ -1,4 +1,4 @@
-//! The link checker, asked from outside.
+//! Client operations on the link checker.
 
 use super::{Call, Client, ClientError, Effect, Opened, Retries, decode};
 use crate::wire::links::{EventDetail, JobEvent, JobReply, JobsReply, NewJobRequest, ResultsReply};
@@ -9,18 +9,18 @@ use http::{Method, header};
 use http_body_util::BodyExt;
 use std::fmt::Write;
 
-/// Longest event that is read.
+/// Maximum size of an event.
 const MAX_EVENT_BYTES: usize = 16 << 20;
 const JOBS: &str = "/v1/links/jobs";
 
 impl Client {
-    /// Makes a job.
+    /// Creates a job.
     pub async fn create_links_job(&self, request: &NewJobRequest) -> Result<CheckJob, ClientError> {
         let call = Call::new(Method::POST, JOBS, Effect::Command);
         decode(&self.once(call.json(request)).await?)
     }
 
-    /// A page of jobs, the newest first; `cursor` is what the page before said.
+    /// Returns one page of jobs, newest first. `cursor` comes from the previous page.
     pub async fn links_jobs(&self, cursor: Option<&str>) -> Result<JobsReply, ClientError> {
         let mut target = JOBS.to_owned();
         if let Some(cursor) = cursor {
@@ -33,14 +33,14 @@ impl Client {
     /// Reads a job.
     ///
     /// # Errors
-    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound) among others.
+    /// [`ProblemKind::NotFound`](holdfast_api::ProblemKind::NotFound), among others.
     pub async fn links_job(&self, id: JobId) -> Result<JobReply, ClientError> {
         let target = format!("{JOBS}/{id}");
         self.call(Call::new(Method::GET, target, Effect::Read))
             .await
     }
 
-    /// Stops a job, if it is in this version.
+    /// Cancels a job. If `version` is given, it must match the job's version.
     pub async fn cancel_links_job(
         &self,
         id: JobId,
@@ -50,7 +50,7 @@ impl Client {
         decode(&self.once(if_version(call, version)).await?)
     }
 
-    /// Goes on with a job, if it is in this version.
+    /// Resumes a job. If `version` is given, it must match the job's version.
     pub async fn resume_links_job(
         &self,
         id: JobId,
@@ -60,7 +60,7 @@ impl Client {
         decode(&self.once(if_version(call, version)).await?)
     }
 
-    /// Forgets a job, if it is in this version.
+    /// Deletes a job. If `version` is given, it must match the job's version.
     pub async fn delete_links_job(
         &self,
         id: JobId,
@@ -70,7 +70,7 @@ impl Client {
         self.once(if_version(call, version)).await.map(|_| ())
     }
 
-    /// A page of a job's results; `filter` as the interface names it.
+    /// Returns one page of a job's results. `filter` takes the same values as in the REST API.
     pub async fn links_results(
         &self,
         id: JobId,
@@ -86,8 +86,8 @@ impl Client {
             .await
     }
 
-    /// A report over a job's results, as it is written. It is begun at one node, and ends with that node's answer: to
-    /// go on elsewhere in the middle could give another report.
+    /// Streams a report of a job's results. The whole report comes from one node, because resuming on another node
+    /// could yield a different report.
     pub async fn links_report(
         &self,
         id: JobId,
@@ -111,7 +111,7 @@ impl Client {
         }
     }
 
-    /// A job's progress, as it happens.
+    /// Subscribes to a job's progress events.
     pub fn links_events(&self, id: JobId) -> JobEvents {
         JobEvents {
             client: self.clone(),
@@ -129,27 +129,27 @@ fn if_version(mut call: Call, version: Option<u64>) -> Call {
     call
 }
 
-/// A report under way.
+/// A report that is being streamed.
 pub struct LinksReport {
     client: Client,
     opened: Opened,
 }
 
 impl LinksReport {
-    /// The next piece; `None` after the last one.
+    /// Returns the next chunk, or `None` after the last one.
     ///
     /// # Errors
-    /// [`ClientError::Unknown`] when the report breaks off: what came of it is not all.
+    /// [`ClientError::Unknown`] if the stream is interrupted. The data received so far is incomplete.
     pub async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
         let client = &self.client;
-        let broken = |detail: &str| ClientError::Unknown(format!("the report broke off: {detail}"));
+        let broken = |detail: &str| ClientError::Unknown(format!("the report was interrupted: {detail}"));
         loop {
             let frame = self.opened.body.frame();
             let frame = client
                 .host()
                 .timeout(client.config().watch_silence, frame)
                 .await;
-            match frame.map_err(|_| broken("it fell silent"))? {
+            match frame.map_err(|_| broken("read timed out"))? {
                 None => return Ok(None),
                 Some(Err(error)) => return Err(broken(&error.to_string())),
                 Some(Ok(frame)) => {
@@ -162,8 +162,8 @@ impl LinksReport {
     }
 }
 
-/// A job's progress; it outlives connections and nodes. Each event tells how things are, so that one that was missed
-/// misses nothing.
+/// A stream of a job's progress events that survives connection and node failures. Each event carries the full state,
+/// so missed events lose no information.
 pub struct JobEvents {
     client: Client,
     id: JobId,
@@ -171,11 +171,11 @@ pub struct JobEvents {
 }
 
 impl JobEvents {
-    /// Waits for the next event. After [`JobEvent::End`] and [`JobEvent::Deleted`] there is none.
+    /// Waits for the next event. No event follows [`JobEvent::End`] or [`JobEvent::Deleted`].
     ///
     /// # Errors
-    /// What went wrong with the last node tried, when all were tried for as long as the client's [`Retry`] says, counted
-    /// from the first failure.
+    /// The error from the last node tried, once the client's [`Retry`] policy is exhausted. The retry period starts at
+    /// the first failure.
     pub async fn next(&mut self) -> Result<JobEvent, ClientError> {
         let client = self.client.clone();
         let mut retries = Retries::new(&client);
@@ -205,17 +205,17 @@ impl JobEvents {
             if let Some(event) = stream.buffered()? {
                 return Ok(event);
             }
-            // Signs of life come between events.
+            // The node sends keepalives between events.
             let read = client
                 .host()
                 .timeout(client.config().watch_silence, stream.read());
-            let silent = |_| ClientError::Unknown("the events fell silent".to_owned());
+            let silent = |_| ClientError::Unknown("the event stream timed out".to_owned());
             read.await.map_err(silent)??;
         }
     }
 }
 
-/// A body that is read event by event (WHATWG HTML, §9.2.6), as far as nodes write it.
+/// A response body parsed as server-sent events (WHATWG HTML, §9.2.6), limited to the subset that nodes produce.
 struct Stream {
     opened: Opened,
     buffer: BytesMut,
@@ -225,11 +225,11 @@ impl Stream {
     async fn read(&mut self) -> Result<(), ClientError> {
         let unknown = |detail: String| ClientError::Unknown(detail);
         let frame = self.opened.body.frame().await;
-        let frame = frame.ok_or_else(|| unknown("the events ended".to_owned()))?;
-        let frame = frame.map_err(|error| unknown(format!("the events broke off: {error}")))?;
+        let frame = frame.ok_or_else(|| unknown("the event stream ended".to_owned()))?;
+        let frame = frame.map_err(|error| unknown(format!("the event stream was interrupted: {error}")))?;
         if let Some(data) = frame.data_ref() {
             if self.buffer.len() + data.len() > MAX_EVENT_BYTES {
-                let detail = format!("an event of more than {MAX_EVENT_BYTES} bytes");
+                let detail = format!("an event exceeds {MAX_EVENT_BYTES} bytes");
                 return Err(unknown(detail));
             }
             self.buffer.extend_from_slice(data);
@@ -237,7 +237,7 @@ impl Stream {
         Ok(())
     }
 
-    /// The next event that has arrived whole.
+    /// Returns the next complete event in the buffer.
     fn buffered(&mut self) -> Result<Option<JobEvent>, ClientError> {
         loop {
             let Some(end) = self.buffer.windows(2).position(|two| two == b"\n\n") else {
@@ -245,11 +245,11 @@ impl Stream {
             };
             let block = self.buffer.split_to(end + 2);
             let malformed = |error: &dyn std::fmt::Display| {
-                ClientError::Unknown(format!("an event that does not decode: {error}"))
+                ClientError::Unknown(format!("cannot decode an event: {error}"))
             };
             let block = std::str::from_utf8(&block).map_err(|error| malformed(&error))?;
             let field = |name: &str| block.lines().find_map(|line| line.strip_prefix(name));
-            // A comment, or an event of a later version.
+            // A comment, or an event from a newer version.
             let (Some(name), Some(data)) = (field("event: "), field("data: ")) else {
                 continue;
             };

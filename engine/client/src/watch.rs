@@ -7,37 +7,38 @@ use http::Method;
 use http_body_util::BodyExt;
 use std::time::Duration;
 
-/// Longest line that is read: one revision's events.
+/// Maximum size of a line, which holds the events of one revision.
 const MAX_LINE_BYTES: usize = 64 << 20;
-/// The least time that a watch is listened to, however long it was not: what came meanwhile waits to be read.
+/// Minimum time to wait for a line, however long the watch went unpolled: data received in the meantime still has to be
+/// read.
 const LISTEN: Duration = Duration::from_millis(100);
 
-/// What a watch tells.
+/// An item delivered by a watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WatchItem {
-    /// Everything that one revision changed among the watched keys.
+    /// All changes that one revision made to the watched keys.
     Events {
-        /// The revision; higher than that of every item before.
+        /// The revision, which is higher than that of every earlier item.
         revision: u64,
-        /// In the order in which they happened.
+        /// The events, in the order in which they occurred.
         events: Vec<WatchEvent>,
     },
-    /// Everything up to this revision has been told.
+    /// All events up to this revision have been delivered.
     Progress {
         /// The revision.
         revision: u64,
     },
 }
 
-/// A watch that outlives connections and nodes: it goes on elsewhere from the revision after the last one told, so
-/// that no event is missed or told twice.
+/// A watch that survives connection and node failures. It resumes on another node after the last delivered revision, so
+/// no event is missed or duplicated.
 pub struct Watch {
     client: Client,
     keys: KeySet,
-    /// The revision from which events have not been told; `None` until a node has said where the watch begins.
+    /// The first revision not yet delivered; `None` until a node has reported the start revision.
     next: Option<u64>,
     lines: Option<Lines>,
-    /// How often a node has accepted it.
+    /// The number of times a node has accepted the watch.
     connections: u64,
 }
 
@@ -52,22 +53,22 @@ impl Watch {
         }
     }
 
-    /// The revision from which events have not been told; `None` before the first node has answered.
+    /// Returns the first revision not yet delivered, or `None` before the first node has responded.
     pub fn next_revision(&self) -> Option<u64> {
         self.next
     }
 
-    /// How often a node has accepted this watch: above one when it was resumed.
+    /// Returns the number of times a node has accepted this watch. A value above one means that it was resumed.
     pub fn connections(&self) -> u64 {
         self.connections
     }
 
-    /// Waits for the next item. When this is dropped while it waits, nothing is lost: a later call goes on.
+    /// Waits for the next item. Cancel safe: dropping the future loses no events, and a later call resumes.
     ///
     /// # Errors
-    /// [`ProblemKind::Compacted`] when events are missing for good: read the keys anew. Otherwise what went wrong
-    /// with the last node tried, when all were tried for as long as the client's [`Retry`](super::Retry) says, counted from the
-    /// first failure: a watch may be quiet for any time before.
+    /// [`ProblemKind::Compacted`] if events are permanently lost; read the keys again. Otherwise the error from the
+    /// last node tried, once the client's [`Retry`](super::Retry) policy is exhausted. The retry period starts at the
+    /// first failure, so a watch may be idle for any time before that.
     #[expect(clippy::should_implement_trait, reason = "an iterator does not wait")]
     pub fn next(&mut self) -> BoxFuture<'_, Result<WatchItem, ClientError>> {
         Box::pin(async move {
@@ -91,7 +92,7 @@ impl Watch {
                 self.lines = Some(self.connect().await?);
                 self.connections += 1;
             }
-            // It stays where it is while it is waited for: whoever drops this call keeps the connection.
+            // The connection stays in `self` while awaited, so that dropping this future keeps it open.
             let lines = self.lines.as_mut().expect("it was just there");
             let client = &self.client;
             let silent = client.host().now().since(lines.heard_at);
@@ -100,7 +101,7 @@ impl Watch {
                 .host()
                 .timeout(left.max(LISTEN), lines.next(client.host()))
                 .await
-                .unwrap_or_else(|_| Err("the watch fell silent".to_owned()))
+                .unwrap_or_else(|_| Err("the watch timed out".to_owned()))
                 .map_err(ClientError::Unknown)?;
             match line {
                 WatchLine::Created { from_revision, .. } => {
@@ -110,7 +111,7 @@ impl Watch {
                     let is_news = self.next.is_none_or(|next| revision >= next);
                     if !is_news {
                         return Err(ClientError::Unknown(format!(
-                            "the watch told revision {revision} again"
+                            "the watch delivered revision {revision} twice"
                         )));
                     }
                     self.next = Some(revision + 1);
@@ -121,7 +122,7 @@ impl Watch {
                     return Ok(WatchItem::Progress { revision });
                 }
                 WatchLine::Compacted { compact_revision } => {
-                    let problem = Problem::new(ProblemKind::Compacted, "events are compacted away")
+                    let problem = Problem::new(ProblemKind::Compacted, "the requested events have been compacted")
                         .with("compact_revision", compact_revision);
                     return Err(ClientError::Refused(problem));
                 }
@@ -145,11 +146,11 @@ impl Watch {
     }
 }
 
-/// A body that is read line by line.
+/// A response body that is read line by line.
 struct Lines {
     opened: Opened,
     buffer: BytesMut,
-    /// So much of the buffer holds no end of a line.
+    /// The length of the buffer prefix known to contain no newline.
     searched: usize,
     heard_at: Moment,
 }
@@ -162,17 +163,17 @@ impl Lines {
                 let line = self.buffer.split_to(self.searched + at + 1);
                 self.searched = 0;
                 return serde_json::from_slice(&line)
-                    .map_err(|error| format!("a watch line does not decode: {error}"));
+                    .map_err(|error| format!("cannot decode a watch line: {error}"));
             }
             self.searched = self.buffer.len();
             let frame = self.opened.body.frame().await;
             self.heard_at = host.now();
             let frame = frame
                 .ok_or("the watch ended")?
-                .map_err(|error| format!("the watch broke off: {error}"))?;
+                .map_err(|error| format!("the watch was interrupted: {error}"))?;
             if let Some(data) = frame.data_ref() {
                 if self.buffer.len() + data.len() > MAX_LINE_BYTES {
-                    return Err(format!("a watch line of more than {MAX_LINE_BYTES} bytes"));
+                    return Err(format!("a watch line exceeds {MAX_LINE_BYTES} bytes"));
                 }
                 self.buffer.extend_from_slice(data);
             }

@@ -1,19 +1,19 @@
-//! The JSON of the REST interface, as both its server and its client read and write it.
+//! The JSON types of the REST API, shared by the server and the client.
 //!
-//! Keys are any bytes and are written as they stand in a URL: percent-encoded, with unreserved characters and `/` as
-//! they are. Values are any bytes, in base64 (RFC 4648, with padding).
+//! Keys are arbitrary bytes, written as in a URL: percent-encoded except for unreserved characters and `/`. Values are
+//! arbitrary bytes in base64 (RFC 4648, with padding).
 
 #[cfg(feature = "links")]
 pub mod links;
 
-/// The JSON of the DHT's interface.
+/// The JSON types of the DHT API.
 #[cfg(feature = "dht")]
 pub mod dht {
     pub use holdfast_discovery::api::DhtClusterReply;
     pub use holdfast_peers::api::types::*;
 }
 
-/// The JSON of API keys. Times are texts of RFC 3339.
+/// The JSON types for API keys. Times are RFC 3339 strings.
 pub mod keys {
     pub use holdfast_keys::{ApiKeyInfo, CreatedKey, KeysReply, NewKeyRequest};
 }

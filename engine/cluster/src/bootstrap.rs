@@ -11,11 +11,12 @@ use holdfast_replica::{Mutant, RecoveryId, StartError};
 use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
-/// The number of times that a folder is tried again that another process uses, and the time between.
+/// The number of retries when another process holds the directory lock, and the interval between them.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(100);
 
-/// Why a node may not join its cluster. The node's error has the same variants, with advice for the operator.
+/// The reason a node may not join its cluster. The node's own error type has the same variants, with advice for the
+/// operator.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error(transparent)]
@@ -26,13 +27,13 @@ pub enum JoinError {
     LeftBehind { others: Vec<u64> },
     #[error("nodes {others:?} have the data of another cluster")]
     OtherData { others: Vec<u64> },
-    #[error("this node began a cluster of its own, apart from nodes {others:?}")]
+    #[error("this node bootstrapped its own cluster, separate from nodes {others:?}")]
     BeganAnew { others: Vec<u64> },
-    #[error("this node has no data, and node {by} knows it as a member")]
+    #[error("this node has no data, but node {by} lists it as a member")]
     Called { by: u64 },
     #[error("this node was recovered, but nodes {others:?} still have a leader")]
     StillThere { others: Vec<u64> },
-    #[error("nodes {others:?} were recovered too")]
+    #[error("nodes {others:?} were also recovered")]
     RecoveredToo { others: Vec<u64> },
     #[error("this node was recovered, but nodes {others:?} have newer data")]
     NewerData { others: Vec<u64> },
@@ -67,7 +68,7 @@ pub async fn open(
             }
         });
         match opened.await {
-            // A process that was killed a moment ago may still be there.
+            // A recently killed process may still hold the lock.
             Err(FolderError::InUse { .. }) if tries < LOCK_TRIES => {
                 tries += 1;
                 host.sleep(LOCK_PAUSE).await;
@@ -85,7 +86,7 @@ pub async fn open(
     Ok((folder, start))
 }
 
-/// Locks the data directory of an embedded node, without asking other members.
+/// Locks the data directory of an embedded node without contacting other members.
 pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, FolderError> {
     let lineage = Lineage {
         founders: config.members().into_keys().collect(),

@@ -24,7 +24,8 @@ use std::{
     time::Duration,
 };
 
-/// The sections that this crate reads. The key-value store is among them, since it is the first Raft group's state machine.
+/// The sections that this crate reads. They include the key-value store's, because it is the first Raft group's state
+/// machine.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Config {
@@ -88,20 +89,21 @@ impl Config {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeSection {
-    /// This node's number in its cluster, from 1.
+    /// This node's ID in its cluster, starting at 1.
     pub id: u64,
-    /// The folder of everything that must survive.
+    /// The data directory, which holds all persistent state.
     pub data: PathBuf,
-    /// Where clients connect (HTTP).
+    /// The listen address for clients (HTTP).
     pub listen: SocketAddr,
-    /// Where the other nodes of the cluster connect.
+    /// The listen address for the other nodes of the cluster.
     pub peer_listen: SocketAddr,
-    /// Listen beyond loopback although nobody is authenticated: neither peers, nor clients unless `auth.mode` says so.
+    /// Allow listening on non-loopback addresses without authentication, for both peers and clients. Clients are still
+    /// authenticated if `auth.mode` requires it.
     pub insecure: bool,
-    /// Listen for peers beyond loopback although they are not authenticated, but not for clients.
+    /// Allow listening on a non-loopback address without authentication, for peers only.
     pub insecure_peers: bool,
-    /// How long a node that is told to stop still takes new connections, while `/readyz` says that it leaves: time for
-    /// whoever sends clients here to notice.
+    /// Time for which a stopping node still accepts new connections while `/readyz` reports not ready, so that load
+    /// balancers can react.
     #[serde(deserialize_with = "units::duration")]
     pub lame_duck: Duration,
 }
@@ -124,11 +126,11 @@ impl Default for NodeSection {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterSection {
-    /// The cluster's name; its identity is derived from it unless `id` gives one.
+    /// The cluster's name. The cluster ID is derived from it unless `id` is set.
     pub name: String,
-    /// The cluster's identity, when the name is not enough to tell it from others.
+    /// An explicit cluster ID, for when the name does not distinguish this cluster from others.
     pub id: Option<u64>,
-    /// Every member's number and where it listens for peers, `host:port`. Empty: a cluster of this node alone.
+    /// Every member's ID and peer address, as `host:port`. If empty, this node is the only member.
     #[serde(deserialize_with = "peers_by_number")]
     pub peers: BTreeMap<u64, String>,
 }
@@ -144,7 +146,7 @@ impl Default for ClusterSection {
 }
 
 impl ClusterSection {
-    /// The cluster's identity: the one given, else a hash of the name.
+    /// Returns the cluster ID: the configured one, or else a hash of the name.
     pub fn identity(&self) -> u64 {
         self.id.unwrap_or_else(|| {
             let mut hash = FnvHasher::default();
@@ -154,13 +156,13 @@ impl ClusterSection {
     }
 }
 
-/// TOML's keys are text; members are numbers.
+/// Deserializes the peer map, parsing TOML's string keys as node IDs.
 fn peers_by_number<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<u64, String>, D::Error> {
     BTreeMap::<String, String>::deserialize(de)?
         .into_iter()
         .map(|(id, address)| {
             let number: u64 = id.parse().map_err(|_| {
-                de::Error::custom(format!("a peer's key must be its number, not `{id}`"))
+                de::Error::custom(format!("a peer's key must be its node ID, which is a number, not `{id}`"))
             })?;
             // `1` and `01` would be two keys for one node, and one of the addresses would be lost.
             if number.to_string() != id {
@@ -176,27 +178,27 @@ fn peers_by_number<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<u64, Str
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftSection {
-    /// Shortest time without a leader before a node campaigns; the longest is twice this.
+    /// Minimum time without a leader before a node starts an election; the maximum is twice this.
     #[serde(deserialize_with = "units::duration")]
     pub election_timeout: Duration,
-    /// Time between a leader's heartbeats; well below `election_timeout`.
+    /// Interval between a leader's heartbeats; should be well below `election_timeout`.
     #[serde(deserialize_with = "units::duration")]
     pub heartbeat_interval: Duration,
-    /// Ask whether a campaign could be won before disturbing a leader with it.
+    /// Check that an election could be won before starting one that would disrupt the leader.
     pub pre_vote: bool,
-    /// A leader that hears from no quorum steps down.
+    /// Make a leader step down when it loses contact with a quorum.
     pub check_quorum: bool,
-    /// Serve linearizable reads from the leader's lease. Faster, and rests on the nodes' clocks drifting apart by less
-    /// than `max_clock_drift_ppm`.
+    /// Serve linearizable reads from the leader's lease. Faster, but requires clock drift between nodes to stay below
+    /// `max_clock_drift_ppm`.
     pub lease_reads: bool,
-    /// By how much two nodes' monotonic clocks may differ in speed, parts per million.
+    /// Maximum rate difference between two nodes' monotonic clocks, in parts per million.
     pub max_clock_drift_ppm: u32,
-    /// Log entries after which a snapshot is taken.
+    /// Number of log entries that triggers a snapshot.
     pub snapshot_entries: u64,
-    /// Log bytes after which a snapshot is taken; as many as the last one has, if that is more.
+    /// Log size that triggers a snapshot. The size of the last snapshot applies instead if it is larger.
     #[serde(deserialize_with = "units::bytes")]
     pub snapshot_bytes: u64,
-    /// Entries that stay in the log behind a snapshot, for followers that are a little late.
+    /// Number of entries kept in the log after a snapshot, for followers that lag slightly.
     pub keep_entries: u64,
     /// Size of a log segment.
     #[serde(deserialize_with = "units::bytes")]
@@ -224,50 +226,50 @@ impl Default for RaftSection {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
-    /// Largest key.
+    /// Maximum key size.
     #[serde(deserialize_with = "units::bytes")]
     pub key_bytes: u64,
-    /// Largest value.
+    /// Maximum value size.
     #[serde(deserialize_with = "units::bytes")]
     pub value_bytes: u64,
-    /// Largest command as it stands in the log (a transaction has many keys and values).
+    /// Maximum size of a command as encoded in the log (a transaction can hold many keys and values).
     #[serde(deserialize_with = "units::bytes")]
     pub command_bytes: u64,
-    /// Largest request body that is no value.
+    /// Maximum size of a request body other than a value.
     #[serde(deserialize_with = "units::bytes")]
     pub body_bytes: u64,
-    /// Largest request head: path, query and headers.
+    /// Maximum size of a request head: path, query and headers.
     #[serde(deserialize_with = "units::bytes")]
     pub head_bytes: u64,
-    /// Most key-value pairs in one answer to a range read.
+    /// Maximum number of key-value pairs in one range response.
     pub range_keys: usize,
-    /// Most bytes of keys and values in one answer to a range read.
+    /// Maximum total size of the keys and values in one range response.
     #[serde(deserialize_with = "units::bytes")]
     pub range_bytes: u64,
-    /// Most client connections at a time.
+    /// Maximum number of concurrent client connections.
     pub connections: usize,
-    /// Most watches at a time.
+    /// Maximum number of concurrent watches.
     pub watches: usize,
-    /// Most requests that wait for their outcome.
+    /// Maximum number of requests awaiting their outcome.
     pub pending_requests: usize,
-    /// How many requests a second a client may make in the long run, by its key, or by its address where clients are
-    /// not authenticated; probes apart. 0: as many as it likes. Behind a proxy all clients have one address.
+    /// Sustained request rate allowed per client; 0 means unlimited. Probes are exempt. Clients are identified by API
+    /// key, or by address without authentication. Behind a proxy, all clients share one address.
     pub requests_per_second: u64,
-    /// How many it may make at once when it has made none for a while; as many as in a second when nothing is said.
+    /// Maximum burst of requests from a client that has been idle. Defaults to `requests_per_second`.
     pub burst: Option<u64>,
-    /// How long a request may wait for its outcome.
+    /// Timeout for a request's outcome.
     #[serde(deserialize_with = "units::duration")]
     pub request_timeout: Duration,
-    /// How long a connection may take to send a request's head, and stay idle.
+    /// Timeout for receiving a request's head; also the idle timeout of a connection.
     #[serde(deserialize_with = "units::duration")]
     pub head_timeout: Duration,
-    /// How long a request's body may take.
+    /// Timeout for receiving a request's body.
     #[serde(deserialize_with = "units::duration")]
     pub body_timeout: Duration,
-    /// How long a client may take none of the bytes sent to it.
+    /// Timeout for a client that reads none of the data sent to it.
     #[serde(deserialize_with = "units::duration")]
     pub write_timeout: Duration,
-    /// Time between a quiet watch's signs of life.
+    /// Interval between progress notifications on an idle watch.
     #[serde(deserialize_with = "units::duration")]
     pub watch_progress: Duration,
 }
@@ -299,9 +301,9 @@ impl Default for LimitsSection {
 /// A configuration error and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// The file, when it came from one.
+    /// The configuration file, if the error came from one.
     pub file: Option<PathBuf>,
-    /// The line in it, from 1.
+    /// The line number, starting at 1.
     pub line: Option<usize>,
     /// The error message, which names the key.
     pub message: String,

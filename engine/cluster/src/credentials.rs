@@ -1,5 +1,5 @@
-//! The node's certificates and its cluster key. Their files are read again while the node runs. What cannot be used then changes
-//! nothing: a renewal writes two files, and may be caught between them.
+//! The node's certificates and cluster key. The files are reloaded at run time. Unusable files are ignored on reload,
+//! because a renewal writes two files and may be observed between the writes.
 
 use crate::{Mutant, config::Config};
 use holdfast_api::{
@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-/// Largest file with certificates or a key that is read.
+/// Maximum size of a certificate or key file.
 const MAX_PEM_BYTES: u64 = 1 << 20;
 /// A certificate that expires sooner than this raises an alarm.
 const EXPIRES_SOON: Duration = Duration::from_secs(7 * 86_400);
@@ -42,17 +42,17 @@ enum Source {
     /// Certificate and key.
     Clients([PathBuf; 2]),
     ClusterKey(PathBuf),
-    /// Certificate, key and authorities, and the name that members must have.
+    /// Certificate, key and CA certificates, and the name required in members' certificates.
     Peers([PathBuf; 3], Option<String>),
 }
 
-/// The files of a port as they were used last.
+/// The files most recently loaded for a port.
 struct Known {
     source: Source,
-    /// The files that the configuration names, which may be others.
+    /// The files named in the configuration, which may differ from those in use.
     wanted: Source,
     texts: Vec<String>,
-    /// The reason why others refuse the certificate in use.
+    /// The reason the other side would reject the certificate in use.
     flaw: Option<String>,
     /// The error from the last attempt to load the files.
     fault: Option<String>,
@@ -104,7 +104,7 @@ impl Source {
                 file: file.clone(),
                 detail: error.to_string(),
             })?;
-            // PEM is ASCII (RFC 7468), but what stands around it in a file may be in any encoding.
+            // PEM is ASCII (RFC 7468), but the surrounding text may be in any encoding.
             texts.push(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""));
         }
         Ok(texts)
@@ -136,7 +136,7 @@ impl Source {
 }
 
 impl Built {
-    /// Returns the reason why others would refuse this certificate, which is the first of `texts`.
+    /// Returns the reason the other side would reject this certificate, which is the first of `texts`.
     fn flaw(&self, host: &Host, texts: &[String]) -> Option<String> {
         match (expiry(texts), self) {
             (Some(end), _) if end < host.unix_time() => {
@@ -146,7 +146,7 @@ impl Built {
             (_, Built::Peers(mutual)) => {
                 let why = mutual.check_own(host).err()?;
                 Some(format!(
-                    "by peer_tls.ca and peer_tls.name, members refuse it: {why}"
+                    "members would reject it, given peer_tls.ca and peer_tls.name: {why}"
                 ))
             }
         }
@@ -158,10 +158,11 @@ fn expiry(texts: &[String]) -> Option<UnixTime> {
 }
 
 impl Known {
-    /// Returns the earliest end among the certificates in use, chain and authorities included, and the file that has it.
+    /// Returns the earliest expiry among the certificates in use, including chain and CA certificates, and the file
+    /// that contains it.
     fn first_end(&self) -> Option<(UnixTime, &PathBuf)> {
         let files = self.texts.iter().zip(self.source.files());
-        // The second file has the key. Certificates beside it are not used.
+        // The second file holds the key. Any certificates in it are unused.
         let ends = files
             .step_by(2)
             .filter_map(|(text, file)| Some((parse_rfc3339(&all_valid_until(text)?)?, file)));
@@ -177,7 +178,7 @@ impl Known {
         Some(match expiry(&self.texts) == Some(end) {
             true => format!("the certificate for {port} {verb} at {at}: replace its files"),
             false => format!(
-                "an authority's certificate for {port} in {} {verb} at {at}: replace it, or remove it if nothing needs it",
+                "a CA certificate for {port} in {} {verb} at {at}: replace it, or remove it if it is unused",
                 file.display()
             ),
         })
@@ -185,7 +186,7 @@ impl Known {
 }
 
 impl Credentials {
-    /// Reads the files that the configuration names.
+    /// Loads the files named in the configuration.
     pub async fn load(
         host: &Host,
         config: &Config,
@@ -225,24 +226,24 @@ impl Credentials {
         self.known.lock().expect("no panic under this lock")
     }
 
-    /// The TLS acceptor of the clients' port, if it has TLS.
+    /// Returns the TLS acceptor of the client port, if it uses TLS.
     pub fn acceptor(&self) -> Option<Arc<dyn Acceptor>> {
         self.clients.clone().map(|acceptor| acceptor as _)
     }
 
-    /// The host for everything that talks to other members.
+    /// Returns the host to use for all communication with other members.
     pub fn among_peers(&self) -> Host {
         self.peers
             .as_ref()
             .map_or_else(|| self.host.clone(), PeerNetwork::host)
     }
 
-    /// The number of connections with peers that failed in their handshake.
+    /// Returns the number of failed peer handshakes.
     pub fn peers_refused(&self) -> u64 {
         self.peers.as_ref().map_or(0, PeerNetwork::failed)
     }
 
-    /// Takes up files that have changed.
+    /// Reloads files that have changed.
     pub async fn renew(&self) {
         let sources: Vec<Source> = self
             .known()
@@ -254,7 +255,7 @@ impl Credentials {
         }
     }
 
-    /// Takes up the files that a configuration names now. A port without TLS stays so.
+    /// Loads the files named in a new configuration. TLS is not enabled on a port that started without it.
     pub async fn reload(&self, config: &Config) {
         for source in Source::all(config) {
             self.take_up(source).await;
@@ -273,7 +274,8 @@ impl Credentials {
                 return Ok(());
             }
             let built = source.build(&self.host, &texts)?;
-            // Another authority alone is taken up: the node's own certificate is no reason to go on trusting the old one.
+            // A change of only the CA is always applied: the node's own certificate is no reason to keep trusting the
+            // old CA.
             match built.flaw(&self.host, &texts) {
                 Some(detail) if texts[0] != known.texts[0] => {
                     let file = source.files()[0].clone();
@@ -284,7 +286,7 @@ impl Credentials {
             match (built, &self.clients, &self.peers) {
                 (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
                 (Built::Peers(newer), _, Some(network)) => network.renew(newer),
-                _ => unreachable!("a port that is known has TLS"),
+                _ => unreachable!("every known port has TLS"),
             }
             (known.texts, known.source) = (texts, source);
             let expires = expiry(&known.texts).map(rfc3339);
@@ -294,7 +296,7 @@ impl Credentials {
         known.fault = renewed.err().map(|error| error.to_string());
     }
 
-    /// For each port with a certificate, when that or the first of its authorities expires.
+    /// Returns, for each port with a certificate, the earliest expiry of that certificate and its CA certificates.
     pub fn expiries(&self) -> Vec<(&'static str, UnixTime)> {
         let all = self.known();
         let expiries = all
@@ -303,7 +305,7 @@ impl Credentials {
         expiries.collect()
     }
 
-    /// The first certificate in use that others refuse.
+    /// Returns an error for the first certificate in use that the other side would reject.
     pub fn flaw(&self) -> Option<CredentialError> {
         self.known().iter().find_map(|known| {
             let (file, detail) = (known.source.files()[0].clone(), known.flaw.clone()?);
@@ -311,7 +313,7 @@ impl Credentials {
         })
     }
 
-    /// Files that cannot be used, and certificates that expire soon.
+    /// Returns warnings about unusable files and certificates that expire soon.
     pub fn warnings(&self) -> Vec<String> {
         let now = self.host.unix_time();
         let mut warnings: Vec<String> = self
@@ -324,7 +326,7 @@ impl Credentials {
         let faults = all.iter().filter_map(|known| known.fault.as_ref());
         warnings.extend(
             faults.map(|fault| {
-                format!("{fault}. The node goes on with the files as they were before")
+                format!("{fault}. The node keeps using the previously loaded files")
             }),
         );
         warnings

@@ -1,4 +1,4 @@
-//! Starts the Raft groups of services, whose state is in files.
+//! Starts the services' Raft groups, whose state is stored in files.
 
 use crate::{
     founding::Founding,
@@ -17,15 +17,15 @@ use holdfast_segments::{SegmentsError, restore};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
-/// Entries that stay in the log behind a snapshot. Each can have a megabyte, and all of them are in memory.
+/// Number of entries kept in the log after a snapshot. Each can be a megabyte, and all are held in memory.
 const KEPT_ENTRIES: u64 = 64;
-/// The same for a group of tables.
+/// Like `KEPT_ENTRIES`, for a group of tables.
 const TABLES_KEPT_ENTRIES: u64 = 16;
-/// The most bytes of log between two snapshots of tables, which cost nothing.
+/// Maximum log size between two snapshots of tables. Such snapshots cost nothing.
 const TABLES_SNAPSHOT_BYTES: u64 = 16 << 20;
-/// The name under which another member's copy of a file arrives.
+/// The temporary name of a file fetched from another member.
 const FETCHED: &str = "fetched.tmp";
-/// The time between two questions for a file.
+/// Interval between attempts to fetch a file.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 /// Shortens the in-memory log of a group of tables.
@@ -98,7 +98,7 @@ struct DiskStart {
 }
 
 impl DiskStart {
-    /// Opens the files and starts the replica. Returns `None`, and reports why, if the group cannot be used.
+    /// Opens the files and starts the replica. If the group cannot be used, reports the reason and returns `None`.
     async fn run(self, mut starter: Starter) -> Option<DiskHandle> {
         if self.spec.kind == StateKind::Tables {
             shorten_log(&mut starter.settings);
@@ -139,7 +139,7 @@ impl DiskStart {
             }
         };
         self.begun.send_replace(Some(Ok(replica.disk())));
-        // Other damage is mended by the next start.
+        // Other corruption is repaired at the next start.
         let advice = match starter.is_spare {
             true => format!(". {}", self.remedy(&starter)),
             false => String::new(),
@@ -155,16 +155,16 @@ impl DiskStart {
         Some(replica.disk())
     }
 
-    /// Tells what to do about a damaged file that no other member has.
+    /// Returns advice for a corrupt file that no other member can supply.
     fn remedy(&self, starter: &Starter) -> &'static str {
         match starter.first.cluster().borrow().members.len() {
             0 | 1 => self.spec.remedy,
-            _ => "Start this node with an empty data folder: the other members fill it",
+            _ => "Start this node with an empty data directory: the other members will replicate the data to it",
         }
     }
 
-    /// Opens the files. Those that are damaged are fetched from other members first, for as long as not all of them could be asked.
-    /// Returns the machine, and the damage if it is left.
+    /// Opens the files. Corrupt files are first fetched from other members, retrying until every member has responded.
+    /// Returns the state machine and any unrepaired corruption.
     async fn open(
         &self,
         starter: &Starter,
@@ -190,24 +190,25 @@ impl DiskStart {
                         Ok(()) => tracing::warn!(
                             file,
                             why,
-                            "a damaged file was replaced by another member's copy"
+                            "replaced a corrupt file with another member's copy"
                         ),
                         Err(error) => {
-                            tracing::warn!(%error, "a file from another member cannot be used");
+                            tracing::warn!(%error, "cannot use a file fetched from another member");
                             host.sleep(ASK_AGAIN).await;
                         }
                     }
                 }
                 Fetched::Nowhere => {
                     let known =
-                        format!("the file {file} is damaged ({why}), and no other member has it");
+                        format!("the file {file} is corrupt ({why}), and no other member has it");
                     damage = Some(known);
                 }
                 Fetched::Unknown => {
                     if !starter.groups.faults().contains_key(self.spec.name) {
                         let fault = format!(
-                            "the file {file} of {} is damaged ({why}). This node asks the other members for it until all have answered. \
-                             If it is damaged on all, put a good copy in its place on one",
+                            "the file {file} of {} is corrupt ({why}). This node keeps requesting it from the other \
+                             members until all have responded. If it is corrupt on all members, replace it with an \
+                             intact copy on one of them",
                             self.spec.title
                         );
                         starter.groups.note(self.spec.name, &fault);

@@ -1,4 +1,4 @@
-//! The data folder: whose it is, and that only one process uses it.
+//! The data directory: its identity, and the lock that restricts it to one process.
 //!
 //! ```text
 //! <data>/lock        held by the process that uses the folder
@@ -24,32 +24,33 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The folder's layout. Format 1 did not say who the members are.
+/// The version of the directory layout. Format 1 did not record the members.
 const FORMAT: u32 = 2;
-/// The same layout, once the store has data of version 14. Older programs would pass over its commands, so they must refuse the folder.
+/// The same layout, once the store holds data of version 14. Older programs would skip its commands, so they must
+/// reject the directory.
 const SEALED: u32 = 3;
-/// Held while a running node changes its identity file. Two of its tasks do that.
+/// Held while a running node changes its identity file, which two tasks can do.
 static AMENDING: std::sync::Mutex<()> = std::sync::Mutex::new(());
-/// Largest identity file that is read.
+/// Maximum size of the identity file.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
-/// The name of the file with the tables.
+/// The name of the tables file.
 const TABLES: &str = "tables.db";
 const CHECKSUM: &str = "crc32c = ";
 /// The name of the file that marks an unfinished restore.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// Whose data a folder holds.
+/// The cluster and node that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
-    /// The cluster's name, for people.
+    /// The cluster's human-readable name.
     pub cluster: String,
-    /// The cluster's identity in hexadecimal.
+    /// The cluster ID in hexadecimal.
     pub cluster_id: String,
-    /// The node's number in the cluster.
+    /// The node's ID in the cluster.
     pub node: u64,
-    /// The numbers of those that were members when the folder was made, ascending. How the cluster changed since then is in
-    /// the replicated log.
+    /// The IDs of the members when the directory was created, in ascending order. Later membership changes are in the
+    /// replicated log.
     #[serde(default)]
     pub members: Vec<u64>,
     format: u32,
@@ -58,10 +59,10 @@ pub struct Identity {
     recovery: String,
     #[serde(default, skip_serializing_if = "Recovered::is_accepted")]
     recovered: Recovered,
-    /// The birth mark of the data, in hexadecimal. Empty while it is not known.
+    /// The data ID in hexadecimal. Empty while unknown.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     birth: String,
-    /// The random id of this folder, in hexadecimal. Empty in folders that no version with ids has used yet.
+    /// The random ID of this directory in hexadecimal. Empty if only versions without directory IDs have used it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     folder: String,
 }
@@ -70,12 +71,12 @@ pub struct Identity {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Recovered {
-    /// The node takes part, or there was no recovery.
+    /// The node participates in the cluster, or there was no recovery.
     #[default]
     Accepted,
-    /// The node has not started since.
+    /// The node has not started since the recovery.
     New,
-    /// The other members still worked when the node started. It does not start again.
+    /// The other members were still active when the node started. The node will not start again.
     Refused,
 }
 
@@ -86,7 +87,7 @@ impl Recovered {
 }
 
 impl Identity {
-    /// Of this node among these members of this cluster, in the present format.
+    /// Creates the identity of a node in a cluster with these members, in the current format.
     pub fn new(
         cluster: &str,
         cluster_id: u64,
@@ -117,13 +118,13 @@ impl Identity {
         self
     }
 
-    /// Returns this identity with another state of the last recovery.
+    /// Returns this identity with the given recovery state.
     pub(crate) fn recovered(mut self, recovered: Recovered) -> Self {
         self.recovered = recovered;
         self
     }
 
-    /// Returns this identity with the birth mark of its data, zero if it is not known.
+    /// Returns this identity with the given data ID, where zero means unknown.
     pub(crate) fn born(mut self, birth: u64) -> Self {
         self.birth = match birth {
             0 => String::new(),
@@ -132,7 +133,7 @@ impl Identity {
         self
     }
 
-    /// Returns this identity with an id, unless it has one.
+    /// Returns this identity with a directory ID, unless it already has one.
     fn named(mut self, id: u64) -> Self {
         if self.folder.is_empty() {
             self.folder = format!("{:016x}", id.max(1));
@@ -140,13 +141,13 @@ impl Identity {
         self
     }
 
-    /// Returns the random id of the folder, zero if it has none.
+    /// Returns the random ID of the directory, or zero if it has none.
     #[doc(hidden)]
     pub fn folder_id(&self) -> u64 {
         u64::from_str_radix(&self.folder, 16).unwrap_or(0)
     }
 
-    /// Returns the [birth mark](holdfast_replica::Members::birth) of the data, zero if it is not known.
+    /// Returns the [data ID](holdfast_replica::Members::birth), or zero if it is unknown.
     #[doc(hidden)]
     pub fn birth(&self) -> u64 {
         u64::from_str_radix(&self.birth, 16).unwrap_or(0)
@@ -157,7 +158,7 @@ impl Identity {
         self.recovered
     }
 
-    /// Returns the cluster's founders and its last recovery.
+    /// Returns the cluster's initial members and its last recovery.
     pub(crate) fn lineage(&self) -> Lineage {
         Lineage {
             founders: self.members.clone(),
@@ -195,7 +196,8 @@ impl Identity {
         self.write(disk, folder)
     }
 
-    /// Closes `folder` to programs before data version 14. Call it now and then: the birth mark may come later, and undo it.
+    /// Makes programs older than data version 14 reject `folder`. Call it periodically, because a later write of the
+    /// data ID can undo it.
     #[doc(hidden)]
     pub fn seal(disk: &mut dyn Disk, folder: &Path) {
         let _alone = AMENDING.lock();
@@ -207,11 +209,11 @@ impl Identity {
             _ => Ok(()),
         });
         if let Err(error) = sealed {
-            tracing::warn!(%error, "the data folder cannot be closed to older programs");
+            tracing::warn!(%error, "cannot seal the data directory against older versions");
         }
     }
 
-    /// The cluster's identity.
+    /// Returns the cluster ID.
     #[doc(hidden)]
     pub fn cluster_number(&self) -> u64 {
         u64::from_str_radix(&self.cluster_id, 16).unwrap_or(0)
@@ -222,7 +224,8 @@ impl Identity {
         store_options(group_of(self.cluster_number(), &self.members), self.node)
     }
 
-    /// Returns true if the node founded its cluster alone. Without data it then begins that cluster again, and waits for nobody.
+    /// Returns whether the node bootstrapped its cluster alone. If it has no data, it then bootstraps that cluster
+    /// again without waiting for other nodes.
     fn is_only_founder(&self) -> bool {
         self.members == [self.node]
     }
@@ -245,90 +248,90 @@ impl Identity {
     }
 }
 
-/// Why a data folder cannot be used.
+/// The reason a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
-    /// Another process has it.
-    #[error("the data folder {folder} is in use by another process: one node, one folder")]
+    /// Another process holds the lock.
+    #[error("the data directory {folder} is in use by another process: each node needs its own directory")]
     InUse {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// It holds the data of another cluster.
+    /// The directory holds the data of another cluster.
     #[error(
-        "the data folder {folder} belongs to cluster `{found}` ({found_id}), not to cluster `{expected}` ({expected_id})"
+        "the data directory {folder} belongs to cluster `{found}` ({found_id}), not to cluster `{expected}` ({expected_id})"
     )]
     OtherCluster {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
         /// The name of the cluster it belongs to.
         found: String,
-        /// That cluster's identity.
+        /// That cluster's ID.
         found_id: String,
-        /// The name of the cluster that was configured.
+        /// The name of the configured cluster.
         expected: String,
-        /// That cluster's identity.
+        /// The ID of the configured cluster.
         expected_id: String,
     },
-    /// It holds the data of another node.
-    #[error("the data folder {folder} belongs to node {found}, not to node {expected}")]
+    /// The directory holds the data of another node.
+    #[error("the data directory {folder} belongs to node {found}, not to node {expected}")]
     OtherNode {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
         /// The node it belongs to.
         found: u64,
-        /// The node that was configured.
+        /// The configured node.
         expected: u64,
     },
-    /// Written by another version of this program.
+    /// The directory was written by an incompatible version of this program.
     #[error(
-        "the data folder {folder} has format {found}; this program knows formats {FORMAT} and {SEALED}"
+        "the data directory {folder} has format {found}; this program supports formats {FORMAT} and {SEALED}"
     )]
     OtherFormat {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
         /// Its format.
         found: u32,
     },
-    /// The identity file is not what was written.
-    #[error("{file} is damaged: its checksum does not match")]
+    /// The identity file is corrupt.
+    #[error("{file} is corrupt: checksum mismatch")]
     Damaged {
         /// The file.
         file: PathBuf,
     },
-    /// A restore has begun to fill it, and has not finished.
-    #[error("`engine restore` has not finished filling the data folder {folder}: run it again")]
+    /// A restore into the directory started but did not finish.
+    #[error("`engine restore` did not finish writing the data directory {folder}: run it again")]
     HalfRestored {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// It has been used, and a part of it is gone.
-    #[error("the data folder {folder} has been used, and `{part}` in it is missing or empty")]
+    /// The directory has been used before, but part of it is missing.
+    #[error("the data directory {folder} has been used before, but its `{part}` is missing or empty")]
     PartLost {
-        /// The folder.
+        /// The data directory.
         folder: PathBuf,
-        /// The name of that part.
+        /// The name of the missing part.
         part: &'static str,
     },
     /// The files of the first group's log cannot be used.
     #[error("{directory}: {error}")]
     Replica {
-        /// Their folder.
+        /// The replica's directory.
         directory: PathBuf,
-        /// The fault in the files.
+        /// The storage error.
         error: StoreError,
     },
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("{path}: {error}")]
     Disk {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         error: io::Error,
     },
 }
 
-/// A data folder that is this process's own until [`close`](DataFolder::close), or until the process ends.
+/// A data directory locked by this process until [`close`](DataFolder::close) is called or the process exits.
 #[derive(Debug)]
 pub struct DataFolder {
     path: PathBuf,
@@ -337,7 +340,8 @@ pub struct DataFolder {
 }
 
 impl DataFolder {
-    /// Makes the folder when it is missing, locks it, and sees that it belongs to `identity` (a new one is given it).
+    /// Creates the directory if needed, locks it, and checks that it belongs to `identity`. A new directory is assigned
+    /// that identity.
     pub fn open(
         disk: &mut dyn Disk,
         path: &Path,
@@ -380,8 +384,8 @@ impl DataFolder {
         }
     }
 
-    /// Makes the folder of an only founder's log before anything else is written, so that a later start can tell its loss from a
-    /// first start that broke off.
+    /// Creates the log directory of a sole initial member before anything else is written, so that a later start can
+    /// distinguish a lost log from an interrupted first start.
     fn prepare_replica(&self, disk: &mut dyn Disk) -> Result<(), FolderError> {
         if !self.identity.is_only_founder() || has_replica(disk, &self.path)? {
             return Ok(());
@@ -392,8 +396,8 @@ impl DataFolder {
             .map_err(|error| FolderError::Disk { path, error })
     }
 
-    /// Checks that the folder is missing, new, or belongs to `identity` and lacks no file that a start needs. Changes nothing, and
-    /// takes no lock.
+    /// Checks that the directory is missing, is new, or belongs to `identity` and has all files needed to start.
+    /// Changes nothing and takes no lock.
     #[doc(hidden)]
     pub fn check(disk: &mut dyn Disk, path: &Path, identity: &Identity) -> Result<(), FolderError> {
         let file = path.join("identity");
@@ -406,7 +410,7 @@ impl DataFolder {
         }
     }
 
-    /// Gives the folder an id, unless it has one.
+    /// Assigns the directory an ID, unless it has one.
     pub(crate) fn name(&mut self, disk: &mut dyn Disk, id: u64) -> Result<(), FolderError> {
         match self.identity.folder_id() {
             0 => self.identify(disk, self.identity.clone().named(id)),
@@ -414,7 +418,7 @@ impl DataFolder {
         }
     }
 
-    /// Gives the folder another identity.
+    /// Replaces the directory's identity.
     pub(crate) fn identify(
         &mut self,
         disk: &mut dyn Disk,
@@ -425,7 +429,7 @@ impl DataFolder {
         Ok(())
     }
 
-    /// Gives a folder without data another lineage. What the replica has written of an earlier one is removed.
+    /// Assigns a new lineage to a directory without data. Replica files from an earlier lineage are removed.
     pub(crate) fn join(
         &mut self,
         disk: &mut dyn Disk,
@@ -439,73 +443,73 @@ impl DataFolder {
         self.identify(disk, identity)
     }
 
-    /// Returns the identity that the folder has: its cluster, its node and the founders.
+    /// Returns the directory's identity: its cluster, its node and the initial members.
     #[doc(hidden)]
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// The members of the cluster when the folder was made. They vote until an entry of the log changes the members,
-    /// whatever the configuration says now.
+    /// Returns the cluster's members when the directory was created. They are the voters until a log entry changes the
+    /// membership, regardless of the current configuration.
     pub fn members(&self) -> &[u64] {
         &self.identity.members
     }
 
-    /// The last recovery of the data.
+    /// Returns the ID of the last recovery.
     #[doc(hidden)]
     pub fn recovery(&self) -> RecoveryId {
         self.identity.lineage().recovery
     }
 
-    /// The folder's path.
+    /// Returns the directory's path.
     #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Where the tables of the services are.
+    /// Returns the path of the services' tables.
     pub fn tables(&self) -> PathBuf {
         self.path.join(TABLES)
     }
 
-    /// Where the blobs are.
+    /// Returns the blob directory.
     pub fn blobs(&self) -> PathBuf {
         self.path.join("blobs")
     }
 
-    /// The folder of the Gnutella service.
+    /// Returns the Gnutella service's directory.
     pub fn gnutella(&self) -> PathBuf {
         self.path.join("gnutella")
     }
 
-    /// Where the node's tables of the DHT are.
+    /// Returns the directory of the node's DHT tables.
     pub fn dht(&self) -> PathBuf {
         self.path.join("dht")
     }
 
-    /// Where it is kept what was last found of the members.
+    /// Returns the path of the file with the last discovered member addresses.
     pub fn roster(&self) -> PathBuf {
         roster_file(&self.path)
     }
 
-    /// The folder with one folder for each group beside the first.
+    /// Returns the directory that has a subdirectory for each group except the first.
     #[doc(hidden)]
     pub fn groups(&self) -> PathBuf {
         self.path.join("groups")
     }
 
-    /// Where the replica keeps its files.
+    /// Returns the replica's directory.
     pub fn replica(&self) -> PathBuf {
         replica_of(&self.path)
     }
 
-    /// Gives the folder back.
+    /// Releases the directory's lock.
     pub fn close(self, disk: &mut dyn Disk) {
         disk.close(self.lock);
     }
 }
 
-/// Reads the identity file of a folder, and checks that it is of the expected cluster and node.
+/// Decodes a directory's identity file and checks that it matches the expected cluster and node.
 fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
     let folder = folder.to_owned();
     let Some(found) = Identity::decode(text) else {
@@ -538,7 +542,7 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
     Ok(found)
 }
 
-/// Checks that a folder with this identity has its log, snapshot and tables, as far as a start needs them.
+/// Checks that a directory with this identity has the log, snapshot and tables needed to start.
 fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
     if identity.is_only_founder() && !has_replica(disk, folder)? {
         return refuse_used(disk, folder, identity);
@@ -555,7 +559,7 @@ fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Resul
     }
 }
 
-/// Refuses a folder without a replica if it shows that it had one.
+/// Rejects a directory without a replica if there is evidence that it had one.
 fn refuse_used(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
     match identity.birth() != 0 || has_tables(disk, folder)? {
         true => Err(FolderError::PartLost {
@@ -576,7 +580,7 @@ fn has_tables(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
         .any(|name| name == TABLES))
 }
 
-/// Lists a folder. One that is missing has no names.
+/// Lists a directory. A missing directory is treated as empty.
 fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, FolderError> {
     match disk.list(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -584,7 +588,8 @@ fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, FolderErr
     }
 }
 
-/// A restore writes the identity last. Without one, a node would take the parts that are there for its own.
+/// Rejects a partially restored directory. A restore writes the identity last; without this check, a node would adopt
+/// the partial data as its own.
 fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
     match disk
         .list(folder)
@@ -597,22 +602,23 @@ fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), Folder
     }
 }
 
-/// Where a data folder keeps what was last found of the members.
+/// Returns the path of the file with the last discovered member addresses in a data directory.
 #[doc(hidden)]
 pub fn roster_file(folder: &Path) -> PathBuf {
     folder.join("roster")
 }
 
-/// The members of the cluster that a data folder belongs to; `None`: it belongs to none yet. The folder is not taken.
+/// Returns the members of the cluster that a data directory belongs to, or `None` if it belongs to none yet. Does not
+/// lock the directory.
 ///
 /// # Errors
-/// When there is an identity that cannot be read. Whose it is is seen when the folder is taken.
+/// If the identity file exists but cannot be read. Its cluster and node are checked only when the directory is opened.
 #[doc(hidden)]
 pub fn members_of(disk: &mut dyn Disk, folder: &Path) -> Result<Option<Vec<u64>>, FolderError> {
     Ok(Identity::find(disk, folder)?.map(|identity| identity.members))
 }
 
-/// Removes all files below `folder`, and keeps the folders.
+/// Removes all files below `folder`, keeping the directories.
 pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
     for name in disk.list(folder).unwrap_or_default() {
         let path = folder.join(name);
@@ -625,7 +631,7 @@ pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderErro
     Ok(())
 }
 
-/// The folder of the first group's log in a data folder.
+/// Returns the directory of the first group's log within a data directory.
 pub(crate) fn replica_of(folder: &Path) -> PathBuf {
     folder.join("replica")
 }

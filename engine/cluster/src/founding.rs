@@ -1,17 +1,17 @@
-//! Groups that the first write founds. A cluster that never uses their services does not have them.
+//! Groups that are bootstrapped by their first write. They do not exist in a cluster that never uses their services.
 
 use crate::{groups::Starter, replica::VERSION_TIMEOUT};
 use holdfast_api::{Founder, Problem, ProblemKind, backend::unread};
 use holdfast_host::BoxFuture;
 use holdfast_replica::{GroupCommand, meet};
 
-/// Founds a group when its service is first written to.
+/// Bootstraps a group on the first write to its service.
 #[derive(Clone)]
 pub(crate) struct Founding {
     pub starter: Starter,
     /// The name of the group, and of its service in messages.
     pub name: &'static str,
-    /// The data version that brought it.
+    /// The data version that introduced the group.
     pub since: u32,
 }
 
@@ -32,7 +32,7 @@ impl Founding {
             .contains_key(self.name)
     }
 
-    /// Returns the members that answer. Others join the group when they are back.
+    /// Returns the reachable members. The others join the group when they come back.
     async fn founders(&self) -> Result<Vec<u64>, String> {
         let Starter {
             first, settings, ..
@@ -50,7 +50,7 @@ impl Founding {
                     .await
                 {
                     Ok(Ok(met)) if met.version < self.since => {
-                        return Err(format!("node {member} runs a version without it"));
+                        return Err(format!("node {member} runs a version that does not support it"));
                     }
                     Ok(Ok(_)) => {}
                     _ => continue,
@@ -64,7 +64,7 @@ impl Founding {
         {
             true => Ok(founders),
             false => Err(format!(
-                "only {} of {} members answer in a version that has it",
+                "only {} of {} members are reachable and run a version that supports it",
                 founders.len(),
                 members.len()
             )),
@@ -93,7 +93,7 @@ impl Founder for Founding {
             let refused = |why: String| {
                 Problem::new(
                     ProblemKind::Unavailable,
-                    format!("{} cannot begin yet: {why}", self.name),
+                    format!("{} cannot start yet: {why}", self.name),
                 )
             };
             let command = GroupCommand::Found {

@@ -1,4 +1,5 @@
-//! The groups of a node beside the first: each replicates a service of its own, with a log and snapshots in `<data>/groups`.
+//! A node's Raft groups other than the first. Each replicates one service, with its log and snapshots in
+//! `<data>/groups`.
 
 use crate::{backup::Taken, wire::GroupReply};
 use holdfast_api::{Problem, ProblemKind};
@@ -19,24 +20,24 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The number of election timeouts without a request after which a group rests.
+/// The number of election timeouts without a request after which a group quiesces.
 const RESTS_AFTER: u32 = 10;
 
-/// The groups that run here; clones are the same.
+/// The groups running on this node. Clones share state.
 #[derive(Clone)]
 pub struct Groups {
     by_name: Arc<Mutex<BTreeMap<String, Arc<dyn Group>>>>,
-    /// The reason of the first failure, if one of them has failed.
+    /// The reason for the first group failure, if any.
     failed: watch::Sender<Option<String>>,
-    /// True if a new start mends it.
+    /// Whether a restart resolves the failure.
     starts_again: Arc<AtomicBool>,
-    /// Damage in the data of groups that does not stop the node, by the group's name.
+    /// Corruption that does not stop the node, by group name.
     faults: Arc<Mutex<BTreeMap<String, String>>>,
-    /// The groups that the node is to have, running or not.
+    /// The groups that the node should run, whether or not they have started.
     wanted: Arc<Mutex<BTreeMap<String, Want>>>,
 }
 
-/// The time from which a node is to have a group.
+/// The condition under which a node should run a group.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Want {
     Always,
@@ -55,7 +56,7 @@ impl Default for Groups {
     }
 }
 
-/// A running replica, whatever its state is.
+/// A running replica with any type of state machine.
 trait Group: Send + Sync {
     fn status(&self) -> BoxFuture<'_, Result<Status, RequestError>>;
     fn capture(
@@ -94,7 +95,7 @@ impl Groups {
         self.by_name.lock().expect("no panic under this lock")
     }
 
-    /// Asks each group for its status. One that does not answer is left out.
+    /// Returns the status of each group, omitting groups that do not respond.
     pub(crate) async fn status(&self) -> Vec<(String, Status)> {
         let groups = self.lock().clone();
         let mut known = Vec::new();
@@ -114,7 +115,7 @@ impl Groups {
             .collect()
     }
 
-    /// Takes the data of a group for a backup. `None`: the node is not to have this group.
+    /// Captures a group's data for a backup. Returns `None` if the group is disabled on this node.
     pub(crate) async fn capture(
         &self,
         name: &str,
@@ -135,20 +136,20 @@ impl Groups {
             None => Err(Problem::new(
                 ProblemKind::Unavailable,
                 format!(
-                    "the group `{name}` of this node is starting or damaged: `engine status` says more. A service that is switched \
-                     off is left out of a backup"
+                    "the group `{name}` on this node is starting or corrupt: see `engine status` for details. Disabled \
+                     services are omitted from a backup"
                 ),
             )),
         })
     }
 
-    /// Says that the node is to have a group, and is not ready without it.
+    /// Registers a group that the node should run, and without which it is not ready.
     pub fn want(&self, name: &str, want: Want) {
         let mut wanted = self.wanted.lock().expect("no panic under this lock");
         wanted.insert(name.to_owned(), want);
     }
 
-    /// Returns the groups of the cluster that this node neither runs nor is to run.
+    /// Returns the cluster's groups that are disabled on this node.
     pub(crate) fn switched_off(&self, cluster: &Cluster) -> Vec<String> {
         let wanted = self
             .wanted
@@ -160,8 +161,9 @@ impl Groups {
         cluster.groups.keys().filter(is_off).cloned().collect()
     }
 
-    /// Says why a group takes no part in its work yet, if there is such a group. A node that is alone goes on without a damaged one.
-    /// A stopped service does not count: the same command may have stopped it on every node.
+    /// Returns the reason a group is not participating yet, if there is such a group. A single-member cluster continues
+    /// without a corrupt group. Stopped services are ignored, because the same command may have stopped them on every
+    /// node.
     pub(crate) async fn waiting(
         &self,
         host: &Host,
@@ -183,20 +185,20 @@ impl Groups {
             let status = known.iter().find(|(known, _)| *known == name);
             let why = match status {
                 _ if faults.contains_key(&name) && cluster.members.len() < 2 => return None,
-                _ if faults.contains_key(&name) => "is damaged: `engine status` says more",
+                _ if faults.contains_key(&name) => "is corrupt: see `engine status` for details",
                 None => "is starting",
                 Some((_, status)) if status.waiting.is_some() => {
-                    "has no data yet, and waits for the other members to fill it"
+                    "has no data yet and is waiting to receive it from the other members"
                 }
                 Some((_, status)) if status.leader.is_none() => "has no leader",
-                Some((_, status)) if !has_vote(status) => "does not count its vote yet",
+                Some((_, status)) if !has_vote(status) => "does not count this node as a voter yet",
                 Some(_) => return None,
             };
-            Some(format!("the group `{name}` of this node {why}"))
+            Some(format!("the group `{name}` on this node {why}"))
         })
     }
 
-    /// Returns how many entries each member lacks of the groups that this node leads.
+    /// Returns the number of entries by which each member lags in the groups that this node leads.
     pub(crate) async fn behind(&self) -> BTreeMap<u64, u64> {
         let mut behind = BTreeMap::new();
         for (_, status) in self.status().await {
@@ -209,7 +211,7 @@ impl Groups {
         behind
     }
 
-    /// Returns true if a group has other members than the first, or is still changing.
+    /// Returns whether any group's voters differ from the first group's, or its membership is still changing.
     pub(crate) async fn lag_behind(&self, first: &Status) -> bool {
         let voters = |status: &Status| -> Vec<u64> {
             let voters = status
@@ -223,7 +225,7 @@ impl Groups {
         others.any(|status| status.is_changing || voters(status) != voters(first))
     }
 
-    /// Completes when one of the groups has failed for good, with the reason.
+    /// Waits until a group fails permanently, and returns the reason.
     pub async fn failed(&self) -> String {
         let mut failed = self.failed.subscribe();
         let why = failed.wait_for(Option::is_some).await;
@@ -231,25 +233,25 @@ impl Groups {
         why.clone().expect("it was waited for")
     }
 
-    /// Returns true if a group has failed only because the node has to start again.
+    /// Returns whether a group failed only because the node must restart.
     pub fn starts_again(&self) -> bool {
         self.starts_again.load(Ordering::Relaxed)
     }
 
-    /// Says that a group cannot work, for good.
+    /// Records that a group has failed permanently.
     pub(crate) fn fail(&self, name: &str, why: &str) {
         self.failed
             .send_replace(Some(format!("group `{name}`: {why}")));
     }
 
-    /// Notes damage in the data of a group with which the node goes on.
+    /// Records corruption in a group's data that does not stop the node.
     pub(crate) fn note(&self, name: &str, fault: &str) {
         tracing::error!(group = name, "{fault}");
         let mut faults = self.faults.lock().expect("no panic under this lock");
         faults.insert(name.to_owned(), fault.to_owned());
     }
 
-    /// Forgets damage that was mended.
+    /// Clears the record of corruption that has been repaired.
     pub(crate) fn mended(&self, name: &str) {
         self.faults
             .lock()
@@ -257,19 +259,19 @@ impl Groups {
             .remove(name);
     }
 
-    /// Goes on without a group, because its data cannot be used.
+    /// Continues without a group whose data cannot be used.
     pub(crate) fn give_up(&self, name: &str, why: &str) {
         self.lock().remove(name);
         self.note(name, why);
     }
 
-    /// The damage that was noted, by the group's name.
+    /// Returns the recorded corruption, by group name.
     pub(crate) fn faults(&self) -> BTreeMap<String, String> {
         let faults = self.faults.lock().expect("no panic under this lock");
         faults.clone()
     }
 
-    /// Waits until a group fails, and says so.
+    /// Spawns a task that records the failure of a group.
     fn watch<S: StateMachine>(
         &self,
         host: &Host,
@@ -306,7 +308,7 @@ impl Groups {
     }
 }
 
-/// False for a learner, and while the old voters are still needed beside the new ones.
+/// Returns false for a learner, and during joint consensus.
 fn has_vote(status: &Status) -> bool {
     let mut others = status
         .members
@@ -320,20 +322,21 @@ fn has_vote(status: &Status) -> bool {
         && others.all(|member| member.id != status.id || member.role == MemberRole::Leaving)
 }
 
-/// Starts this node's replicas of groups. Clones do the same.
+/// Starts this node's group replicas. Clones are equivalent.
 #[derive(Clone)]
 pub struct Starter {
     pub host: Host,
     /// The replica of the first group.
     pub first: ReplicaHandle<Kv>,
     pub groups: Groups,
-    /// The folder with one folder for each group.
+    /// The directory that has a subdirectory for each group.
     pub folder: PathBuf,
     pub segment_bytes: u64,
     pub snapshot_chunk_bytes: usize,
-    /// Those of the first group.
+    /// The first group's settings.
     pub settings: Settings,
-    /// True if the node goes on when the group fails: its data are damaged for good, and a new start would not help.
+    /// Whether the node continues if the group fails, because its data is permanently corrupt and a restart would not
+    /// help.
     pub is_spare: bool,
 }
 
@@ -362,7 +365,7 @@ impl Starter {
     }
 }
 
-/// Makes the entry of a group in the answer to `/v1/status`.
+/// Builds a group's entry in the `/v1/status` response.
 pub(crate) fn reply((name, status): (String, Status), role: &str) -> GroupReply {
     GroupReply {
         name,
@@ -377,7 +380,7 @@ pub(crate) fn reply((name, status): (String, Status), role: &str) -> GroupReply 
     }
 }
 
-/// Makes the entry of a group without which the node goes on.
+/// Builds the entry of a failed group that the node runs without.
 pub(crate) fn given_up((name, fault): (String, String)) -> GroupReply {
     GroupReply {
         name,

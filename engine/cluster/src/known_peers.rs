@@ -1,11 +1,11 @@
-//! The members' addresses as the node was told them last. A later start without them uses these.
+//! The members' last configured addresses, used by a later start that specifies none.
 
 use crate::config::{Config, NodeSection};
 use holdfast_host::{Host, read_file, write_durably};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
 
-/// The name of the file in the data folder: TOML.
+/// The name of the TOML file in the data directory.
 const FILE: &str = "peers";
 const MAX_BYTES: u64 = 64 << 10;
 
@@ -14,7 +14,7 @@ struct Peers {
     peers: BTreeMap<String, String>,
 }
 
-/// The addresses in a data folder; none if they cannot be read.
+/// Returns the addresses saved in a data directory, or an empty map if they cannot be read.
 pub async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
     let path = folder.join(FILE);
     let read = host.blocking(move |disk| read_file(disk, &path, MAX_BYTES));
@@ -26,7 +26,8 @@ pub async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
         .collect()
 }
 
-/// Returns the addresses of the last start, for a configuration without any. They are only hints: who the members are is in the log.
+/// Returns the addresses from the last start, for a configuration without any. They are only hints: the log determines
+/// the membership.
 pub async fn recall(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
     let mut peers = read(host, &node.data).await;
     if peers.len() < 2 || !peers.contains_key(&node.id) {
@@ -36,12 +37,12 @@ pub async fn recall(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
     peers.insert(node.id, node.peer_listen.to_string());
     tracing::info!(
         ?peers,
-        "no --peer: these are the addresses of the last start"
+        "no --peer given: using the addresses from the last start"
     );
     peers
 }
 
-/// Keeps the addresses in the data folder.
+/// Saves the addresses in the data directory.
 pub async fn keep(host: &Host, config: &Config) {
     let peers = config.cluster.peers.iter();
     let peers = peers.map(|(node, address)| (node.to_string(), address.clone()));
@@ -60,6 +61,6 @@ pub async fn keep(host: &Host, config: &Config) {
         },
     );
     if let Err(error) = kept.await {
-        tracing::warn!(%error, "the members' addresses cannot be kept for the next start");
+        tracing::warn!(%error, "cannot save the members' addresses for the next start");
     }
 }

@@ -1,8 +1,9 @@
 //! The service-independent parts of a node: the data directory, bootstrap, Raft groups, backup, recovery, alarms, and the
 //! routes for operators.
 //!
-//! It knows the services through a [`Catalog`] and through [`Lifecycle`](holdfast_api::lifecycle::Lifecycle). Only the key-value store,
-//! which is the first group's state machine, and the blobs of a backup are named. Hidden modules are the node's wiring, and may change.
+//! This crate accesses the services through a [`Catalog`] and [`Lifecycle`](holdfast_api::lifecycle::Lifecycle). It
+//! depends directly only on the key-value store, which is the first group's state machine, and on blobs, for backups.
+//! Hidden modules are internal to the node and may change.
 
 #[doc(hidden)]
 pub mod api;
@@ -40,14 +41,14 @@ use holdfast_api::{
 };
 use holdfast_tables::Services;
 
-/// The services that a program was built with, running or not.
+/// The services compiled into a program, whether or not they are running.
 #[doc(hidden)]
 pub struct Catalog {
-    /// Their routes and console pages.
+    /// The services' routes and console pages.
     pub services: &'static [&'static Service],
-    /// Their groups, alarms and tasks.
+    /// The services' groups, alarms and tasks.
     pub manifests: &'static [Manifest],
-    /// Returns those that keep tables in the first group.
+    /// Returns the services that keep tables in the first group.
     pub tables: fn(&Planted) -> Services,
 }
 

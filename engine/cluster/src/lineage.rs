@@ -1,6 +1,6 @@
-//! The lineage of a cluster: its founders and its last recovery. A starting node asks the other members for theirs. A
-//! new node takes it over, because its own configuration names only today's members. A node with data refuses to start
-//! if a recovery has separated its data from the running cluster.
+//! The lineage of a cluster: its initial members and its last recovery. A starting node requests the other members'
+//! lineage. A new node adopts it, because its own configuration lists only the current members. A node with data does
+//! not start if a recovery has separated its data from the running cluster.
 
 use crate::{
     bootstrap::JoinError,
@@ -19,19 +19,20 @@ use holdfast_replica::{
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
-/// The longest time that a starting node waits for an answer.
+/// Timeout for a member's response to a starting node.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// The number of election timeouts that a recovered node waits for calls of members that still work. A leader calls a
-/// member that does not answer at least once in four.
+/// The number of election timeouts that a recovered node waits for connections from members that are still active. A
+/// leader reconnects to an unresponsive member at least once every four timeouts.
 const WAITING: u32 = 5;
-/// The number of election timeouts that a node waits for calls before it begins a cluster alone. A member without a leader calls more
-/// seldom: it first has to miss the leader, and pauses after each call that fails.
+/// The number of election timeouts that a node waits for connections before it bootstraps a cluster alone. A member
+/// without a leader connects less often: it must first detect the leader's absence, and it backs off after each failed
+/// attempt.
 const BEGINNING: u32 = 10;
 
-/// The founders and the last recovery of a cluster. Nodes with different lineages have different data.
+/// The initial members and the last recovery of a cluster. Nodes with different lineages have different data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lineage {
-    /// The founders' numbers, in ascending order.
+    /// The IDs of the initial members, in ascending order.
     pub founders: Vec<u64>,
     /// The last recovery.
     pub recovery: RecoveryId,
@@ -43,18 +44,19 @@ impl Lineage {
     }
 }
 
-/// The lineage with which a node starts, and the state of its members.
+/// The lineage with which a node starts, and the state of the other members.
 #[derive(Debug)]
 pub struct Start {
-    /// Its lineage.
+    /// The node's lineage.
     pub(crate) lineage: Lineage,
-    /// Whether it has met members of the same lineage that have worked for a while.
+    /// Whether the node has contacted members of the same lineage that have been active for a while.
     pub is_settled: bool,
-    /// Whether others told it the lineage: then the cluster has begun without this node, or before it lost its data.
+    /// Whether the lineage came from other members, meaning that the cluster was bootstrapped without this node or
+    /// before it lost its data.
     pub has_begun: bool,
 }
 
-/// The answer of another member.
+/// Another member's response.
 #[derive(Clone, Debug)]
 struct Answer {
     peer: u64,
@@ -68,11 +70,11 @@ impl Answer {
     }
 }
 
-/// Returns the lineage with which this node starts. A folder with data keeps its own. A folder without data gets the
-/// members' lineage, or the configured members as founders if nobody answers.
+/// Returns the lineage with which this node starts. A directory with data keeps its own. A directory without data
+/// adopts the members' lineage or, if no member responds, uses the configured members as the initial members.
 ///
 /// # Errors
-/// If a recovery has separated the folder's data from the running cluster.
+/// If a recovery has separated the directory's data from the running cluster.
 pub(crate) async fn lineage(
     host: &Host,
     config: &Config,
@@ -104,13 +106,13 @@ pub(crate) async fn lineage(
             });
         }
         Ok(Some(identity)) if identity.cluster_number() == config.cluster.identity() => identity,
-        // What is wrong with a folder is told when it is taken.
+        // Problems with the directory are reported when it is opened.
         _ => return Ok(start(configured)),
     };
     let own = identity.lineage();
     match identity.recovery_state() {
         Recovered::Accepted => {}
-        // It meets the others in `confirm`.
+        // A recovered node contacts the other members in `confirm`.
         Recovered::New => return Ok(start(own)),
         Recovered::Refused => return Err(JoinError::RecoveryRefused),
     }
@@ -124,16 +126,18 @@ pub(crate) async fn lineage(
     }
     refuse_second(&own, config.node.id, &answers)?;
     if config.members().len() > 2 {
-        // One node alone is no majority that went on without this node: it has lost its disk, and has begun anew.
+        // A single node is not a quorum that continued without this node: it lost its disk and bootstrapped a new
+        // cluster.
         answers.retain(|a| !(a.met.is_alone && a.lineage.recovery.is_before(own.recovery)));
     }
     let checked = check(&own, None, &answers);
     if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
-        // Otherwise it would go on with others that were left behind as soon as nobody tells it.
+        // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
+        // with other stale nodes.
         let (folder, why) = (folder::replica_of(&config.node.data), error.to_string());
         let marked = host.blocking(move |disk| refuse(disk, &folder, &why)).await;
         if let Err(error) = marked {
-            tracing::error!(%error, "the data cannot be marked as refused");
+            tracing::error!(%error, "cannot mark the data as rejected");
         }
     }
     checked.map(|is_settled| Start {
@@ -143,13 +147,13 @@ pub(crate) async fn lineage(
     })
 }
 
-/// Returns a test for groups of this node's cluster.
+/// Returns a predicate that checks whether a group belongs to this node's cluster.
 pub fn kin(config: &Config) -> Kin {
     let cluster = config.cluster.identity();
     Arc::new(move |met| group_of(cluster, &met.founders) ^ met.recovery.0 == met.group)
 }
 
-/// Refuses a start if others work with data that have another birth mark.
+/// Rejects a start if active members have a different data ID.
 fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
     let is_foreign = |answer: &&Answer| {
         let marks = (own.birth(), answer.met.birth);
@@ -162,7 +166,8 @@ fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
     }
 }
 
-/// Refuses a start with the data of a cluster of one node if the others work in another cluster: this node would go on alone.
+/// Rejects a start with the data of a single-member cluster if the peers are active in another cluster, because this
+/// node would continue alone.
 fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), JoinError> {
     let is_other = |answer: &&Answer| {
         own.founders == [node] && answer.lineage.founders != own.founders && answer.met.has_leader
@@ -174,8 +179,8 @@ fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), Joi
     }
 }
 
-/// Writes the birth mark of the data into the folder's identity, as soon as the replica knows it. The task ends then, or with
-/// the replica.
+/// Writes the data ID to the directory's identity file as soon as the replica knows it. The task ends then, or when the
+/// replica stops.
 pub fn keep_birth(
     host: &Host,
     folder: &DataFolder,
@@ -192,14 +197,14 @@ pub fn keep_birth(
             let identity = identity.born(birth);
             let written = inner.blocking(move |disk| identity.amend(disk, &path));
             if let Err(error) = written.await {
-                tracing::warn!(%error, "the folder's identity cannot be completed");
+                tracing::warn!(%error, "cannot write the data ID to the identity file");
             }
         }
     })
 }
 
-/// Gives a folder without data the lineage of its cluster, if the cluster has begun without this node. Returns `None` if the
-/// folder has data, or if no member has another lineage.
+/// Assigns the cluster's lineage to a directory without data, if the cluster was bootstrapped without this node.
+/// Returns `None` if the directory has data or no member has a different lineage.
 async fn take_over(
     host: &Host,
     config: &Config,
@@ -238,11 +243,11 @@ async fn take_over(
     Ok(is_taken.await?.then_some(newest))
 }
 
-/// Decides whether a node that was just recovered takes part. It waits for members that still work, since the recovery
-/// would then be a mistake. The decision is kept in the folder.
+/// Decides whether a newly recovered node may participate. It waits for members that are still active, which would show
+/// that the recovery was a mistake. The decision is persisted in the directory.
 ///
 /// # Errors
-/// If other members still work, or were recovered, too.
+/// If other members are still active or were also recovered.
 pub(crate) async fn confirm(
     host: &Host,
     config: &Config,
@@ -279,12 +284,12 @@ pub(crate) async fn confirm(
     }
 }
 
-/// Waits before a node without data begins a cluster alone, because nobody told it of others. If its disk was lost, the others
-/// call it meanwhile. It does not wait where no other machine can reach it. Nothing is written before that, so that a later start with a
-/// list of members begins afresh.
+/// Waits before a node without data and without configured peers bootstraps a cluster alone. If it lost its disk, the
+/// other members connect to it during the wait. There is no wait if no other machine can reach the node. Nothing is
+/// written beforehand, so that a later start with a member list begins from scratch.
 ///
 /// # Errors
-/// If a member of another cluster calls.
+/// If a member of another cluster connects.
 async fn begin_alone(
     host: &Host,
     config: &Config,
@@ -300,7 +305,7 @@ async fn begin_alone(
     let patience = config.raft.election_timeout * BEGINNING;
     tracing::info!(
         ?patience,
-        "no --peer: this node begins a cluster of its own, unless members of another one call it now"
+        "no --peer given: this node will bootstrap its own cluster unless members of an existing one contact it now"
     );
     let own = Met {
         group: configured.group(config),
@@ -314,7 +319,8 @@ async fn begin_alone(
     }
 }
 
-/// Waits for members that still work, and for others with newer data than `last`, the term and index of the last entry.
+/// Waits for members that are still active, and for members with data newer than `last`, the term and index of the last
+/// entry.
 async fn wait(
     host: &Host,
     config: &Config,
@@ -327,7 +333,7 @@ async fn wait(
     let address = config.node.peer_listen;
     tracing::info!(
         ?patience,
-        "this node was recovered: before it takes part, it waits for members that still work"
+        "this node was recovered: checking for members that are still active before it participates"
     );
     let told = Met {
         group: own.group(config),
@@ -337,7 +343,7 @@ async fn wait(
         ..Met::default()
     };
     let called = await_members(host, address, config.node.id, &told, patience);
-    // Two nodes that were recovered and start together hear of each other only while both wait.
+    // Two recovered nodes that start together can detect each other only while both are waiting.
     let refused = async {
         loop {
             host.sleep(config.raft.election_timeout).await;
@@ -354,12 +360,12 @@ async fn wait(
         let others = vec![member];
         return Err(JoinError::StillThere { others });
     }
-    // Others may have been recovered and have started meanwhile.
+    // Other nodes may have been recovered and started in the meantime.
     look().await.map(|_| ())
 }
 
-/// Asks all other members for their lineage. Returns the answers that arrive in time. One answer is enough if it shows
-/// that members with this node's lineage work.
+/// Requests the lineage of all other members and returns the responses that arrive in time. Stops early if a response
+/// shows that members with this node's lineage are active.
 async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer> {
     let patience = PATIENCE.min(config.raft.election_timeout);
     let id = config.node.id;
@@ -371,7 +377,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
         let (host, send) = (host.clone(), send.clone());
         host.clone().spawn("lineage", async move {
             let call = meet(&host, id, peer, &address);
-            // Not there, or of a version that does not say.
+            // Skip members that are unreachable or whose version does not report a lineage.
             if let Ok(Ok(met)) = host.timeout(patience, call).await {
                 let _ = send.send((peer, met)).await;
             }
@@ -384,7 +390,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
             founders: met.founders.clone(),
             recovery: met.recovery,
         };
-        // It belongs to another cluster.
+        // The peer belongs to another cluster.
         if lineage.group(config) != met.group {
             continue;
         }
@@ -398,7 +404,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
     known
 }
 
-/// Returns the most frequent lineage among the answers. In a tie, one with a recovery wins.
+/// Returns the most frequent lineage among the responses. In a tie, one with a recovery wins.
 fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
     let weight = |lineage: &Lineage| {
         let same = answers.iter().filter(|answer| answer.lineage == *lineage);
@@ -408,19 +414,20 @@ fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
     match said.max_by_key(|lineage| weight(lineage)) {
         Some(lineage) if *lineage != configured => {
             let founders = &lineage.founders;
-            tracing::info!(?founders, "joins the cluster that these nodes founded");
+            tracing::info!(?founders, "joining the cluster bootstrapped by these nodes");
             lineage.clone()
         }
         _ => configured,
     }
 }
 
-/// Decides from the answers of others whether a node with data may start. For one that was just recovered, `recovered` is
-/// the term and index of its last entry. Returns whether members with the same lineage have worked for a while.
+/// Decides from the other members' responses whether a node with data may start. For a newly recovered node,
+/// `recovered` is the term and index of its last entry. Returns whether members with the same lineage have been active
+/// for a while.
 ///
 /// # Errors
-/// If others have a newer recovery or one of their own, if they work with data from before this node's recovery, or if
-/// they have newer data than a node that was just recovered.
+/// If other members have a newer or a separate recovery, are active with data from before this node's recovery, or have
+/// newer data than a newly recovered node.
 fn check(
     own: &Lineage,
     recovered: Option<(u64, u64)>,
@@ -436,7 +443,7 @@ fn check(
         });
         kin.filter(|answer| is_so(answer)).map(|a| a.peer).collect()
     };
-    // One that waits may yet be refused itself.
+    // Ignore a node that is still waiting, because its own recovery may yet be rejected.
     let ahead =
         others(&|answer| !answer.met.is_waiting && own.recovery.is_before(answer.lineage.recovery));
     if !ahead.is_empty() {
@@ -447,7 +454,7 @@ fn check(
     }
     let is_older = |answer: &Answer| answer.lineage.recovery.is_before(own.recovery);
     let rivals = others(&|answer| {
-        // Of two that wait, the one with the newer data goes on.
+        // Of two waiting nodes, the one with the newer data proceeds.
         let age = (answer.met.last, answer.lineage.recovery.0);
         let yields =
             answer.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));

@@ -1,37 +1,37 @@
-/// A bug of the zoo, planted in the node itself: in how it finds its cluster, announces its blobs, and serves its operators. Has an effect
-/// only where debug assertions are on.
+/// A planted bug in the node itself: in cluster discovery, blob announcement or administration. Takes effect only when
+/// debug assertions are enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
     /// A blob is announced when it is stored, and never again.
     AnnouncedOnce,
-    /// What the store holds at a start is not announced.
+    /// Blobs already in the store at startup are not announced.
     StoredNotAnnounced,
-    /// A blob that is found to be damaged, and removed, is announced all the same.
+    /// A blob that was found corrupt and removed is still announced.
     DamagedStaysAnnounced,
-    /// A list of members that has changed is signed with the number of the last one.
+    /// A changed member list is signed with the previous sequence number.
     SequenceNotRaised,
-    /// Whatever list the DHT has is taken, also one that is older than one that was seen.
+    /// Any member list in the DHT is accepted, even one older than a list already seen.
     OlderListTaken,
-    /// What a node of the DHT says that the item is is taken for it, whoever has signed it.
+    /// An item returned by a DHT node is accepted regardless of who signed it.
     UnsignedBelieved,
-    /// Where the item says that peers are is not told to who connects to them.
+    /// The peer addresses in the item are not passed to the transport.
     HintsForgotten,
-    /// A backup has what its node has, without asking the others.
+    /// A backup contains the node's local state, without consulting a quorum.
     BackupStale,
-    /// The log of a restored group may begin before the last entry that its data on the disk have.
+    /// The log of a restored group may start before the last entry included in its on-disk data.
     RestoredLogBehind,
-    /// A restore does not sync the files of tables and groups.
+    /// A restore does not fsync the files of tables and groups.
     RestoreUnsynced,
-    /// A peer without TLS is let in although TLS is required.
+    /// A peer without TLS is accepted although TLS is required.
     PlainPeerLetIn,
-    /// A cluster key that was changed is not read again.
+    /// A changed cluster key is not reloaded.
     FilesReadOnce,
-    /// A leader whose disk hangs goes on leading.
+    /// A leader whose disk hangs does not step down.
     HungLeaderStays,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

@@ -1,4 +1,4 @@
-//! The way out when a majority of the members is lost for good: one node goes on alone.
+//! Recovery from a permanent loss of quorum: one node continues as a single-member cluster.
 
 use crate::folder::{DataFolder, FolderError, Identity, Recovered};
 use holdfast_host::{BoxFuture, Disk, Host, read_file, write_durably};
@@ -9,48 +9,49 @@ use holdfast_replica::{
 use holdfast_tables::CallError;
 use std::{io, path::Path, time::Duration};
 
-/// The empty file in a data folder that says that it was recovered, and that invoices and payouts have not been paused since.
+/// An empty marker file in the data directory. It records that the directory was recovered and that invoices and
+/// payouts have not been paused since.
 const UNPAUSED: &str = "pause-after-recovery";
-/// The number of tries to pause them, and the time between two.
+/// The number of attempts to pause invoices and payouts, and the interval between them.
 const PAUSE_TRIES: u32 = 100;
 const PAUSE_AGAIN: Duration = Duration::from_millis(200);
 
-/// The result of a recovery: a cluster of this one node.
+/// The result of a recovery: a cluster with this node as its only member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alone {
-    /// The node's number.
+    /// The node ID.
     pub node: u64,
-    /// The last entry of its log; all up to it counts from now on.
+    /// The index of the last log entry. All entries up to it are now committed.
     pub last_index: u64,
     /// The members before the recovery.
     pub members: Vec<u64>,
 }
 
-/// Why a node cannot go on alone.
+/// The reason a node cannot be recovered.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    /// Its folder cannot be used.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The folder holds no node's data.
-    #[error("{0}: there is no data folder of a node")]
+    /// The directory contains no node data.
+    #[error("{0}: not a node's data directory")]
     Nothing(String),
-    /// The replica's files in the folder cannot be read.
+    /// The replica's files cannot be read.
     #[error("{folder}: {error}")]
     Store {
-        /// The folder.
+        /// The replica's directory.
         folder: String,
-        /// Why.
+        /// The storage error.
         error: StoreError,
     },
 }
 
-/// Makes the node whose data `folder` holds the only member of its cluster. No process may use the folder. All entries
-/// of its log count as committed afterwards. `random` becomes part of the recovery's id, which keeps out nodes that
-/// have older data. A node that was removed from its cluster is refused unless `may_be_removed`.
+/// Makes the node whose data is in `folder` the only member of its cluster. The directory must not be in use.
+/// Afterwards, all entries in its log count as committed. `random` becomes part of the recovery ID, which excludes
+/// nodes with older data. A node that was removed from its cluster is rejected unless `may_be_removed` is set.
 ///
 /// # Errors
-/// [`RecoverError`]; the folder is as it was.
+/// [`RecoverError`]; the directory is left unchanged.
 pub fn recover_alone(
     disk: &mut dyn Disk,
     folder: &Path,
@@ -94,7 +95,7 @@ pub fn recover_alone(
         done => done,
     };
     if result.is_err() && !was_marked {
-        // If it stays, the services only pause without need.
+        // A leftover marker only pauses the services unnecessarily.
         let _ = disk.remove(&mark);
     }
     taken.close(disk);
@@ -106,14 +107,15 @@ pub fn recover_alone(
     })
 }
 
-/// In doubt, the answer is yes.
+/// Returns whether the marker file exists, or true if that cannot be determined.
 fn is_unpaused(disk: &mut dyn Disk, folder: &Path) -> bool {
     let read = read_file(disk, &folder.join(UNPAUSED), 0);
     !read.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
-/// Pauses invoices and payouts if the folder was recovered: the lost members may have issued numbers and sent money that it does not know
-/// of. It goes through the log, so that members who join later pause, too.
+/// Pauses invoices and payouts if the directory was recovered, because the lost members may have issued numbers and
+/// sent money that this node has no record of. The pause is replicated through the log, so members that join later
+/// pause too.
 #[doc(hidden)]
 pub async fn pause_money<'a>(
     host: &Host,
@@ -134,7 +136,7 @@ pub async fn pause_money<'a>(
             Err(_) if tried < PAUSE_TRIES => host.sleep(PAUSE_AGAIN).await,
             Err(error) => {
                 return Err(failed(io::Error::other(format!(
-                    "invoices and payouts cannot be paused: {error}"
+                    "cannot pause invoices and payouts: {error}"
                 ))));
             }
         }
@@ -147,7 +149,7 @@ pub async fn pause_money<'a>(
     removed.await.map_err(failed)
 }
 
-/// Tells which node's data `folder` holds, and how far they go. No process may use the folder.
+/// Returns the ID of the node whose data is in `folder`, and its log position. The directory must not be in use.
 ///
 /// # Errors
 /// [`RecoverError`]
@@ -157,7 +159,7 @@ pub fn data_of(disk: &mut dyn Disk, folder: &Path) -> Result<(u64, Reach), Recov
     })
 }
 
-/// Tells how far the data of the other groups go, such as the ledger's. No process may use the folder.
+/// Returns the log positions of the other groups, such as the ledger's. The directory must not be in use.
 ///
 /// # Errors
 /// [`RecoverError`]
@@ -190,7 +192,7 @@ fn in_folder<T>(
     found
 }
 
-/// How far the data in a folder go.
+/// Returns the log position of the data in a directory.
 pub(crate) fn reach_in(disk: &mut dyn Disk, folder: &DataFolder) -> Result<Reach, RecoverError> {
     in_store(folder, |directory, options| {
         reach(disk, directory, options, Kv::new(), folder.members())

@@ -1,4 +1,4 @@
-//! Settings and helpers that all replicas of a node share.
+//! Settings and helpers shared by all replicas of a node.
 
 use crate::config::RaftSection;
 use holdfast_host::Host;
@@ -9,13 +9,13 @@ use holdfast_replica::{
 use holdfast_tables::AskVersion;
 use std::{sync::Arc, time::Duration};
 
-/// Largest command of the replicated log. A limit of the cluster, equal on all nodes, whatever a node is told to accept
-/// of its clients: a follower takes what its leader took.
+/// Maximum size of a command in the replicated log. It is the same on all nodes, regardless of their client limits,
+/// because a follower must accept whatever its leader accepted.
 pub const MAX_COMMAND_BYTES: usize = 8 << 20;
-/// The longest time that a member may take to tell its data version.
+/// Timeout for a member to report its data version.
 pub const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Asks the other members of the cluster for their data versions.
+/// Returns a function that queries the other members for the lowest data version in the cluster.
 pub fn ask_version(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
     let (host, cluster, standing) = (host.clone(), replica.cluster(), replica.disk().standing());
     Arc::new(move || {
@@ -25,7 +25,7 @@ pub fn ask_version(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
     })
 }
 
-/// How the storage of a node's replica is laid out, for a program that opens it without running the node.
+/// Returns the storage options of a node's replica, for a program that opens it without running the node.
 pub(crate) fn store_options(group: u64, node: u64) -> StoreOptions {
     StoreOptions {
         segment_bytes: RaftSection::default().segment_bytes,

@@ -1,5 +1,5 @@
-//! The background work of a node: it keeps the store within its bounds, renews certificates, gives way when its disk hangs, and raises
-//! alarms.
+//! A node's background maintenance: it compacts the store, reloads certificates, gives up leadership when the disk
+//! hangs, and raises alarms.
 
 mod alarms;
 mod rivals;
@@ -31,7 +31,8 @@ use std::{
     time::Duration,
 };
 
-/// The names of the alarms about the node itself, each with whether it is logged here. The replica logs the others when they happen.
+/// The names of the node's own alarms, each with whether it is logged here. The replica logs the others when they
+/// occur.
 pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("no-leader", false),
     ("member-down", false),
@@ -45,14 +46,14 @@ pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("certificate", true),
     ("other-cluster", true),
 ];
-/// The time between two looks at the certificates' files and at the alarms.
+/// Interval between checks of the certificate files and the alarms.
 const LOOK: Duration = Duration::from_secs(2);
-/// A disk hangs if one write to a log has been under way for so long.
+/// A disk counts as hung if a log write has been in flight for this long.
 const HUNG: Duration = Duration::from_secs(5);
-/// The time between two looks at whether it does.
+/// Interval between checks for a hung disk.
 const LOOK_AT_DISK: Duration = Duration::from_secs(1);
 
-/// The parts of a node that need looking after. Clones are the same.
+/// The parts of a node that need background maintenance. Clones share state.
 #[derive(Clone)]
 pub struct Upkeep {
     pub host: Host,
@@ -60,11 +61,11 @@ pub struct Upkeep {
     pub groups: Groups,
     pub keeper: Keeper,
     pub credentials: Credentials,
-    /// The data folder.
+    /// The data directory.
     pub data: PathBuf,
     pub mutant: Option<Mutant>,
     pub catalog: &'static Catalog,
-    /// The running services, in the order of their start.
+    /// The running services, in start order.
     services: Arc<Mutex<Vec<Arc<dyn Lifecycle>>>>,
     rivals: Rivals,
 }
@@ -91,7 +92,7 @@ impl Upkeep {
         }
     }
 
-    /// Includes a service that has started in health checks and in the shutdown.
+    /// Registers a started service for health checks and shutdown.
     pub fn register(&self, service: Arc<dyn Lifecycle>) {
         self.services().push(service);
     }
@@ -100,7 +101,7 @@ impl Upkeep {
         self.services.lock().expect("no panic under this lock")
     }
 
-    /// Closes the services' own listeners, and waits for their requests.
+    /// Closes the services' own listeners and waits for their requests in flight.
     pub async fn drain(&self, timeout: Duration) {
         let services = self.services().clone();
         for service in services {
@@ -108,7 +109,7 @@ impl Upkeep {
         }
     }
 
-    /// Stops the services, the last one first.
+    /// Stops the services in reverse start order.
     pub async fn shutdown(&self, timeout: Duration) {
         let services = std::mem::take(&mut *self.services());
         for service in services.iter().rev() {
@@ -122,10 +123,10 @@ impl Upkeep {
         });
         let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
         both(compaction, both(self.watch(), self.watch_disk())).await;
-        unreachable!("the watch has no end")
+        unreachable!("the maintenance loop never ends")
     }
 
-    /// Has other members lead while the disk hangs. It is a loop of its own, since it must never wait for that disk.
+    /// Gives up leadership while the disk hangs. This is a separate loop because it must never wait for that disk.
     async fn watch_disk(&self) {
         let mut hung = false;
         loop {
@@ -152,7 +153,7 @@ impl Upkeep {
             self.rivals.look(&self.replica).await;
             let mut now = self.read(None).await.alarms();
             now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
-            // The words of the other alarms change with their numbers.
+            // Compare other alarms by name only, because their text contains numbers that change.
             let is_in = |all: &[Alarm], one: &Alarm| {
                 all.iter().any(|other| {
                     other == one || other.name == one.name && one.name != "certificate"
@@ -162,7 +163,7 @@ impl Upkeep {
                 tracing::warn!(alarm = alarm.name, "{}", alarm.detail);
             }
             for alarm in raised.iter().filter(|alarm| !is_in(&now, alarm)) {
-                tracing::info!(alarm = alarm.name, "an alarm is over");
+                tracing::info!(alarm = alarm.name, "alarm cleared");
             }
             raised = now;
         }
@@ -194,7 +195,7 @@ impl Upkeep {
         let store = self.replica.read(Consistency::Stale).await;
         let (size, data) = (store.map(|store| store.size()), self.data.clone());
         let writing_for = self.replica.writing_for();
-        // A disk that hangs may not answer this either, and the alarm must be told.
+        // A hung disk may block this call too, and the alarm must still be reported.
         let free_bytes = match writing_for < SLOW_WRITE {
             true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
             false => None,

@@ -1,4 +1,4 @@
-//! The JSON of a node's status.
+//! The JSON types of a node's status.
 
 pub mod cluster;
 
@@ -6,64 +6,64 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use std::collections::BTreeMap;
 
-/// Answers `/v1/status`.
+/// The response to `/v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StatusReply {
     /// The program's version.
     pub version: String,
     /// The cluster's name.
     pub cluster: String,
-    /// The cluster's identity, hexadecimal.
+    /// The cluster ID in hexadecimal.
     pub cluster_id: String,
-    /// The node that answers.
+    /// The ID of the responding node.
     pub node: u64,
-    /// Every member and where it listens for peers.
+    /// Every member's ID and peer address.
     #[schemars(with = "BTreeMap<String, String>")]
     pub members: BTreeMap<u64, String>,
-    /// What the node is in its term: `leader`, `follower`, `candidate`, ...
+    /// The node's Raft role: `leader`, `follower`, `candidate`, ...
     pub role: String,
-    /// The term.
+    /// The current Raft term.
     pub term: u64,
-    /// Who leads, when that is known.
+    /// The leader's ID, if known.
     pub leader: Option<u64>,
-    /// The commit index that it knows.
+    /// The commit index known to this node.
     pub commit: u64,
-    /// How far its state is.
+    /// The last index applied on this node.
     pub applied: u64,
-    /// The first index in its log.
+    /// The first index in the log.
     pub first_index: u64,
-    /// The last index in its log.
+    /// The last index in the log.
     pub last_index: u64,
-    /// The index of its newest snapshot, 0 without one.
+    /// The index of the latest snapshot; 0 if there is none.
     pub snapshot_index: u64,
-    /// The store's revision here.
+    /// The store's revision on this node.
     pub revision: u64,
-    /// The oldest revision that is still readable here.
+    /// The oldest revision still readable on this node.
     pub compact_revision: u64,
-    /// Keys in the store.
+    /// The number of keys in the store.
     pub keys: u64,
-    /// A hash over the keys in memory, hexadecimal, when it was asked for.
+    /// A hexadecimal digest of the keys in memory, if requested.
     ///
-    /// Nodes that have applied the same index have the same one.
+    /// It matches on nodes that have applied the same index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// A hash over the tables of the services, hexadecimal, when `digest` was asked for.
+    /// A hexadecimal digest of the services' tables, if `digest` was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tables_digest: Option<String>,
-    /// Why the node has failed, when it has.
+    /// The reason the node has failed, if it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
-    /// The groups that replicate services of their own.
+    /// The Raft groups that replicate individual services.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<GroupReply>,
-    /// The mark of the cluster's data, hexadecimal. A restored cluster has another one. Empty while it is not known, and in a
+    /// The ID of the cluster's data in hexadecimal. A restored cluster gets a new one. Empty while unknown, and in a
     /// cluster that has always had one member.
     #[serde(default)]
     pub data_id: String,
-    /// The size of the keys in bytes, as the quota counts it.
+    /// The size of the keys in bytes, as counted against the quota.
     #[serde(default)]
     pub bytes: u64,
-    /// The alarms that are raised now.
+    /// The active alarms.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
 }
@@ -97,59 +97,59 @@ impl<'de> Deserialize<'de> for NodeStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct TaskReply {
-    /// Its name, such as `invoices-scheduler`.
+    /// The task's name, such as `invoices-scheduler`.
     pub name: String,
-    /// `running`, `idle`, or `standby` while another member leads.
+    /// `running`, `idle`, or `standby` while another member is the leader.
     pub state: String,
     /// The number of completed runs since the node started.
     pub runs: u64,
     /// The time since the last run ended, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_run_ms: Option<u64>,
-    /// The number of runs in a row that have failed.
+    /// The number of consecutive failed runs.
     pub failures: u32,
     /// The error of the last run, if it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// Something that is wrong with a node or its cluster. It ends by itself when its cause does.
+/// A problem with a node or its cluster. It clears automatically when its cause is resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Alarm {
-    /// Its kind, such as `quota` or `member-down`.
+    /// The kind of alarm, such as `quota` or `member-down`.
     pub name: String,
     /// A description of the problem, with advice.
     pub detail: String,
 }
 
-/// A group beside the first, as the node that answers has it.
+/// The state of a group other than the first on the responding node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupReply {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// The node's role in it: `leader`, `follower`, `candidate`, ..., or `failed`.
+    /// The node's role in the group: `leader`, `follower`, `candidate`, ..., or `failed`.
     pub role: String,
-    /// Its term.
+    /// The group's current term.
     pub term: u64,
-    /// Its leader, if that is known.
+    /// The group's leader, if known.
     pub leader: Option<u64>,
-    /// Its commit index.
+    /// The group's commit index.
     pub commit: u64,
-    /// The last index that is applied here.
+    /// The last index applied on this node.
     pub applied: u64,
-    /// The last index in its log.
+    /// The last index in the group's log.
     pub last_index: u64,
-    /// True if nothing was asked of it for long, so that it costs nothing.
+    /// Whether the group has quiesced after a long idle period, so that it has no overhead.
     pub rests: bool,
-    /// Damage in its data on this node, and what to do about it.
+    /// A description of corruption in the group's data on this node, with advice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }
 
-/// Orders the leader to hand its office over.
+/// A request to transfer leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
-    /// To whom.
+    /// The ID of the new leader.
     pub to: u64,
 }

@@ -1,23 +1,24 @@
-//! The HTTP interface. `/openapi.json` describes every path, and [`wire`](crate::wire) has the JSON types.
+//! The HTTP API. `/openapi.json` describes every path, and [`wire`](crate::wire) has the JSON types.
 //!
-//! A POST's body is JSON and its `Content-Type` says so. Requests of web pages of other origins (by their `Origin`) are
-//! refused, unless `http.origins` lists them: a browser on the node's machine must not make everybody's page a client.
+//! The body of a POST is JSON, with a matching `Content-Type`. Cross-origin requests from web pages (identified by
+//! `Origin`) are rejected unless `http.origins` lists the origin. Otherwise any page opened in a browser on the node's
+//! machine could act as a client.
 //!
-//! Every refusal is a problem document (RFC 9457) whose `type` names its [`ProblemKind`](crate::http::ProblemKind); a parameter or member that is
-//! not known is refused, since a misspelt limit must not go unnoticed. A command may carry a session's ticket
-//! ([`SESSION_HEADER`]): retried with the same ticket, through whichever node, it is carried out once. With a ticket that
-//! was used for another command it is refused.
+//! Every error is a problem document (RFC 9457) whose `type` names its [`ProblemKind`](crate::http::ProblemKind).
+//! Unknown parameters and fields are rejected, so that a misspelt limit does not go unnoticed. A command may carry a
+//! session ticket ([`SESSION_HEADER`]); when retried with the same ticket through any node, it is executed only once. A
+//! ticket already used for a different command is rejected.
 //!
-//! Where `auth.mode` is `keys`, everything but probes, `/openapi.json`, the console's files and gRPC reflection asks for an API key with the
-//! scope of the operation ([`auth`](crate::auth)). Every answer names its request (`X-Request-Id`), every change that
-//! is asked for is audited ([`audit`](crate::audit)), and where `limits.requests_per_second` says so, who asks too
-//! often is refused and told when to come back.
+//! If `auth.mode` is `keys`, everything except probes, `/openapi.json`, the console's files and gRPC reflection
+//! requires an API key with the operation's scope ([`auth`](crate::auth)). Every response carries a request ID
+//! (`X-Request-Id`), and every requested change is audited ([`audit`](crate::audit)). If `limits.requests_per_second`
+//! is set, requests above that rate are rejected with the time at which to retry.
 //!
-//! A list that a limit cut short has a `next`: the `cursor` of the query for the page after it, which a `Link` header
-//! also leads to.
+//! A list truncated by a limit has a `next` field, which is the `cursor` for the next page. A `Link` header also points
+//! to that page.
 //!
-//! A watch is a stream of JSON documents, one a line, or of server-sent events when `Accept` asks for
-//! `text/event-stream`, which `Last-Event-ID` resumes.
+//! A watch is a stream of JSON documents, one per line. If `Accept` requests `text/event-stream`, it is a stream of
+//! server-sent events, which can be resumed with `Last-Event-ID`.
 
 use crate::supervision;
 use holdfast_api::{Dispatcher, Handler, ReplyBody, grpc};
@@ -29,14 +30,14 @@ use std::net::SocketAddr;
 
 pub use holdfast_kv::api::SESSION_HEADER;
 
-/// Answers the requests of a node's clients.
+/// The handler for a node's client requests.
 pub struct Api {
     pub(crate) dispatcher: Dispatcher,
     pub(crate) upkeep: Upkeep,
 }
 
 impl Api {
-    /// From now on the node says that it is not ready, and its watches end with a line that says so.
+    /// Marks the node as not ready and ends its watches with a closing message.
     pub fn begin_drain(&self) {
         holdfast_cluster::api::begin_drain(&self.dispatcher.parts);
     }
@@ -59,7 +60,7 @@ impl Handler for Api {
             };
             return Box::pin(std::future::ready(response));
         }
-        // etcd's gateway audits its calls by itself.
+        // The etcd gateway audits its own calls.
         if request.uri().path().starts_with("/v3") {
             request.extensions_mut().insert(remote);
         }

@@ -8,10 +8,11 @@ use crate::services::CATALOG;
 use holdfast_host::Disk;
 use std::path::Path;
 
-/// Checks a backup, and fills a data folder with it. Until all of it is durable, no node starts with that folder.
+/// Verifies a backup and restores it into a data directory. No node can start from that directory until all of it is
+/// durable.
 ///
 /// # Errors
-/// [`BackupError`]. A backup that cannot be used changes nothing; after a failure of the disk, the folder needs another restore.
+/// [`BackupError`]. An unusable backup changes nothing. After a disk failure, the restore must be repeated.
 pub fn restore(disk: &mut dyn Disk, backup: &Path, target: &Target) -> Result<Head, BackupError> {
     holdfast_cluster::backup::restore(disk, backup, target, &CATALOG)
 }

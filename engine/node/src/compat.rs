@@ -1,4 +1,4 @@
-//! Released items of [`Node`] and [`Api`] that name single services.
+//! Released methods of [`Node`] and [`Api`] that refer to individual services.
 
 use crate::{api::Api, node::Node};
 use holdfast_api::{audit::Audit, grpc::GrpcServices};
@@ -10,25 +10,25 @@ use {crate::discovery::DiscoveryHandle, holdfast_peers::DhtHandle};
 use {holdfast_blobs_server::NodeBlobs, holdfast_cluster::backup::BlobSource};
 
 impl Node {
-    /// Returns its DHT node, if `dht.enabled` is set.
+    /// Returns the DHT node, if `dht.enabled` is set.
     #[cfg(feature = "dht")]
     pub fn dht(&self) -> Option<&DhtHandle> {
         self.part()
     }
 
-    /// Returns its member discovery, if `[discovery]` is set.
+    /// Returns the member discovery service, if `[discovery]` is set.
     #[cfg(feature = "dht")]
     pub fn discovery(&self) -> Option<&DiscoveryHandle> {
         self.part()
     }
 
-    /// Returns its blobs, if `blobs.enabled` is set.
+    /// Returns the blob store, if `blobs.enabled` is set.
     #[cfg(feature = "blobs")]
     pub fn blobs(&self) -> Option<&NodeBlobs> {
         self.part()
     }
 
-    /// Returns its Gnutella service, if `gnutella.listen` is set.
+    /// Returns the Gnutella service, if `gnutella.listen` is set.
     #[cfg(feature = "gnutella")]
     pub fn gnutella(&self) -> Option<&holdfast_gnutella_service::Gnutella> {
         self.part()

@@ -1,4 +1,4 @@
-//! The configuration of a node. Command-line flags override variables of the environment, and these the TOML file.
+//! The configuration of a node. Command-line flags override environment variables, which override the TOML file.
 
 mod auth;
 mod reload;
@@ -20,25 +20,25 @@ use holdfast_cluster::config::{Config, explain};
 use std::{collections::BTreeMap, path::Path};
 
 impl NodeConfig {
-    /// Reads the text of a configuration file; `file` names it in errors.
+    /// Parses the text of a configuration file. `file` is used in error messages.
     pub fn parse(text: &str, file: &Path) -> Result<NodeConfig, ConfigError> {
         toml::from_str(text).map_err(|error| explain(text, file, &error))
     }
 
-    /// The members and where they listen for peers; a cluster without a list is this node alone.
+    /// Returns the members and their peer addresses. Without a list, this node is the only member.
     pub fn members(&self) -> BTreeMap<u64, String> {
         self.base().members()
     }
 
-    /// The identity of the group that replicates the data, if the configured members founded it.
+    /// Returns the ID of the first Raft group, assuming that the configured members are its initial members.
     pub fn group(&self) -> u64 {
         let members: Vec<u64> = self.members().into_keys().collect();
         self.group_of(&members)
     }
 
-    /// The identity of the group that replicates the data: of the cluster and of its founders, in ascending order. It stays
-    /// when members come and go. Nodes that were told other founders count other quorums from the first entry on, so to
-    /// each other they are strangers.
+    /// Returns the ID of the first Raft group, derived from the cluster ID and the initial members in ascending order.
+    /// It does not change with the membership. Nodes configured with different initial members would count different
+    /// quorums from the first entry on, so they reject each other.
     pub fn group_of(&self, founders: &[u64]) -> u64 {
         self.base().group_of(founders)
     }
@@ -60,12 +60,12 @@ impl NodeConfig {
         }
     }
 
-    /// Whether changes are logged.
+    /// Whether changes are written to the audit log.
     pub fn logs_audit(&self) -> bool {
         self.audit.log.unwrap_or(self.auth.is_on())
     }
 
-    /// Refuses what cannot work, naming the key.
+    /// Validates the configuration. The error names the invalid key.
     pub fn validate(&self) -> Result<(), ConfigError> {
         match self.first_fault() {
             None => Ok(()),
@@ -81,7 +81,7 @@ impl NodeConfig {
         let base = self.base();
         let has_no_folder = self.node.data.as_os_str().is_empty();
         (has_no_folder
-            .then(|| "node.data is empty: name a folder, or leave the key out".to_owned()))
+            .then(|| "node.data is empty: specify a directory, or omit the key".to_owned()))
         .or_else(|| base.check_members())
         .or_else(|| base.check_exposure())
         .or_else(|| self.http.fault(self.auth.is_on()))

@@ -1,4 +1,4 @@
-//! Finds the members of a cluster through the DHT; see [`holdfast_discovery`].
+//! Discovers the members of a cluster through the DHT; see [`holdfast_discovery`].
 
 pub use holdfast_discovery::{
     Addresses, ClusterKey, ClusterSecret, DiscoveryError, DiscoveryHandle, DiscoveryState,
@@ -11,16 +11,16 @@ use holdfast_cluster::Mutant;
 use holdfast_discovery::find_members;
 use holdfast_host::Host;
 
-/// The configuration with the members in it. Where they were told, or there is no discovery, it is left as it is. A
-/// node that has found them before starts with what it found then, and asks nobody.
+/// Returns the configuration with the discovered members filled in. It is unchanged if the members are configured or
+/// discovery is disabled. A node that has discovered them before uses its saved list without querying the DHT.
 ///
 /// # Errors
-/// When nothing usable was found in `discovery.patience`. Nothing was written.
+/// If nothing usable was found within `discovery.patience`. Nothing is written in that case.
 pub async fn completed(host: &Host, config: NodeConfig) -> Result<NodeConfig, DiscoveryError> {
     completed_rigged(host, config, None).await
 }
 
-/// The same, with a planted bug.
+/// Like `completed`, with a planted bug.
 pub(crate) async fn completed_rigged(
     host: &Host,
     mut config: NodeConfig,

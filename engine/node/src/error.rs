@@ -5,39 +5,39 @@ use holdfast_cluster::{
 use holdfast_replica::{StartError, StoreError, left_behind};
 use std::{error::Error, io, net::SocketAddr, path::PathBuf};
 
-/// Why a node does not start. The folder is as it was, and nothing listens.
+/// The reason a node failed to start. The data directory is unchanged, and no listener is open.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// It was told something that cannot work.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Its data folder cannot be used.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The clients' address cannot be listened on.
+    /// The client address cannot be bound.
     #[error("cannot listen for clients on {address}: {error}")]
     Listen {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The I/O error.
         error: io::Error,
     },
-    /// The address of the ledger cannot be listened on.
+    /// The ledger's address cannot be bound.
     #[error("ledger.listen: cannot listen on {address}: {error}")]
     Ledger {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The I/O error.
         error: io::Error,
     },
-    /// An address for the clients of another system cannot be listened on.
+    /// The address of a listener for another system's clients cannot be bound.
     #[error("{key}: cannot listen on {address}: {error}")]
     Door {
-        /// The key of the configuration that has it.
+        /// The configuration key that sets the address.
         key: &'static str,
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The I/O error.
         error: io::Error,
     },
     /// The certificate or its key cannot be used.
@@ -45,110 +45,112 @@ pub enum NodeError {
     Tls {
         /// The file.
         file: PathBuf,
-        /// Why.
+        /// A description of the error.
         detail: String,
     },
     /// Other members were recovered without this node's data.
     #[error("{}", left_behind(others))]
     LeftBehind {
-        /// The numbers of those members.
+        /// The IDs of those members.
         others: Vec<u64>,
     },
-    /// Other members work with the data of another cluster that has the same name and the same founders.
+    /// Other members are running with the data of a different cluster that has the same name and initial members.
     #[error(
-        "this data folder belongs to another cluster than nodes {others:?}, which has the same name and founders. To join those \
-         nodes, start with an empty data folder. To tell such clusters apart, give each its own --cluster-name (cluster.name)"
+        "this data directory belongs to a different cluster than nodes {others:?}, with the same name and initial \
+         members. To join those nodes, start with an empty data directory. To distinguish such clusters, give each its \
+         own --cluster-name (cluster.name)"
     )]
     OtherData {
-        /// The numbers of those members.
+        /// The IDs of those members.
         others: Vec<u64>,
     },
-    /// This folder began a cluster of one node, and the peers that the node was told work in another cluster.
+    /// This directory bootstrapped a single-member cluster, but the configured peers are running in another cluster.
     #[error(
-        "this data folder began a cluster of its own, and nodes {others:?} work in another one: was a lost disk replaced, and the \
-         node then started without --peer? To join those nodes, move this folder away and start with an empty one. To keep both \
-         clusters, name no other node with --peer"
+        "this data directory bootstrapped its own cluster, but nodes {others:?} are running in another one. This can \
+         happen when a node is started without --peer after a lost disk was replaced. To join those nodes, move this \
+         directory away and start with an empty one. To keep both clusters, do not list other nodes with --peer"
     )]
     BeganAnew {
-        /// The numbers of those nodes.
+        /// The IDs of those nodes.
         others: Vec<u64>,
     },
-    /// This node has no data and was told no peers, and a member of a cluster calls it by its number.
+    /// This node has no data and no configured peers, but a member of an existing cluster contacted it by its ID.
     #[error(
-        "node {by} belongs to a cluster that has this node as a member, and this data folder is empty: was the disk lost? Start with \
-         the present members (--peer NUMBER=HOST:PORT for each, this node included)"
+        "node {by} belongs to a cluster that has this node as a member, but this data directory is empty. If the disk \
+         was lost, start with the current members (--peer NUMBER=HOST:PORT for each, including this node)"
     )]
     Called {
-        /// The number of the member that called.
+        /// The ID of the member that contacted this node.
         by: u64,
     },
     /// This node was recovered, but the other members still have a leader.
     #[error(
-        "the cluster still works on nodes {others:?}, and this node went on without them after `engine cluster recover`. To join \
-         them, move this data folder away and start with an empty one. Where the recovery was right, stop them and say \
-         `engine cluster recover` again"
+        "the cluster is still running on nodes {others:?}, but `engine cluster recover` separated this node from them. \
+         To join them, move this data directory away and start with an empty one. If the recovery was intended, stop \
+         them and run `engine cluster recover` again"
     )]
     StillThere {
-        /// The numbers of those members.
+        /// The IDs of those members.
         others: Vec<u64>,
     },
-    /// This node was recovered, and other members were, too.
+    /// Both this node and other members were recovered.
     #[error(
-        "nodes {others:?} were recovered, too, and only one node can go on. To join them, move this data folder away, start with \
-         an empty one, and say `engine cluster add` there. Where this node has the newer data, stop them and say `engine \
-         cluster recover` here again"
+        "nodes {others:?} were also recovered, but only one recovered node can continue. To join them, move this data \
+         directory away, start with an empty one, and run `engine cluster add` against them. If this node has the \
+         newer data, stop them and run `engine cluster recover` here again"
     )]
     RecoveredToo {
-        /// The numbers of those members.
+        /// The IDs of those members.
         others: Vec<u64>,
     },
-    /// This node was just recovered, and other members have newer data.
+    /// This node was just recovered, but other members have newer data.
     #[error(
-        "nodes {others:?} have newer data than this node, which was recovered. To keep them, stop those nodes, say `engine cluster \
-         recover` at the one with the highest entry, and give this one an empty data folder. To give them up, stop those nodes \
-         and say `engine cluster recover` here again"
+        "nodes {others:?} have newer data than this node, which was recovered. To keep their data, stop those nodes, \
+         run `engine cluster recover` on the one with the highest entry, and give this node an empty data directory. \
+         To discard their data, stop those nodes and run `engine cluster recover` here again"
     )]
     NewerData {
-        /// The numbers of those members.
+        /// The IDs of those members.
         others: Vec<u64>,
     },
-    /// At the first start after the recovery of this node, other members still worked or had been recovered.
+    /// At this node's first start after its recovery, other members were still active or had also been recovered.
     #[error(
-        "this node was recovered by mistake, as its first start after that showed. To join the other members, move this data \
-         folder away and start with an empty one. Where they are lost by now, say `engine cluster recover` again"
+        "this node was recovered by mistake, as detected at its first start after the recovery. To join the other \
+         members, move this data directory away and start with an empty one. If they have been lost since then, run \
+         `engine cluster recover` again"
     )]
     RecoveryRefused,
-    /// The replica did not start.
+    /// The replica failed to start.
     #[error(transparent)]
     Replica(#[from] StartError),
-    /// The link checker, or a service without a variant of its own, cannot start.
+    /// The link checker, or a service without its own variant, failed to start.
     #[error("{0}")]
     Links(String),
     /// ONNX Runtime cannot be used.
     #[error("models.onnxruntime: {0}")]
     Models(String),
-    /// The node of the DHT did not start.
+    /// The DHT node failed to start.
     #[cfg(feature = "dht")]
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),
-    /// The members were not found, or cannot be told.
+    /// The members could not be discovered or published.
     #[cfg(feature = "dht")]
     #[error(transparent)]
     Discovery(#[from] Box<holdfast_discovery::DiscoveryError>),
-    /// The blobs cannot be used.
+    /// The blob store cannot be used.
     #[cfg(feature = "blobs")]
     #[error(transparent)]
     Blobs(#[from] holdfast_blobs::StoreError),
-    /// The Gnutella service did not start.
+    /// The Gnutella service failed to start.
     #[cfg(feature = "gnutella")]
     #[error(transparent)]
     Gnutella(#[from] holdfast_gnutella_service::StartError),
-    /// The tables of the services cannot be used.
+    /// The services' tables cannot be used.
     #[error("{path}: {error}")]
     Tables {
-        /// Where they are.
+        /// The path of the tables.
         path: String,
-        /// What is wrong.
+        /// The database error.
         error: holdfast_tables::DatabaseError,
     },
 }
@@ -221,18 +223,18 @@ impl From<JoinError> for NodeError {
 }
 
 impl NodeError {
-    /// Returns advice for an operator, unless the message already has it.
+    /// Returns advice for the operator, unless the message already includes it.
     pub fn advice(&self) -> Option<String> {
         let listen = |key: &str, error: &io::Error| {
             let why = match error.kind() {
                 io::ErrorKind::AddrInUse => {
-                    "Another program or node listens there: stop it, or choose another address"
+                    "Another program or node is using that address: stop it, or choose another address"
                 }
                 io::ErrorKind::AddrNotAvailable => {
-                    "This machine does not have that address: choose one of its own, or 0.0.0.0"
+                    "This machine does not have that address: choose a local address, or 0.0.0.0"
                 }
                 io::ErrorKind::PermissionDenied => {
-                    "Ports below 1024 need privileges: choose a higher one"
+                    "Ports below 1024 require privileges: choose a higher port"
                 }
                 _ => "Choose another address",
             };
@@ -251,22 +253,22 @@ impl NodeError {
             }
             NodeError::Folder(FolderError::OtherCluster { found, found_id, expected, .. }) if found == expected => {
                 let id = u64::from_str_radix(found_id, 16).ok()?;
-                Some(format!("Start with cluster.id = {id}, or with another data folder"))
+                Some(format!("Start with cluster.id = {id}, or with another data directory"))
             }
             NodeError::Tls { detail, .. } if detail.contains("Permission denied") => {
-                Some("Give the file to the user who runs the node (chown)".to_owned())
+                Some("Change the file's owner to the user who runs the node (chown)".to_owned())
             }
             NodeError::Folder(FolderError::OtherCluster { found, .. }) => Some(format!(
-                "Start with --cluster-name {found} (cluster.name), or with another data folder"
+                "Start with --cluster-name {found} (cluster.name), or with another data directory"
             )),
             NodeError::Folder(FolderError::OtherNode { found, .. }) => Some(format!(
-                "Start with --id {found} (node.id), or with another data folder"
+                "Start with --id {found} (node.id), or with another data directory"
             )),
             NodeError::OtherData { .. } | NodeError::BeganAnew { .. } => Some(
-                "But if this folder was restored from a backup, keep it: stop those nodes, and give them empty folders".to_owned(),
+                "However, if this directory was restored from a backup, keep it: stop those nodes, and give them empty directories".to_owned(),
             ),
             NodeError::Folder(FolderError::OtherFormat { .. }) => {
-                Some("Start the version of the engine that wrote it".to_owned())
+                Some("Use the version of the engine that wrote it".to_owned())
             }
             NodeError::Replica(StartError::Store {
                 error: StoreError::Refused(_),
@@ -291,17 +293,18 @@ impl NodeError {
     }
 }
 
-const DAMAGED: &str = "If its files are damaged, keep this folder and start the node with an empty one and the --peer list: the other \
-                       members fill it. A cluster of one needs `engine restore` with its last backup";
+const DAMAGED: &str = "If its files are corrupt, keep this directory and start the node with an empty one and the --peer list: the other \
+ members will replicate the data to it. For a single-member cluster, run `engine restore` with the latest backup";
 
-const LOST: &str = "Put it back if it was moved. Otherwise move this folder away: a member starts with an empty one and the --peer list, \
-                    and a cluster of one needs `engine restore` with its last backup";
+const LOST: &str = "Put it back if it was moved. Otherwise move this directory away and start the node with an empty one and the --peer \
+ list. For a single-member cluster, run `engine restore` with the latest backup";
 
-/// Returns advice for a failure of the disk. Failures of a running node are known only by their text.
+/// Returns advice for a disk failure. It matches on text, because a running node reports failures only as text.
 pub fn advice_on_storage(failure: &str) -> Option<String> {
-    const FULL: &str = "The disk is full. Make room on it, but delete no file of the data folder, and start the node again: nothing \
-                        that it acknowledged is lost";
-    const DENIED: &str = "The user who runs the node must own the data folder and all in it (chown -R), or choose another one (--data)";
+    const FULL: &str = "The disk is full. Free up space without deleting any file in the data directory, then restart the node: no \
+     acknowledged write is lost";
+    const DENIED: &str = "The user who runs the node must own the data directory and its contents (chown -R); alternatively, choose another \
+     directory (--data)";
     let known = [
         ("No space left", FULL),
         ("disk is full", FULL),
@@ -309,15 +312,15 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
         ("Permission denied", DENIED),
         (
             "Read-only file system",
-            "Choose a data folder on a disk that can be written (--data)",
+            "Choose a data directory on a writable disk (--data)",
         ),
         (
             "ot a directory",
-            "The data folder's path names a file: choose another one (--data)",
+            "The data directory's path refers to a file: choose another path (--data)",
         ),
         (
             "Too many open files",
-            "Raise the limit (ulimit -n, LimitNOFILE of systemd)",
+            "Raise the limit (ulimit -n, or LimitNOFILE in systemd)",
         ),
     ];
     let found = known.iter().find(|(words, _)| failure.contains(words));

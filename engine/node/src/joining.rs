@@ -1,4 +1,5 @@
-//! Facts that a launcher needs before it can start a node: whose data a folder holds, and whether a cluster is there to join.
+//! Checks that a launcher needs before it starts a node: whose data a directory holds, and whether the cluster to join
+//! is reachable.
 
 use crate::{
     config::{ClusterSection, NodeConfig},
@@ -9,23 +10,23 @@ use holdfast_host::Host;
 use holdfast_replica::meet;
 use std::{path::Path, time::Duration};
 
-/// The longest time that a member may take to answer.
+/// Timeout for a member's response.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The node and the cluster that a data folder belongs to.
+/// The node and cluster that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remembered {
-    /// The node's number.
+    /// The node ID.
     pub node: u64,
-    /// The cluster's name and identity, and the addresses that the node was told last.
+    /// The cluster's name and ID, and the last configured member addresses.
     pub cluster: ClusterSection,
 }
 
 impl Remembered {
-    /// Reads a folder without taking it. Returns `None` if it belongs to nobody yet.
+    /// Reads a data directory without locking it. Returns `None` if it has no identity yet.
     ///
     /// # Errors
-    /// If its identity cannot be read.
+    /// If the identity file cannot be read.
     pub async fn find(host: &Host, folder: &Path) -> Result<Option<Remembered>, NodeError> {
         let path = folder.to_owned();
         let found = host.blocking(move |disk| Identity::find(disk, &path));
@@ -43,18 +44,18 @@ impl Remembered {
     }
 }
 
-/// The answer to a [`knock`].
+/// The result of a [`knock`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Welcome {
-    /// A member of the configured cluster has answered.
+    /// A member of the configured cluster responded.
     Member,
-    /// Only nodes of a cluster with another identity have, one of them at this address.
+    /// Only nodes of a cluster with a different ID responded, one of them at this address.
     Stranger(String),
-    /// Nobody has answered.
+    /// No node responded.
     Nobody,
 }
 
-/// Asks the other configured members which cluster they belong to.
+/// Queries the other configured members for the cluster they belong to.
 ///
 /// # Errors
 /// If the certificates or keys cannot be used.

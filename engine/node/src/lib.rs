@@ -1,8 +1,8 @@
-//! The node: what makes a server of the services.
+//! The node, which assembles the services into a server.
 //!
-//! [`Node`] puts a data folder, a replica of the key-value store and an HTTP interface together; the binary `engine`
-//! runs one on an operating system, the simulator runs many on a simulated world. [`client`] is the other end of the
-//! interface, [`api`] says what the interface takes, and [`wire`] is the JSON that both speak.
+//! [`Node`] combines a data directory, a replica of the key-value store and an HTTP API. The `engine` binary runs one
+//! node on an operating system; the simulator runs many in a simulated world. [`client`] is the API's client, [`api`]
+//! describes the API, and [`wire`] has the JSON types that both use.
 //!
 //! # Running one
 //! ```text
@@ -12,7 +12,7 @@
 //! curl http://127.0.0.1:7480/v1/kv/keys/greeting
 //! engine status --endpoint 127.0.0.1:7480        role, term, commit and applied index; --digest compares replicas
 //! ```
-//! A cluster of three, each node with a file of this form (`id` and the addresses its own):
+//! For a three-node cluster, give each node a file like this, with its own `id` and addresses:
 //! ```toml
 //! [node]
 //! id = 1
@@ -39,23 +39,27 @@
 //! hash = "sha256:..."
 //! scopes = ["*"]
 //! ```
-//! With the key that the configuration lists all others are made, which the cluster keeps and every node takes:
+//! The key in the configuration is used to create all other keys, which are stored in the cluster and accepted by every
+//! node:
 //! ```text
 //! engine keys create --scope kv:read --name ci   with the first key in HOLDFAST_API_KEY; prints a key, once
 //! engine keys list                               and show, and revoke
 //! ```
-//! Listening beyond loopback without either is refused, unless `insecure = true` says that it is meant.
+//! Listening on a non-loopback address without the cluster key or API keys is rejected, unless `insecure = true` is
+//! set.
 //!
 //! # Starting and stopping
-//! A start takes the data folder (one process, one folder; a folder of another cluster, of
-//! other members or of another node is refused), takes the
-//! clients' address, recovers log and snapshots (damage among synced records is an error that names them, and nothing
-//! is deleted), and joins. `/healthz` says that the node's storage works, `/readyz` that a linearizable read is served.
+//! At startup, the node locks the data directory, binds the client address, recovers the log and snapshots, and joins
+//! the cluster. Only one process can use a directory, and a directory that belongs to another cluster, other members or
+//! another node is rejected. Corruption in fsynced records is reported as an error that identifies them, and nothing is
+//! deleted. `/healthz` reports whether the node's storage works, and `/readyz` whether it can serve a linearizable
+//! read.
 //!
-//! SIGTERM and SIGINT end it in order: `/readyz` turns 503 and watches end with a line that says so, after
-//! `node.lame_duck` no new connection is taken, requests under way finish for up to `--drain`, a leader hands over and stays until another leads, the log is synced, and the exit code
-//! is 0. A second signal ends it at once. A kill at any moment loses nothing that was acknowledged. When storage fails
-//! for good the node stops with exit code 1: down is better than wrong.
+//! SIGTERM and SIGINT start a graceful shutdown. `/readyz` returns 503 and watches end with a closing message. After
+//! `node.lame_duck`, no new connections are accepted, and requests in flight have up to `--drain` to finish. A leader
+//! transfers leadership and waits for its successor. Then the log is fsynced and the process exits with code 0. A
+//! second signal ends it immediately. Killing it at any moment loses no acknowledged write. If storage fails
+//! permanently, the node exits with code 1 rather than risk returning wrong data.
 
 pub mod api;
 /// API keys and their scopes.

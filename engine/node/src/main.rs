@@ -1,4 +1,4 @@
-//! `engine`: runs a Holdfast node, and talks to one.
+//! `engine`: the Holdfast server and its command-line client.
 
 mod cli;
 

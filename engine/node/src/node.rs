@@ -18,12 +18,12 @@ use holdfast_tables::TablesHandle;
 use start::{Meeting, Parts, load, serve};
 use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
 
-/// The time between two looks at whether the data folder is still there.
+/// Interval between checks that the data directory still exists.
 const FOLDER_CHECK: Duration = Duration::from_secs(2);
 
-/// A running node: its data folder, its replica, and its clients' interface.
+/// A running node: its data directory, its replica and its client API.
 ///
-/// Everything it does goes through its [`Host`]: the same node runs in production and in simulation.
+/// All of its I/O goes through its [`Host`], so the same code runs in production and in simulation.
 pub struct Node {
     host: Host,
     folder: DataFolder,
@@ -32,24 +32,24 @@ pub struct Node {
 }
 
 impl Node {
-    /// Takes the data folder, recovers what is in it, joins the cluster and serves clients. It serves them before there
-    /// is a leader; whether there is one is told at `/readyz`. A node that was told no members but whom to believe
-    /// about them (`[discovery]`) looks for them first, and takes nothing before it has found them.
+    /// Locks the data directory, recovers its state, joins the cluster and serves clients. Serving starts before there
+    /// is a leader; `/readyz` reports whether there is one. A node configured with `[discovery]` instead of a member
+    /// list first discovers the members, and acquires no resources until then.
     pub fn start(host: Host, config: NodeConfig) -> BoxFuture<'static, Result<Node, NodeError>> {
         Node::start_with(host, config, Rig::default())
     }
 
-    /// The replica of the store that this node runs.
+    /// Returns this node's replica of the store.
     pub fn replica(&self) -> &ReplicaHandle<Kv> {
         &self.parts.replica
     }
 
-    /// The tables of the services that this node runs.
+    /// Returns the tables of this node's services.
     pub fn tables(&self) -> &TablesHandle {
         &self.parts.tables
     }
 
-    /// The same, rigged by a simulator.
+    /// Like `start`, with test hooks for a simulator.
     pub fn start_with(
         host: Host,
         config: NodeConfig,
@@ -95,9 +95,9 @@ impl Node {
         }
     }
 
-    /// Compacts old versions of keys, watches their quota, expires leases, takes up renewed certificates, logs alarms, and hands leadership over when
-    /// the disk hangs. The future never completes. Whoever runs a node
-    /// for long runs it beside the node, and drops it before the shutdown.
+    /// Runs background maintenance: compacts old key versions, monitors the quota, expires leases, reloads renewed
+    /// certificates, logs alarms, and transfers leadership when the disk hangs. The future never completes. For a
+    /// long-running node, run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         let (upkeep, etcd) = (self.parts.api.upkeep.clone(), self.etcd());
         Box::pin(async move {
@@ -109,7 +109,7 @@ impl Node {
         })
     }
 
-    /// Completes when the cluster has a leader, and tells etcd's clients this node's name and URLs.
+    /// Waits until the cluster has a leader, and publishes this node's name and URLs to etcd clients.
     pub fn etcd_ready(&self) -> BoxFuture<'static, ()> {
         let etcd = self.etcd();
         Box::pin(async move { etcd.ready().await })
@@ -124,7 +124,7 @@ impl Node {
         self.parts.api.dispatcher.parts.get()
     }
 
-    /// Takes over what a running node can change of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
+    /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
         self.parts.api.upkeep.keeper.set_bounds(config.kv);
@@ -138,11 +138,12 @@ impl Node {
         })
     }
 
-    /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
-    /// whose data the folder holds, and that no part of them is lost. Another process may use the folder meanwhile. Returns warnings.
+    /// Runs the startup checks without listening or changing anything: the configuration, the certificates and keys,
+    /// and the data directory's identity and completeness. Another process may be using the directory. Returns
+    /// warnings.
     ///
     /// # Errors
-    /// The error that a start would return.
+    /// The error that `start` would return.
     pub fn check<'a>(
         host: &'a Host,
         config: &'a NodeConfig,
@@ -153,7 +154,7 @@ impl Node {
             credentials.flaw().map_or(Ok(()), Err)?;
             let address = config.node.listen;
             if address == config.node.peer_listen && address.port() != 0 {
-                let error = io::Error::other("peers are to connect there, too");
+                let error = io::Error::other("it is also the peer address");
                 return Err(NodeError::Listen { address, error });
             }
             let launchers = config.launchers();
@@ -170,9 +171,9 @@ impl Node {
         })
     }
 
-    /// Starts this node's replica of another group: `machine` is replicated with a log and snapshots of its own, so that it
-    /// holds up nothing else. The cluster gets the group when it has none of this name. All nodes are to start it; its members
-    /// are those of the cluster. Waits until the cluster has a leader.
+    /// Starts this node's replica of an additional group. `machine` is replicated with its own log and snapshots, so
+    /// that it does not block other groups. The group is created if the cluster has none of this name. Its members are
+    /// the cluster's members, and every node must start it. Waits until the cluster has a leader.
     ///
     /// # Errors
     /// [`NodeError::Replica`]
@@ -188,24 +189,24 @@ impl Node {
             .await?)
     }
 
-    /// Where it listens for clients.
+    /// Returns the client address.
     pub fn address(&self) -> SocketAddr {
         self.parts.server.address()
     }
 
-    /// All addresses at which it listens for clients.
+    /// Returns all client addresses.
     pub fn addresses(&self) -> Vec<SocketAddr> {
         let further = self.parts.further.addresses();
         [self.address()].into_iter().chain(further).collect()
     }
 
-    /// Where it listens for its peers.
+    /// Returns the peer address.
     pub fn peer_address(&self) -> SocketAddr {
         self.parts.replica.address()
     }
 
-    /// Completes when the node has failed for good, with the reason: its storage can no longer be trusted. Nothing
-    /// acknowledged is lost by that, but the node must be stopped.
+    /// Waits until the node fails permanently because its storage can no longer be trusted, and returns the reason. No
+    /// acknowledged write is lost, but the node must be stopped.
     pub async fn failed(&self) -> String {
         let mut failed = self.parts.replica.failed();
         let first_group = async {
@@ -219,9 +220,9 @@ impl Node {
         }
     }
 
-    /// Completes when the data folder is no longer there, because it was removed, moved or covered by another disk. The open
-    /// files still take writes then, but no later start would find them. Meanwhile it closes the folder to older
-    /// programs, once they could not read it.
+    /// Waits until the data directory disappears because it was removed, moved or hidden by a mount. Open files still
+    /// accept writes then, but no later start would find them. While waiting, it also seals the directory against older
+    /// programs once they could no longer read it.
     pub fn folder_lost(&self) -> BoxFuture<'static, String> {
         let (host, path) = (self.host.clone(), self.folder.path().to_owned());
         let (id, etcd) = (self.folder.identity().folder_id(), self.etcd());
@@ -236,22 +237,22 @@ impl Node {
                     Identity::find(disk, &folder)
                 });
                 let found = found.await;
-                // A disk that fails is noticed by those who write.
+                // Ignore read errors: writers detect a failing disk.
                 if found.is_ok_and(|found| found.is_none_or(|found| found.folder_id() != id)) {
-                    return format!("the data folder {} is gone", path.display());
+                    return format!("the data directory {} no longer exists", path.display());
                 }
             }
         })
     }
 
-    /// Returns true if the node has [failed](Self::failed) only because it has to start again.
+    /// Returns whether the node has [failed](Self::failed) only because it must restart.
     pub fn starts_again(&self) -> bool {
         self.parts.replica.starts_again() || self.parts.starter.groups.starts_again()
     }
 
-    /// Stops in order: says that it is not ready and ends watches with a line that says so, a little later turns new
-    /// clients away, lets requests under way finish for up to `drain`, hands leadership over, syncs, and gives the
-    /// folder back.
+    /// Shuts down gracefully: reports not ready, ends watches with a closing message, stops accepting clients shortly
+    /// afterwards, waits up to `drain` for requests in flight, transfers leadership, fsyncs, and releases the data
+    /// directory.
     pub fn shutdown(self, drain: Duration) -> BoxFuture<'static, ()> {
         Box::pin(self.stop(drain))
     }

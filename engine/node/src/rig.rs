@@ -5,47 +5,47 @@ use holdfast_replica::{Mutant, Observer, SNAPSHOT_CHUNK_BYTES};
 use holdfast_tables::OutboxBounds;
 use std::sync::Arc;
 
-/// Most bytes of a snapshot under way to one follower: 80 Mb/s over a tenth of a second. What is under way delays what
-/// is sent behind it, so no more than that.
+/// Maximum number of snapshot bytes in flight to one follower: 80 Mb/s over a tenth of a second. It is no larger
+/// because data in flight delays the messages queued behind it.
 const SNAPSHOT_WINDOW: u64 = 1 << 20;
 
-/// Settings of a node for simulators. Production runs [`Rig::default`].
+/// Test hooks and overrides for simulators. Production uses [`Rig::default`].
 #[derive(Clone)]
 pub struct Rig {
-    /// A bug of the zoo to plant; has an effect only where debug assertions are on.
+    /// A planted bug in replication. Takes effect only when debug assertions are enabled.
     pub mutant: Option<Mutant>,
-    /// Another, in the key-value store.
+    /// A planted bug in the key-value store.
     pub kv_mutant: Option<holdfast_kv::Mutant>,
-    /// Another, in the tables.
+    /// A planted bug in the tables.
     pub tables_mutant: Option<holdfast_tables::Mutant>,
-    /// The number of links that a checker holds in memory.
+    /// The number of links that a link checker holds in memory.
     pub outbox: OutboxBounds,
-    /// Other bugs, in the services.
+    /// Planted bugs in the services.
     pub planted: Planted,
-    /// The choices for the ledger.
+    /// Test hooks for the ledger.
     #[cfg(feature = "ledger")]
     pub ledger: holdfast_ledger_service::LedgerRig,
-    /// Another, in the store of blobs.
+    /// A planted bug in the blob store.
     #[cfg(feature = "blobs")]
     pub blobs_mutant: Option<holdfast_blobs::Mutant>,
-    /// Another, in the node itself.
+    /// A planted bug in the node itself.
     pub node_mutant: Option<NodeMutant>,
-    /// Observes the replica of the key-value store.
+    /// An observer of the key-value store's replica.
     pub observer: Option<Arc<dyn Observer<Kv>>>,
-    /// Observes the tables.
+    /// An observer of the tables.
     pub witness: Option<Arc<dyn holdfast_tables::Witness>>,
-    /// Receives an entry for every change that clients ask for, beside the log.
+    /// An audit sink that receives an entry for every requested change, in addition to the log.
     pub audit: Option<Arc<dyn Audit>>,
-    /// Adds gRPC services to those that every node has, or puts others in their place.
+    /// A function that adds to or replaces the node's default gRPC services.
     pub grpc: Option<fn(GrpcServices) -> GrpcServices>,
-    /// Bytes in which snapshots are sent.
+    /// The chunk size for sending snapshots, in bytes.
     pub snapshot_chunk_bytes: usize,
-    /// Most bytes of a snapshot under way to one follower.
+    /// Maximum number of snapshot bytes in flight to one follower.
     pub snapshot_window: u64,
 }
 
 impl Rig {
-    /// Returns the bugs and overrides for services, which find them by their types.
+    /// Returns the planted bugs and overrides for services, which look them up by type.
     pub(crate) fn for_services(&self) -> Planted {
         let planted = self.planted.clone().with(Some(self.outbox));
         #[cfg(feature = "ledger")]

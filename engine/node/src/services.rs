@@ -43,7 +43,7 @@ pub static CATALOG: Catalog = Catalog {
     tables: in_tables,
 };
 
-/// The services that keep their state in the tables of the first group.
+/// Returns the services that keep their state in the first group's tables.
 pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = OFFERED.iter().filter_map(|service| service.tables);
     let services = services.fold(Services::new(), |all, add| add(all, planted));

@@ -1,4 +1,4 @@
-//! Turns the configuration into the settings of the first group and its tables.
+//! Converts the configuration to the settings of the first group and its tables.
 
 use crate::{config::NodeConfig, error::NodeError, rig::Rig};
 use holdfast_cluster::{folder::DataFolder, replica::MAX_COMMAND_BYTES};
@@ -8,11 +8,11 @@ use holdfast_replica::{Mutant, ReplicaConfig, Settings};
 use holdfast_tables::{Tables, TablesOptions};
 use std::time::Duration;
 
-/// Largest page cache of the tables, KiB.
+/// Maximum size of the tables' page cache, in KiB.
 const TABLES_CACHE_KIB: u32 = 16 << 10;
-/// How long an unanswered piece of a snapshot is waited for before it is sent again.
+/// Timeout after which an unacknowledged snapshot chunk is sent again.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
-/// For a follower that it hears from, a leader keeps log of as many bytes as it takes so many snapshots after.
+/// The amount of log that a leader retains for a responsive follower, as a multiple of `raft.snapshot_bytes`.
 const SNAPSHOTS_HELD: u64 = 4;
 
 pub(crate) async fn open_tables(
@@ -47,7 +47,7 @@ pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, rig: &Rig
     }
 }
 
-/// The timing and limits of a node's replica, in a cluster of these founders.
+/// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
 pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
     let (raft, limits) = (&config.raft, &config.limits);

@@ -6,7 +6,7 @@ use crate::{
 };
 use holdfast_host::{Host, Owner, Supervisor};
 
-/// Returns a host on which a node survives panics outside consensus. Give each start of a node its own.
+/// Returns a host on which a node survives panics outside consensus. Use a new one for each start of a node.
 ///
 /// A panic in a request fails that request. A panic in a service's `apply` or background task stops the service on this node, and
 /// raises the alarm `service-stopped`.
@@ -14,7 +14,8 @@ pub fn supervised(host: &Host) -> Host {
     Supervisor::attach(host, owner)
 }
 
-/// A task belongs to the service that its first word names. The remaining tasks are those of consensus and of the node itself.
+/// Returns the owner of a task: the service named by the task's first word. All other tasks belong to consensus or to
+/// the node itself.
 fn owner(task: &str) -> Owner {
     if MANIFESTS
         .iter()
@@ -33,7 +34,8 @@ fn service_named(name: &str) -> Option<&'static str> {
     Some(manifest.service.name)
 }
 
-/// Returns the error for a request to a stopped service. Clients that have no key see it too, so it does not give the reason.
+/// Returns the error for a request to a stopped service. It omits the reason, because unauthenticated clients see it
+/// too.
 pub(crate) fn rejection(host: &Host, router: &Router, path: &str) -> Option<Problem> {
     let stopped = host.supervisor()?.stopped();
     if stopped.is_empty() {

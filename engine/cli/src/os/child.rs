@@ -1,4 +1,4 @@
-//! A command that runs only while something is held.
+//! A child process that runs only while its handle is held.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -7,19 +7,21 @@ use std::{
     process::{self, Command, Stdio},
 };
 
-/// Sends its target SIGTERM for each line of its input, and SIGKILL at the end of that. The input also ends when this process dies.
+/// A shell script that sends its target SIGTERM for each input line, and SIGKILL at end of input. The input also ends
+/// when this process dies.
 const GUARD: &str = r#"while read -r line; do kill -s TERM -- "$0"; done; kill -s KILL -- "$0""#;
 
-/// A command. It is killed when this is dropped, and when this process dies.
+/// A child process. It is killed when this value is dropped or when this process dies.
 ///
-/// It gets a process group of its own, so that its children end with it. On a terminal it does not, or it could not read there.
+/// It runs in its own process group so that its children terminate with it, except on a terminal, where that would
+/// prevent it from reading input.
 pub struct Child {
     command: process::Child,
     guard: process::Child,
 }
 
 impl Child {
-    /// Starts a program with further variables in its environment.
+    /// Starts a program with additional environment variables.
     pub fn start(
         program: &OsStr,
         arguments: &[OsString],
@@ -30,7 +32,7 @@ impl Child {
         Child::spawn(command)
     }
 
-    /// Starts a command as it was set up.
+    /// Starts a preconfigured command.
     pub fn spawn(mut command: Command) -> io::Result<Child> {
         let has_group = !io::stdin().is_terminal();
         if has_group {
@@ -49,17 +51,18 @@ impl Child {
             Ok(guard) => Ok(Child { command, guard }),
             Err(error) => {
                 command.kill()?;
-                Err(io::Error::other(format!("it needs /bin/sh: {error}")))
+                Err(io::Error::other(format!("/bin/sh is required: {error}")))
             }
         }
     }
 
-    /// Returns the id of its process.
+    /// Returns the process ID.
     pub fn id(&self) -> u32 {
         self.command.id()
     }
 
-    /// Its exit code as a shell tells it, once it has ended. What it has left running then stays.
+    /// Returns the shell-style exit code once the process has exited. Any processes it left running are then not
+    /// killed.
     pub fn ended(&mut self) -> io::Result<Option<u8>> {
         let Some(status) = self.command.try_wait()? else {
             return Ok(None);
@@ -69,7 +72,7 @@ impl Child {
         Ok(Some(code.unwrap_or(1) as u8))
     }
 
-    /// Asks it to end.
+    /// Sends SIGTERM to the process.
     pub fn terminate(&mut self) -> io::Result<()> {
         let input = self.guard.stdin.as_mut().expect("it is piped");
         input.write_all(b"\n")
@@ -78,7 +81,7 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        // Waiting closes the guard's input. Both may have ended already.
+        // Waiting closes the guard's input. Both processes may have exited already.
         let _ = self.guard.wait();
         let _ = self.command.kill();
         let _ = self.command.wait();

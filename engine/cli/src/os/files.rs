@@ -6,7 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Lists the files in a folder and below it, without hidden ones and links to folders. Any other path stands for itself.
+/// Lists the files in a directory recursively, skipping hidden files and symlinks to directories. Any other path is
+/// returned as is.
 pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
     if path == "-" || !path.metadata()?.is_dir() {
         return Ok(vec![path.to_owned()]);
@@ -17,7 +18,7 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
         if !entry.file_name().as_encoded_bytes().starts_with(b".")
             && (entry.file_type()?.is_dir() || entry.path().is_file())
         {
-            // A folder that cannot be listed stays in the list, and is reported when it is read.
+            // A directory that cannot be listed stays in the list, so that the error is reported when it is read.
             files.extend(files_within(&entry.path()).unwrap_or_else(|_| vec![entry.path()]));
         }
     }
@@ -25,7 +26,7 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reads a file, or standard input for `-`, unless it has more than `most` bytes.
+/// Reads a file, or standard input for `-`. Fails if it exceeds `most` bytes.
 pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let (input, size) = (
         open_input(path)?,
@@ -34,7 +35,7 @@ pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(size.min(most) as usize + 1);
     if size > most || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
         return Err(io::Error::other(format!(
-            "it has more than {most} bytes, which is the limit; split it"
+            "it exceeds the limit of {most} bytes; split it"
         )));
     }
     Ok(bytes)
@@ -48,7 +49,7 @@ pub fn open_input(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     })
 }
 
-/// Gives a file that others may read these bytes in one step, unless it has them already.
+/// Atomically replaces the contents of a file that other processes may be reading, unless they are unchanged.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if fs::read(path).is_ok_and(|known| known == bytes) {
         return Ok(());
@@ -58,22 +59,22 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     written.inspect_err(|_| drop(fs::remove_file(&unfinished)))
 }
 
-/// Tells whether a path is a folder.
+/// Returns whether a path is a directory.
 pub fn is_folder(path: &Path) -> bool {
     path.is_dir()
 }
 
-/// Tells whether anything has this path, a broken link included.
+/// Returns whether anything exists at this path, including a broken symlink.
 pub fn is_taken(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }
 
-/// Makes a path absolute and resolves its links. A path that does not exist keeps its links.
+/// Makes a path absolute and resolves its symlinks. Symlinks are not resolved if the path does not exist.
 pub fn absolute(path: &Path) -> io::Result<PathBuf> {
     path.canonicalize().or_else(|_| std::path::absolute(path))
 }
 
-/// Removes a file, if it is there.
+/// Removes a file if it exists.
 pub fn remove_file(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -81,23 +82,23 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Returns the seconds since 1970 at which a file was last written.
+/// Returns a file's modification time in seconds since the Unix epoch.
 pub fn modified(path: &Path) -> Option<u64> {
     let time = path.metadata().and_then(|file| file.modified()).ok()?;
     Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }
 
-/// Creates or empties a file.
+/// Creates or truncates a file.
 pub fn create_output(name: &str) -> io::Result<impl Write + Send + use<>> {
     File::create(name).map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))
 }
 
-/// Returns the one path of a file, unless it is a pipe or a device.
+/// Returns the canonical path of a regular file, or `None` for a pipe or a device.
 pub fn real_path(path: &Path) -> Option<PathBuf> {
     path.canonicalize().ok().filter(|path| path.is_file())
 }
 
-/// Returns the one path of a file and its length, unless it is a pipe or a device.
+/// Returns the canonical path and length of a regular file, or `None` for a pipe or a device.
 pub fn regular_file(path: &Path) -> Option<(PathBuf, u64)> {
     let path = real_path(path)?;
     let length = File::open(&path)
@@ -107,17 +108,17 @@ pub fn regular_file(path: &Path) -> Option<(PathBuf, u64)> {
     Some((path, length))
 }
 
-/// Makes a folder and those above it.
+/// Creates a directory and its missing parents.
 pub fn create_folder(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
-/// True for a folder with files that are not hidden.
+/// Returns whether a directory contains files that are not hidden.
 pub fn has_files(folder: &Path) -> bool {
     files_within(folder).is_ok_and(|files| !files.is_empty())
 }
 
-/// A file that is on the platter once it is flushed.
+/// A file whose `flush` performs an fsync.
 pub struct Durable(File);
 
 impl Write for Durable {
@@ -130,12 +131,12 @@ impl Write for Durable {
     }
 }
 
-/// Creates a file that does not exist yet.
+/// Creates a file, failing if it already exists.
 pub fn create_durably(path: &Path) -> io::Result<Durable> {
     File::create_new(path).map(Durable)
 }
 
-/// Makes a file appear whole, unless there is one of that name. `unique` is a number that no other writer has.
+/// Creates a file atomically, failing if it already exists. `unique` must differ between writers.
 pub fn link_new(path: &Path, unique: u128, content: &[u8]) -> io::Result<()> {
     let unfinished = path.with_file_name(format!(".{unique:032x}.tmp"));
     let mut file = create_durably(&unfinished)?;
@@ -146,19 +147,19 @@ pub fn link_new(path: &Path, unique: u128, content: &[u8]) -> io::Result<()> {
     fs::remove_file(&unfinished).and(linked)
 }
 
-/// A file that appears under its name only when it is complete, and that only its owner may read.
+/// A file that appears under its name only when complete, and that only its owner can read.
 pub struct Draft {
     file: tempfile::NamedTempFile,
     path: PathBuf,
 }
 
 impl Draft {
-    /// Begins a file beside `path`, which is removed unless it is finished.
+    /// Creates a temporary file next to `path`. It is removed unless the draft is finished.
     pub fn begin(path: &Path) -> io::Result<Draft> {
         Draft::begin_with(path, 0o600)
     }
 
-    /// The same for a file that is no secret: the umask decides who may read it.
+    /// Like `begin`, for a file that is not secret: the umask determines its permissions.
     pub fn begin_public(path: &Path) -> io::Result<Draft> {
         Draft::begin_with(path, 0o666)
     }
@@ -171,27 +172,27 @@ impl Draft {
             .suffix(".partial")
             .permissions(std::os::unix::fs::PermissionsExt::from_mode(mode))
             .tempfile_in(folder_of(path));
-        // The error would name the draft, which nobody has asked for.
+        // The original error names the temporary file, which the user did not specify.
         let file = file.map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => io::Error::other("its folder does not exist"),
+            io::ErrorKind::NotFound => io::Error::other("its directory does not exist"),
             kind => kind.into(),
         })?;
         let path = path.to_owned();
         Ok(Draft { file, path })
     }
 
-    /// Writes on.
+    /// Appends bytes.
     pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.as_file_mut().write_all(bytes)
     }
 
-    /// Forgets what was written.
+    /// Discards everything written so far.
     pub fn clear(&mut self) -> io::Result<()> {
         self.file.rewind()?;
         self.file.as_file().set_len(0)
     }
 
-    /// Gives the file its name, durably, in place of any that has it.
+    /// Durably renames the file into place, replacing any existing file.
     pub fn finish(self) -> io::Result<()> {
         self.file.as_file().sync_all()?;
         self.file.persist(&self.path)?;
@@ -199,7 +200,7 @@ impl Draft {
     }
 }
 
-/// True unless a file is there that has other bytes at its beginning than `magic`.
+/// Returns true unless the file exists and its first bytes differ from `magic`.
 pub fn may_replace(path: &Path, magic: &[u8]) -> bool {
     let mut begin = Vec::new();
     let read =

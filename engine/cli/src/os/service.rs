@@ -1,4 +1,4 @@
-//! The engine as a service of its machine: systemd's notifications, SIGHUP, and who may read its data.
+//! Support for running as a system service: systemd notifications, SIGHUP, and data directory permissions.
 
 use std::{
     fs, io,
@@ -10,9 +10,9 @@ use std::{
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The id of the user root.
+/// The user ID of root.
 const ROOT: u32 = 0;
-/// The names in a data folder, by their beginning.
+/// Name prefixes of the entries in a data directory.
 const OWN_NAMES: [&str; 13] = [
     "lock",
     "identity",
@@ -29,7 +29,7 @@ const OWN_NAMES: [&str; 13] = [
     "lost+found",
 ];
 
-/// Tells systemd how the service stands, if it has asked for that (`Type=notify`, sd_notify(3)).
+/// Reports the service state to systemd, if systemd requested notifications (`Type=notify`, sd_notify(3)).
 pub fn notify(state: &str) {
     let Some(socket) = super::environment("NOTIFY_SOCKET") else {
         return;
@@ -40,7 +40,7 @@ pub fn notify(state: &str) {
         own.send_to_addr(state.as_bytes(), &address)
     });
     if let Err(error) = sent {
-        tracing::warn!(socket, %error, "systemd cannot be notified");
+        tracing::warn!(socket, %error, "cannot notify systemd");
     }
 }
 
@@ -53,13 +53,13 @@ fn address_of(socket: &str) -> io::Result<SocketAddr> {
     SocketAddr::from_pathname(socket)
 }
 
-/// Catches SIGHUP from this call on.
+/// Installs a SIGHUP handler immediately.
 pub fn hangups() -> Signal {
     signal(SignalKind::hangup()).expect("the process may handle its signals")
 }
 
-/// Closes a data folder to other users, if somebody else has made it, or an earlier version. A folder that has other things in it
-/// stays as it is.
+/// Revokes other users' access to a data directory that was created externally or by an earlier version. A directory
+/// that contains unrelated files is left unchanged.
 pub fn keep_private(folder: &Path) {
     let Ok(mode) = folder.metadata().map(|found| found.permissions().mode()) else {
         return;
@@ -72,25 +72,26 @@ pub fn keep_private(folder: &Path) {
     let private = fs::Permissions::from_mode(mode & !0o077);
     let folder_name = folder.display();
     if has_only_data && fs::set_permissions(folder, private).is_ok() {
-        tracing::info!(folder = %folder_name, "the data folder is now closed to other users");
+        tracing::info!(folder = %folder_name, "revoked other users' access to the data directory");
     } else if mode & 0o007 != 0 {
-        tracing::warn!(folder = %folder_name, "other users may look into the data folder: give the node one of its own, with mode 700");
+        tracing::warn!(folder = %folder_name, "the data directory is accessible to other users: give the node a dedicated directory with mode 700");
     }
 }
 
-/// Whether users beside the owner and the group may read a file.
+/// Whether a file is world-readable.
 pub fn is_public(file: &Path) -> bool {
     file.metadata()
         .is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
 }
 
-/// Checks that the process can make files in a data folder, or the folder itself. Leaves nothing behind.
+/// Checks that the process can create files in a data directory, or create the directory itself. Leaves nothing behind.
 pub fn check_writable(folder: &Path) -> io::Result<()> {
     let there = folder.ancestors().find(|folder| folder.is_dir());
     tempfile::tempfile_in(there.unwrap_or(Path::new("."))).map(drop)
 }
 
-/// Gives what root has written into a data folder to the owner of `model`. So root can work on the folder of a service.
+/// Transfers root-owned files in a data directory to the owner of `model`, so that root can operate on a service's
+/// directory.
 pub fn give_to_owner(folder: &Path, model: &Path) -> io::Result<()> {
     let owner = model.metadata()?;
     if owner.uid() == ROOT {
@@ -105,7 +106,7 @@ pub fn give_to_owner(folder: &Path, model: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives away all that root owns at or below an entry. Links are not followed.
+/// Changes the owner of all root-owned files at or below an entry. Symlinks are not followed.
 fn give(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
     let found = entry.metadata()?;
     if found.is_dir() {
@@ -117,7 +118,7 @@ fn give(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
     }
 }
 
-/// Returns true for a name that belongs into a data folder.
+/// Returns whether an entry's name belongs in a data directory.
 fn is_own(entry: &fs::DirEntry) -> bool {
     let name = entry.file_name();
     OWN_NAMES

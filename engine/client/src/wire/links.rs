@@ -1,4 +1,4 @@
-//! The JSON of the link checker's interface, and of what the tables remember. Times are texts of RFC 3339.
+//! The JSON types of the link checker's API and of its stored records. Times are RFC 3339 strings.
 
 pub use holdfast_api::records::{AuditEntry, AuditReply, DeadLetter, DeadLettersReply};
 pub use holdfast_links::api::{

@@ -120,21 +120,21 @@ impl State {
         let status = self.replica.status().await.map_err(super::refusal)?;
         if !status.members.iter().any(|member| member.id == request.to) {
             return Err(Problem::bad_request(format!(
-                "node {} is no member of this cluster",
+                "node {} is not a member of this cluster",
                 request.to
             )));
         }
         let asked = self.replica.transfer_leader(request.to);
         asked.map_err(super::refusal)?;
         let mut response = json_reply(&request);
-        // Asked for, not done: the status tells whether it happened.
+        // The transfer is asynchronous: the status shows whether it succeeded.
         *response.status_mut() = StatusCode::ACCEPTED;
         Ok(response)
     }
 
-    /// Answers with the OpenAPI document.
+    /// Responds with the OpenAPI document.
     pub(super) fn openapi_document(&self) -> Response<ReplyBody> {
-        // Made when it is first asked for: that takes longer than all the rest of a start.
+        // Built on first request, because building it takes longer than the rest of startup.
         let described = self.described.get_or_init(|| {
             let described = openapi::document(self.upkeep.catalog.services);
             let described = match self.asks_for_keys {
@@ -146,7 +146,7 @@ impl State {
         json_response(described.clone())
     }
 
-    /// The process lives and its storage has not failed.
+    /// Handles the liveness probe: succeeds unless storage has failed.
     pub(super) fn health(&self) -> Result<Response<ReplyBody>, Problem> {
         match self.backend.failure() {
             None => Ok(text_reply("ok\n", "text/plain; charset=utf-8")),
@@ -154,19 +154,20 @@ impl State {
         }
     }
 
-    /// Requests sent here are served: a linearizable read is at this moment, and the node is not leaving.
+    /// Handles the readiness probe: succeeds if a linearizable read can be served now and the node is not shutting
+    /// down.
     pub(super) async fn ready(&self) -> Result<Response<ReplyBody>, Problem> {
         self.readiness.check().await?;
         Ok(text_reply("ok\n", "text/plain; charset=utf-8"))
     }
 
-    /// The store as this node has it.
+    /// Returns this node's local copy of the store.
     pub(super) async fn store(&self) -> Result<Kv, Problem> {
         let read = self.replica.read(Consistency::Stale);
         read.await.map_err(unread)
     }
 
-    /// Why the replica did not answer: it has stopped, perhaps because its storage failed, or cannot now.
+    /// Converts a replica error to a problem. If the replica stopped because storage failed, reports that failure.
     fn unable(&self, error: RequestError) -> Problem {
         match (error, self.backend.failure()) {
             (RequestError::Stopped, Some(failure)) => {

@@ -13,15 +13,15 @@ use http::{HeaderValue, Response, header};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
-/// Most frames that wait for a slow client.
+/// Maximum number of frames buffered for a slow client.
 const PIECES: usize = 4;
 
-/// Makes the backups of a node, one at a time. Clones are the same.
+/// Takes a node's backups, one at a time. Clones share state.
 #[derive(Clone)]
 pub(super) struct Backups {
     pub node: Upkeep,
     origin: Origin,
-    /// Held while a backup is sent.
+    /// Held while a backup is being sent.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -38,7 +38,7 @@ impl Backups {
         }
     }
 
-    /// Takes a backup, and returns its pieces as they come.
+    /// Takes a backup and returns a stream of its chunks.
     pub async fn begin(
         &self,
         actor: Actor,
@@ -46,28 +46,28 @@ impl Backups {
         blobs: Option<Arc<dyn BlobSource>>,
     ) -> Result<mpsc::Receiver<Result<Bytes, BrokenOff>>, Problem> {
         let Ok(turn) = self.turn.clone().try_lock_owned() else {
-            let detail = "this node is sending another backup";
+            let detail = "another backup is in progress on this node";
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
         let (node, origin) = (self.node.clone(), self.origin.clone());
         let ((answer, answered), (pieces, body)) = (oneshot::channel(), mpsc::channel(PIECES));
-        // In a task of its own, which clears up also when the client goes away.
+        // Use a separate task, so that cleanup also runs if the client disconnects.
         self.node.host.spawn("backup", async move {
             match Backup::take(&node, origin, consistency, blobs).await {
                 Err(problem) => drop(answer.send(Err(problem))),
                 Ok(backup) => {
                     let _ = answer.send(Ok(()));
                     match backup.send(&pieces).await {
-                        Ok(bytes) => tracing::info!(%actor, bytes, "a backup was sent"),
+                        Ok(bytes) => tracing::info!(%actor, bytes, "backup sent"),
                         Err(error) => {
-                            tracing::warn!(%actor, %error, "a backup broke off");
+                            tracing::warn!(%actor, %error, "backup interrupted");
                             let _ = pieces.send(Err(BrokenOff)).await;
                         }
                     }
                 }
             }
             Backup::clear_up(&node).await;
-            // Before the answer ends, so that its client can ask again at once.
+            // Release the lock before the response ends, so that the client can request another backup immediately.
             drop(turn);
             drop(pieces);
         });
@@ -97,8 +97,8 @@ impl State {
     }
 }
 
-/// The error for a request that needs blobs, on a node without them.
+/// Returns the error for a request that needs blobs on a node where they are disabled.
 pub fn blobs_disabled() -> Problem {
-    let detail = "this node has no blobs: its configuration does not say `blobs.enabled = true`";
+    let detail = "blobs are disabled on this node: set `blobs.enabled = true`";
     Problem::new(ProblemKind::NotFound, detail)
 }

@@ -8,7 +8,7 @@ use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus, Sta
 use http::{Response, StatusCode};
 use std::time::Duration;
 
-/// The longest time that a request waits for the leader to meet all members, if it has just started.
+/// Maximum time that a request waits for a newly started leader to contact all members.
 const MEETING: Duration = Duration::from_secs(3);
 
 impl State {
@@ -32,7 +32,7 @@ impl State {
         let status = self.replica.status().await.map_err(refusal)?;
         let mut others = status.members.iter().filter(|member| member.id != node);
         if let Some(other) = others.find(|member| member.address == address) {
-            let detail = format!("node {} listens at {address}", other.id);
+            let detail = format!("node {} already uses the address {address}", other.id);
             return Err(Problem::new(ProblemKind::WrongStatus, detail));
         }
         let moves = |member: &&MemberStatus| {
@@ -43,8 +43,8 @@ impl State {
             let call = meet(self.replica.host(), status.id, node, &address);
             if !matches!(self.host.timeout(MEETING, call).await, Ok(Ok(_))) {
                 let detail = format!(
-                    "node {node} answers at {}, and nobody answers for it at {address}. Start it there first; the address is the one \
-                     at which it listens for its peers (--peer-listen)",
+                    "node {node} is reachable at {}, but not at {address}. Start it at the new address first, and \
+                     specify its peer address (--peer-listen)",
                     member.address
                 );
                 return Err(Problem::new(ProblemKind::WrongStatus, detail));
@@ -70,7 +70,7 @@ impl State {
         let number = std::str::from_utf8(&number)
             .ok()
             .and_then(|n| n.parse().ok());
-        let node = number.ok_or_else(|| Problem::bad_request("a node is named by its number"))?;
+        let node = number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
         self.regroup(GroupCommand::Remove { node }).await
     }
 
@@ -103,14 +103,15 @@ impl State {
         })?;
         let status = self.replica.status().await.map_err(refusal)?;
         let mut response = json_reply(&self.cluster_reply(&status).await);
-        // Accepted: it happens step by step from now on, whoever leads.
+        // The change is accepted and proceeds in steps, even across leader changes.
         *response.status_mut() = StatusCode::ACCEPTED;
         Ok(response)
     }
 }
 
 impl State {
-    /// Tells of the members. A change is over when all groups have it, and a member has everything when it has that of all groups.
+    /// Builds the membership response. A change is complete once all groups have applied it, and a member's lag is
+    /// summed over all groups.
     async fn cluster_reply(&self, status: &Status) -> ClusterReply {
         let mut reply = reply(status);
         reply.changing |= self.groups.lag_behind(status).await;
@@ -153,7 +154,7 @@ fn reply(status: &Status) -> ClusterReply {
             _ if status.is_outside => Some("it was removed from the cluster".to_owned()),
             Some(waiting) => Some(explain(waiting)),
             None if status.leader.is_none() => Some(
-                "nobody leads: the members are choosing, or fewer than a majority of them answer"
+                "no leader: election in progress or no quorum"
                     .to_owned(),
             ),
             None => None,
@@ -164,14 +165,14 @@ fn reply(status: &Status) -> ClusterReply {
 fn explain(waiting: &Waiting) -> String {
     let silent = match &waiting.silent[..] {
         [] => String::new(),
-        silent => format!("; no answer yet from {silent:?}"),
+        silent => format!("; no response yet from {silent:?}"),
     };
     let why = match waiting {
         Waiting {
             is_stranger: true, ..
-        } => "it has no data, and the cluster does not count it among its members",
-        Waiting { has_log: true, .. } => "it has no data, and waits for the leader to admit it",
-        _ => "it has no data; a new cluster begins when all its members have answered once",
+        } => "it has no data and is not a member of the cluster",
+        Waiting { has_log: true, .. } => "it has no data and is waiting for the leader to admit it",
+        _ => "it has no data; a new cluster is bootstrapped once all its members have responded",
     };
     format!("{why}{silent}")
 }

@@ -1,4 +1,4 @@
-//! The console: pages for people. Their forms are drawn from the OpenAPI document.
+//! The web console. Its forms are generated from the OpenAPI document.
 
 use super::state;
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use holdfast_api::{
 use http::{HeaderValue, Method, Response, header};
 
 const PAGE: &str = include_str!("../console/index.html");
-/// Its files. Services bring their own pages, such as `flags.js`, and `pages.js` lists them.
+/// The console's files. Services provide their own pages, such as `flags.js`, which `pages.js` lists.
 const FILES: &[(&str, &str)] = &[
     ("again.js", include_str!("../console/again.js")),
     ("api.js", include_str!("../console/api.js")),
@@ -21,7 +21,7 @@ const FILES: &[(&str, &str)] = &[
     ("show.js", include_str!("../console/show.js")),
     ("text.js", include_str!("../console/text.js")),
 ];
-/// The answer to programs that ask for `/`: the paths of the interfaces. Riak's clients read theirs here.
+/// The response to `/` for non-browser clients: an index of API paths. Riak clients discover their paths here.
 const INDEX: &str = r#"{"openapi":"/openapi.json","riak_kv_wm_buckets":"/buckets","riak_kv_wm_bucket_type":"/types","riak_kv_wm_ping":"/ping","riak_kv_wm_stats":"/stats"}"#;
 /// The console's Content-Security-Policy: scripts and styles come only from the node.
 const POLICY: HeaderValue = HeaderValue::from_static(
@@ -29,7 +29,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      form-action 'none'; frame-ancestors 'none'",
 );
 
-/// Its paths.
+/// The console's routes.
 pub const PATHS: &[Path] = &[
     Path {
         template: "/",
@@ -55,7 +55,7 @@ pub const PATHS: &[Path] = &[
                 true => file("text/css", text),
                 false => file("text/javascript", text),
             });
-            let none = || Problem::new(ProblemKind::NotFound, "the console has no such file");
+            let none = || Problem::new(ProblemKind::NotFound, "console file not found");
             Box::pin(std::future::ready(answer.ok_or_else(none)))
         })],
         ..PATH
@@ -74,19 +74,19 @@ const fn operation(run: Run) -> Operation {
         method: Method::GET,
         head: Head::AsGet,
         id: "console",
-        summary: "The console",
+        summary: "Get the web console",
         access: Access::Open,
         effect: Effect::Read,
         types: None,
         parameters: &[],
         request: None,
-        reply: Reply::text("text/html", "A page or a part of it."),
+        reply: Reply::text("text/html", "The console page or one of its assets."),
         refusals: &[],
         run,
     }
 }
 
-/// Finds a file of the console by its name.
+/// Finds a console file by name.
 fn found(services: &[&Service], name: &str) -> Option<Bytes> {
     if name == "pages.js" {
         return Some(pages(services).into());
@@ -99,7 +99,7 @@ fn found(services: &[&Service], name: &str) -> Option<Bytes> {
     text.map(Bytes::from)
 }
 
-/// The script that knows the services with a page of their own.
+/// Generates the script that imports the services' own pages.
 fn pages(services: &[&Service]) -> String {
     let paged = services.iter().filter(|service| service.page.is_some());
     let names: Vec<&str> = paged.map(|service| service.name).collect();
@@ -114,7 +114,7 @@ fn file(kind: &'static str, text: impl Into<Bytes>) -> Response<ReplyBody> {
     for (name, value) in [
         (header::CONTENT_TYPE, HeaderValue::from_static(kind)),
         (header::CONTENT_SECURITY_POLICY, POLICY),
-        // A node of another version may answer next.
+        // The next request may reach a node with a different version.
         (header::CACHE_CONTROL, HeaderValue::from_static("no-cache")),
         (header::VARY, HeaderValue::from_static("Accept")),
     ] {

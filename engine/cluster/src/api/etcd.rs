@@ -1,4 +1,4 @@
-//! Gives etcd's interface the parts of the node.
+//! Connects the etcd API to the node's components.
 
 use super::backup::Backups;
 use crate::config::Config;
@@ -41,7 +41,8 @@ pub(super) fn start(
     })
 }
 
-/// The URL at which clients reach a node. If it listens on all interfaces, its host is the one that its peers know.
+/// Returns the URL at which clients reach the node. If it listens on all interfaces, the host is taken from its peer
+/// address.
 fn client_url(config: &Config, address: SocketAddr) -> String {
     let scheme = if config.tls.is_on() { "https" } else { "http" };
     let among_peers = config.cluster.peers.get(&config.node.id);

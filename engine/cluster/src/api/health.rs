@@ -1,4 +1,4 @@
-//! Whether the node serves requests, for probes over HTTP and gRPC.
+//! Readiness checks for HTTP and gRPC probes.
 
 use super::{Problem, ProblemKind};
 use crate::{groups::Groups, upkeep::Upkeep};
@@ -32,14 +32,14 @@ use tonic_reflection::pb::{
     v1alpha::server_reflection_server::ServerReflectionServer as OldReflectionServer,
 };
 
-/// The time within which a node must confirm that it is ready. Probes often give up after a second.
+/// Timeout for confirming readiness. Probes often time out after one second.
 const READY_WITHIN: Duration = Duration::from_millis(500);
-/// The pause between two looks at the node's health for a client that watches it.
+/// Interval between health checks for a watching client.
 const LOOK: Duration = Duration::from_secs(1);
-/// The most clients that watch it.
+/// Maximum number of concurrent health watches.
 const MAX_WATCHES: usize = 1_000;
 
-/// Finds out whether the node serves requests.
+/// Checks whether the node can serve requests.
 #[derive(Clone)]
 pub struct Readiness {
     backend: Arc<Backend>,
@@ -47,7 +47,7 @@ pub struct Readiness {
     is_draining: Arc<AtomicBool>,
     groups: Groups,
     services: &'static [&'static Service],
-    /// Those who are told when it changes. They need no key, so they must not take the places of others.
+    /// Health watches. They need no API key, so they have their own limit and cannot crowd out other watches.
     watches: Arc<Listeners>,
 }
 
@@ -63,17 +63,18 @@ impl Readiness {
         }
     }
 
-    /// From now on the node is not ready, since it stops.
+    /// Marks the node as not ready because it is shutting down.
     pub fn begin_drain(&self) {
         self.is_draining.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the node stops.
+    /// Whether the node is shutting down.
     pub fn is_draining(&self) -> bool {
         self.is_draining.load(Ordering::Relaxed)
     }
 
-    /// Checks that a linearizable read is served at this moment, that all groups take part, and that the node is not leaving.
+    /// Checks that a linearizable read can be served now, that the node participates in all groups, and that it is not
+    /// shutting down.
     pub async fn check(&self) -> Result<(), Problem> {
         if let Some(failure) = self.backend.failure() {
             return Err(Problem::new(ProblemKind::Unavailable, failure));
@@ -95,7 +96,7 @@ impl Readiness {
                 None => Ok(()),
             },
             Ok(Err(RequestError::Rejected(Rejection::TimedOut))) | Err(_) => {
-                let detail = "no quorum confirms that this node's state is current";
+                let detail = "no quorum has confirmed that this node's state is current";
                 Err(Problem::new(ProblemKind::Unavailable, detail))
             }
             Ok(Err(error)) => Err(refusal(error)),
@@ -112,7 +113,7 @@ impl Readiness {
         }
     }
 
-    /// All services are ready when the node is.
+    /// Whether `name` is empty or names a service. Every service is ready when the node is.
     fn is_known(&self, name: &str) -> bool {
         name.is_empty() || self.services.iter().any(|service| service.name == name)
     }
@@ -128,7 +129,7 @@ impl Health for Readiness {
     ) -> Result<Response<HealthCheckResponse>, Status> {
         match self.is_known(&request.get_ref().service) {
             true => Ok(Response::new(self.serving().await)),
-            false => Err(Status::not_found("there is no service of this name")),
+            false => Err(Status::not_found("unknown service")),
         }
     }
 
@@ -169,7 +170,7 @@ impl Health for Readiness {
     }
 }
 
-/// The gRPC services that every node has.
+/// Returns the gRPC services that every node provides.
 pub fn grpc_services(readiness: Readiness) -> GrpcServices {
     let described = Reflection::new().with(FILE_DESCRIPTOR_SET);
     GrpcServices::default()

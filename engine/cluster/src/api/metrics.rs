@@ -1,4 +1,4 @@
-//! The page `/metrics`.
+//! The `/metrics` page.
 
 use super::{
     Problem, State,
@@ -22,7 +22,7 @@ impl State {
         self.write_connections(&mut page);
         page.gauge(
             "holdfast_failed",
-            "1 when storage has failed for good.",
+            "1 if storage has failed permanently.",
             f64::from(u8::from(self.backend.failure().is_some())),
         );
         page.counter(
@@ -32,7 +32,7 @@ impl State {
         );
         let reading = self.upkeep.read(Some(&mut page)).await;
         write_groups(&mut page, &reading.groups);
-        // A replica that has stopped has no numbers; the others still tell something.
+        // A stopped replica has no metrics, but the remaining ones are still useful.
         if let Some(status) = &reading.main {
             write_replica(&mut page, status);
         }
@@ -40,7 +40,7 @@ impl State {
         self.write_upkeep(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",
-            "Groups whose data on this node are damaged in a way that it cannot mend.",
+            "Groups whose data on this node is corrupt and cannot be repaired automatically.",
             self.groups.faults().len() as f64,
         );
         if let Ok(store) = self.store().await {
@@ -59,7 +59,7 @@ impl State {
         let http = &self.http;
         page.gauge(
             "holdfast_http_connections",
-            "Client connections that are open.",
+            "Open client connections.",
             http.open.load(Ordering::Relaxed) as f64,
         );
         page.counter(
@@ -74,17 +74,17 @@ impl State {
         );
         page.counter(
             "holdfast_tls_handshakes_failed_total",
-            "Client connections that ended before their TLS handshake was over.",
+            "Client connections closed before the TLS handshake completed.",
             http.unshaken.load(Ordering::Relaxed) as f64,
         );
         page.counter(
             "holdfast_audit_records_total",
-            "Changes that were asked for, carried out or refused.",
+            "Requested changes, whether executed or rejected.",
             self.backend.audit_log.records() as f64,
         );
         page.gauge(
             "holdfast_watches",
-            "Watches that are open.",
+            "Open watches.",
             self.backend.listeners.open() as f64,
         );
     }
@@ -94,7 +94,7 @@ impl State {
         page.family(
             "holdfast_alarm",
             Kind::Gauge,
-            "1 while an alarm is raised; `engine status` says more.",
+            "1 while an alarm is raised; see `engine status` for details.",
         );
         let own = ALARMS.iter().map(|(name, _)| (*name).to_owned());
         for name in own.chain(self.upkeep.catalog.alarms()) {
@@ -104,21 +104,21 @@ impl State {
         if let Some(free) = reading.free_bytes {
             page.gauge(
                 "holdfast_disk_free_bytes",
-                "The room on the data folder's disk.",
+                "Free space on the data directory's disk.",
                 free as f64,
             );
         }
         page.family(
             "holdfast_certificate_expiry_seconds",
             Kind::Gauge,
-            "When the certificate of a port or the first of its authorities expires, in seconds since 1970.",
+            "Earliest expiry of a port's certificate and its CA certificates, in seconds since the Unix epoch.",
         );
         for (port, end) in self.upkeep.credentials.expiries() {
             page.sample(&[("port", port)], (end.as_nanos() / 1_000_000_000) as f64);
         }
         page.counter(
             "holdfast_peer_handshakes_failed_total",
-            "Connections with peers that were not trusted, or did not trust this node.",
+            "Peer connections on which either side did not trust the other.",
             reading.peers_refused as f64,
         );
     }
@@ -140,37 +140,37 @@ fn write_store(page: &mut Page, store: &Kv, quota: u64) {
         ("holdfast_kv_keys", "Keys in the store.", store.key_count()),
         (
             "holdfast_kv_bytes",
-            "What the keys weigh, as the quota counts them.",
+            "Size of the keys, as counted against the quota.",
             size.bytes,
         ),
         (
             "holdfast_kv_quota_bytes",
-            "The quota; 0 without one.",
+            "The storage quota; 0 if there is none.",
             quota,
         ),
         (
             "holdfast_kv_history_versions",
-            "Earlier versions and deletions that are kept.",
+            "Retained earlier versions and tombstones.",
             size.old_versions,
         ),
         (
             "holdfast_kv_history_bytes",
-            "What they weigh.",
+            "Size of the retained history.",
             size.old_bytes,
         ),
         (
             "holdfast_kv_files",
-            "The store's files; 0 while all of it is in memory.",
+            "Number of store files; 0 while the store is entirely in memory.",
             files,
         ),
-        ("holdfast_kv_file_bytes", "Their size.", file_bytes),
+        ("holdfast_kv_file_bytes", "Total size of the store files.", file_bytes),
     ];
     for (name, help, value) in gauges {
         page.gauge(name, help, value as f64);
     }
 }
 
-/// Writes the metrics that every group has, the first one included.
+/// Writes the metrics common to all groups, including the first.
 fn write_timings(page: &mut Page, reading: &Reading) {
     let main = reading.main.iter().map(|status| ("main", status));
     let others = reading
@@ -181,7 +181,7 @@ fn write_timings(page: &mut Page, reading: &Reading) {
     page.family(
         "holdfast_log_sync_duration_seconds",
         Kind::Histogram,
-        "Time to write and sync a batch of a group's log.",
+        "Time to write and fsync a batch of a group's log.",
     );
     for (group, status) in groups {
         page.histogram("group", group, &status.timings.sync);
@@ -189,7 +189,7 @@ fn write_timings(page: &mut Page, reading: &Reading) {
     page.family(
         "holdfast_commit_duration_seconds",
         Kind::Histogram,
-        "Time from a proposal at this node to its outcome.",
+        "Time from a proposal on this node to its outcome.",
     );
     for (group, status) in groups {
         page.histogram("group", group, &status.timings.commit);
@@ -197,7 +197,7 @@ fn write_timings(page: &mut Page, reading: &Reading) {
     page.family(
         "holdfast_leader_changes_total",
         Kind::Counter,
-        "New leaders of a group that this node has seen.",
+        "Leader changes of a group seen by this node.",
     );
     for (group, status) in groups {
         let changes = status.counters.get("leader_changes").copied();
@@ -206,7 +206,7 @@ fn write_timings(page: &mut Page, reading: &Reading) {
     page.family(
         "holdfast_group_member_behind",
         Kind::Gauge,
-        "Entries of a group's log that a member has yet to acknowledge. Only the group's leader has it.",
+        "Entries of a group's log that a member has not yet acknowledged. Reported only by the group's leader.",
     );
     for (group, status) in groups {
         for member in &status.members {
@@ -222,7 +222,7 @@ fn write_replica(page: &mut Page, status: &Status) {
     page.family(
         "holdfast_raft_role",
         Kind::Gauge,
-        "1 for what the node is in its term.",
+        "1 for the node's current Raft role.",
     );
     for (role, name) in ROLES {
         page.sample(&[("role", name)], f64::from(u8::from(role == status.role)));
@@ -230,20 +230,20 @@ fn write_replica(page: &mut Page, status: &Status) {
     write_members(page, status);
     let storage = &status.storage;
     let gauges = [
-        ("holdfast_raft_term", "The term.", status.term),
+        ("holdfast_raft_term", "The current Raft term.", status.term),
         (
             "holdfast_raft_leader",
-            "The leader's number, 0 when unknown.",
+            "The leader's node ID; 0 if unknown.",
             status.leader.unwrap_or(0),
         ),
         (
             "holdfast_raft_commit_index",
-            "The commit index known here.",
+            "The commit index known to this node.",
             status.commit,
         ),
         (
             "holdfast_raft_applied_index",
-            "The last index applied here.",
+            "The last index applied on this node.",
             status.applied,
         ),
         (
@@ -258,17 +258,17 @@ fn write_replica(page: &mut Page, status: &Status) {
         ),
         (
             "holdfast_raft_snapshot_index",
-            "The index of the newest snapshot.",
+            "The index of the latest snapshot.",
             status.snapshot_index,
         ),
         (
             "holdfast_pending_requests",
-            "Requests that wait for their outcome.",
+            "Requests awaiting their outcome.",
             status.pending as u64,
         ),
         (
             "holdfast_sessions",
-            "Client sessions remembered.",
+            "Tracked client sessions.",
             status.sessions as u64,
         ),
     ];
@@ -283,12 +283,12 @@ fn write_replica(page: &mut Page, status: &Status) {
         ),
         (
             "holdfast_log_commands_total",
-            "Store commands that group commits carried.",
+            "Store commands written by group commits.",
             storage.commands as f64,
         ),
         (
             "holdfast_log_sync_seconds_total",
-            "Time that group commits took.",
+            "Total duration of group commits.",
             storage.sync_time.as_secs_f64(),
         ),
     ];
@@ -297,20 +297,20 @@ fn write_replica(page: &mut Page, status: &Status) {
     }
     page.gauge(
         "holdfast_log_slowest_sync_seconds",
-        "Time that the slowest group commit took.",
+        "Duration of the slowest group commit.",
         storage.slowest_sync.as_secs_f64(),
     );
     page.family(
         "holdfast_replica_events_total",
         Kind::Counter,
-        "What happened to the replica, by kind.",
+        "Replica events, by kind.",
     );
     for (event, count) in &status.counters {
         page.sample(&[("event", event)], *count as f64);
     }
 }
 
-/// Writes how the groups beside the first stand.
+/// Writes the state of every group except the first.
 fn write_groups(page: &mut Page, groups: &[(String, Status)]) {
     let mut write = |name, help, value: &dyn Fn(&Status) -> u64| {
         if !groups.is_empty() {
@@ -320,32 +320,32 @@ fn write_groups(page: &mut Page, groups: &[(String, Status)]) {
             page.sample(&[("group", group)], value(status) as f64);
         }
     };
-    write("holdfast_group_term", "The term of a group.", &|status| {
+    write("holdfast_group_term", "The current term of a group.", &|status| {
         status.term
     });
     write(
         "holdfast_group_leader",
-        "The number of a group's leader, 0 when unknown.",
+        "The node ID of a group's leader; 0 if unknown.",
         &|status| status.leader.unwrap_or(0),
     );
     write(
         "holdfast_group_commit_index",
-        "The commit index of a group known here.",
+        "The commit index of a group known to this node.",
         &|status| status.commit,
     );
     write(
         "holdfast_group_applied_index",
-        "The last index of a group applied here.",
+        "The last index of a group applied on this node.",
         &|status| status.applied,
     );
     write(
         "holdfast_group_rests",
-        "1 while nothing is asked of a group.",
+        "1 while a group is idle and quiesced.",
         &|status| status.is_resting.into(),
     );
 }
 
-/// Writes what a leader knows of the other members. Other nodes know nothing of them.
+/// Writes the leader's view of the other members. Only the leader has this information.
 fn write_members(page: &mut Page, status: &Status) {
     let mut write = |name, help, value: &dyn Fn(&MemberStatus) -> Option<u64>| {
         page.family(name, Kind::Gauge, help);
@@ -357,12 +357,12 @@ fn write_members(page: &mut Page, status: &Status) {
     };
     write(
         "holdfast_member_answers",
-        "1 for each member that answers the leader, 0 for each that does not. Only the leader has it.",
+        "1 if a member responds to the leader, otherwise 0. Reported only by the leader.",
         &|member| member.answers.map(u64::from),
     );
     write(
         "holdfast_member_behind",
-        "Entries of the log that a member has yet to acknowledge. Only the leader has it.",
+        "Log entries that a member has not yet acknowledged. Reported only by the leader.",
         &|member| status.behind(member),
     );
 }

@@ -1,4 +1,4 @@
-//! The routes of the node itself: status, members, backup, probes, metrics and the console.
+//! The node's own routes: status, members, backup, probes, metrics and the console.
 
 mod admin;
 mod backup;
@@ -38,7 +38,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// The state behind status, members and metrics.
+/// The state used by the status, membership and metrics handlers.
 struct State {
     backend: Arc<Backend>,
     host: Host,
@@ -62,12 +62,13 @@ struct About {
     cluster_id: u64,
 }
 
-/// The node's state, for its own operations.
+/// Returns the node's state for its own operations.
 fn state<'a>(call: &Call<'a>) -> &'a State {
     call.parts.get().expect("the node brings its state")
 }
 
-/// Makes the dispatcher of the main port, and runs each service's `begin`. `pulse` observes the replica; clients connect at `address`.
+/// Creates the dispatcher of the main port and runs each service's `begin`. `pulse` observes the replica; clients
+/// connect at `address`.
 pub fn start(
     config: &Config,
     upkeep: &Upkeep,
@@ -148,7 +149,7 @@ pub fn start(
     }
 }
 
-/// Marks the node as not ready, and ends its watches with a line that says so.
+/// Marks the node as not ready and ends its watches with a closing message.
 pub fn begin_drain(parts: &Parts) {
     let state: &State = parts.get().expect("the node brings its state");
     state.readiness.begin_drain();

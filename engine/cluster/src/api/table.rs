@@ -1,4 +1,4 @@
-//! What a node tells of itself, and takes from its operators.
+//! The route table for node status and administration.
 
 use super::state;
 use crate::{
@@ -65,7 +65,7 @@ pub static SERVICE: Service = Service {
                 name: "node",
                 place: Place::Path,
                 kind: Kind::Number,
-                about: "The node's number.",
+                about: "The node ID.",
             }],
             operations: &[REMOVE_MEMBER],
         },
@@ -110,7 +110,7 @@ pub static SERVICE: Service = Service {
     ..Service::BARE
 };
 
-/// Why the replica may say nothing.
+/// The errors that any request to the replica can return.
 const MUTE: &[P] = &[
     P::NoLeader,
     P::Overloaded,
@@ -124,17 +124,17 @@ const STATUS: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "status",
-    summary: "How the node and its replica are",
+    summary: "Show node and replica status",
     access: Access::Scope(Scope::STATUS_READ),
     effect: Effect::Read,
     types: None,
     parameters: &[Parameter::query(
         "digest",
         Kind::Switch,
-        "Include a hash over the replicated state: replicas that applied the same entries have the same.",
+        "Include a digest of the replicated state. It matches on replicas that have applied the same entries.",
     )],
     request: None,
-    reply: Reply::json::<NodeStatus>("What the node says of itself."),
+    reply: Reply::json::<NodeStatus>("The node's status."),
     refusals: &[MUTE],
     run: |call| Box::pin(state(&call).status(call)),
 };
@@ -143,23 +143,23 @@ const CLUSTER: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "cluster",
-    summary: "Who belongs to the cluster, and how far each has the log",
+    summary: "List the cluster members and their replication progress",
     access: Access::Scope(Scope::STATUS_READ),
     effect: Effect::Read,
     types: None,
     parameters: &[],
     request: None,
     reply: Reply::json::<ClusterReply>(
-        "The members as the node knows them; how far they are the leader alone knows.",
+        "The members known to this node. Only the leader reports replication progress.",
     ),
     refusals: &[MUTE],
     run: |call| Box::pin(state(&call).cluster(call)),
 };
 
-/// The change was accepted, and happens step by step.
+/// The response to an accepted membership change, which proceeds asynchronously.
 const ACCEPTED: Reply = Reply {
     status: 202,
-    about: "It is accepted, and happens step by step, whoever leads; `changing` tells until when.",
+    about: "The change is accepted and proceeds in steps, even across leader changes. `changing` is true until it completes.",
     content: Content::Json(schema_of::<ClusterReply>()),
     headers: &[],
     caching: Caching::No,
@@ -169,7 +169,7 @@ const ADD_MEMBER: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "addMember",
-    summary: "Add a member, replace one, or say where one has moved to",
+    summary: "Add or replace a member, or update its address",
     access: Access::Scope(Scope::ADMIN),
     effect: Effect::Change,
     types: None,
@@ -177,7 +177,7 @@ const ADD_MEMBER: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<MemberRequest>()),
         limit: BodyLimit::Body,
-        about: "Who, and where it is.",
+        about: "The node ID and its peer address.",
     }),
     reply: ACCEPTED,
     refusals: &[MUTE, &[P::NotFound, P::WrongStatus, P::QuotaReached]],
@@ -203,7 +203,7 @@ const TRANSFER: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "transferLeadership",
-    summary: "Ask the leader to hand its office over",
+    summary: "Transfer leadership",
     access: Access::Scope(Scope::ADMIN),
     effect: Effect::Change,
     types: None,
@@ -211,11 +211,11 @@ const TRANSFER: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<TransferRequest>()),
         limit: BodyLimit::Body,
-        about: "To whom.",
+        about: "The node to transfer leadership to.",
     }),
     reply: Reply {
         status: 202,
-        about: "It was asked for; the status tells whether it happened.",
+        about: "The transfer was requested. Check the status to see whether it succeeded.",
         content: Content::Json(schema_of::<TransferRequest>()),
         headers: &[],
         caching: Caching::No,
@@ -228,7 +228,7 @@ const BACKUP: Operation = Operation {
     method: Method::GET,
     head: Head::No,
     id: "backup",
-    summary: "A backup of the data of all services",
+    summary: "Download a backup of the data of all services",
     access: Access::Scope(Scope::ADMIN),
     effect: Effect::Read,
     types: None,
@@ -246,13 +246,13 @@ const HEALTH: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "health",
-    summary: "Whether the process lives and its storage works",
+    summary: "Check that the process is running and its storage works",
     access: Access::Probe,
     effect: Effect::Read,
     types: None,
     parameters: &[],
     request: None,
-    reply: Reply::text("text/plain", "It does."),
+    reply: Reply::text("text/plain", "The node is healthy."),
     refusals: &[&[P::Unavailable]],
     run: |call| Box::pin(std::future::ready(state(&call).health())),
 };
@@ -261,13 +261,13 @@ const READY: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "ready",
-    summary: "Whether a linearizable read is served now",
+    summary: "Check that the node can serve a linearizable read",
     access: Access::Probe,
     effect: Effect::Read,
     types: None,
     parameters: &[],
     request: None,
-    reply: Reply::text("text/plain", "It is."),
+    reply: Reply::text("text/plain", "The node is ready."),
     refusals: &[MUTE],
     run: |call| Box::pin(state(&call).ready()),
 };
@@ -276,7 +276,7 @@ const METRICS: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "metrics",
-    summary: "Counters, gauges and histograms in Prometheus' text format",
+    summary: "Get metrics in the Prometheus text format",
     access: Access::Scope(Scope::STATUS_READ),
     effect: Effect::Read,
     types: None,
@@ -291,7 +291,7 @@ const OPENAPI: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "openapi",
-    summary: "This document",
+    summary: "Get this OpenAPI document",
     access: Access::Open,
     effect: Effect::Read,
     types: None,

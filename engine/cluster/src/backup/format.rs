@@ -5,15 +5,15 @@ use bytes::{Buf, Bytes, BytesMut};
 use holdfast_replica::DATA_VERSION;
 use serde::Deserialize;
 
-/// The bytes with which every backup begins.
+/// The magic bytes at the start of every backup.
 pub const MAGIC: &[u8; 8] = b"HFBACKUP";
 const FORMAT: u32 = 1;
-/// The bytes that a file of bbolt has after the header of its first page.
+/// The magic bytes that follow the header of the first page in a bbolt file.
 const BBOLT: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
 const PREAMBLE_BYTES: usize = 12;
-/// A frame's kind and length.
+/// Size of a frame header: kind and length.
 const HEADER_BYTES: usize = 5;
-/// Most bytes in a frame.
+/// Maximum payload size of a frame.
 pub(super) const FRAME_BYTES: usize = 1 << 20;
 
 const HEAD: u8 = 1;
@@ -21,27 +21,27 @@ const PART: u8 = 2;
 const DATA: u8 = 3;
 const END: u8 = 4;
 
-/// A piece of a backup.
+/// A frame of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
     /// The backup's metadata.
     Head(Box<Head>),
     /// The start of a part, with its name.
     Part(String),
-    /// Bytes of that part.
+    /// Data of the current part.
     Data(Bytes),
     /// The end of the backup.
     End,
 }
 
-/// Writes frames.
+/// A frame encoder.
 #[derive(Debug, Default)]
 pub(super) struct Encoder {
     checksum: u32,
 }
 
 impl Encoder {
-    /// The bytes of the next frame. The head comes first.
+    /// Encodes the next frame. The head must come first.
     pub fn encode(&mut self, frame: &Frame) -> Bytes {
         let (mut out, json) = (Vec::new(), &mut Vec::new());
         let (kind, body): (u8, &[u8]) = match frame {
@@ -65,11 +65,11 @@ impl Encoder {
     }
 }
 
-/// Reads and checks frames. It is fed the bytes of a backup in pieces of any size.
+/// A streaming frame decoder that verifies checksums. It accepts input in chunks of any size.
 #[derive(Debug, Default)]
 pub struct Decoder {
     buffer: BytesMut,
-    /// The place of the buffer in the file.
+    /// The file offset of the buffer.
     at: u64,
     checksum: u32,
     /// The kind of the last frame; zero before the first.
@@ -77,35 +77,35 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Takes the next bytes.
+    /// Appends input bytes.
     pub fn feed(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next frame; `None` until more was fed.
+    /// Returns the next frame, or `None` if more input is needed.
     ///
     /// # Errors
-    /// If the bytes are no backup that this program can read.
+    /// If the input is not a backup that this program can read.
     pub fn frame(&mut self) -> Result<Option<Frame>, BackupError> {
         if self.at == 0 && !self.begin()? {
             return Ok(None);
         }
         if self.last == END && !self.buffer.is_empty() {
-            return Err(self.damaged("there are bytes behind its end"));
+            return Err(self.damaged("unexpected data after the end frame"));
         }
         let Some(&[kind, ref length @ ..]) = self.buffer.first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };
         let end = HEADER_BYTES + u32::from_le_bytes(*length) as usize;
         if end > HEADER_BYTES + FRAME_BYTES {
-            return Err(self.damaged("a frame is longer than any"));
+            return Err(self.damaged("a frame exceeds the maximum size"));
         }
         let Some(written) = self.buffer.get(end..end + 4) else {
             return Ok(None);
         };
         let checksum = crc32c::crc32c_append(self.checksum, &self.buffer[..end]);
         if checksum.to_le_bytes() != written {
-            return Err(self.damaged("a checksum does not match"));
+            return Err(self.damaged("checksum mismatch"));
         }
         let body = self
             .buffer
@@ -117,17 +117,17 @@ impl Decoder {
             (HEAD | PART | DATA, PART) => Frame::Part(String::from_utf8_lossy(&body).into_owned()),
             (PART | DATA, DATA) => Frame::Data(body),
             (PART | DATA, END) => Frame::End,
-            _ => return Err(self.damaged("a frame is out of place")),
+            _ => return Err(self.damaged("a frame is out of order")),
         };
         (self.checksum, self.last) = (checksum, kind);
         self.at += end as u64 + 4;
         Ok(Some(frame))
     }
 
-    /// Says that no more bytes come. Returns their number.
+    /// Signals the end of input. Returns the total number of bytes.
     ///
     /// # Errors
-    /// If the end is missing.
+    /// If the end frame is missing.
     pub fn finish(&self) -> Result<u64, BackupError> {
         let bytes = self.at + self.buffer.len() as u64;
         match self.last {
@@ -137,12 +137,12 @@ impl Decoder {
         }
     }
 
-    /// The number of bytes in the frames so far.
+    /// Returns the number of bytes decoded so far.
     pub(super) fn position(&self) -> u64 {
         self.at
     }
 
-    /// An error at the frame that is being read.
+    /// Returns a corruption error at the current frame.
     pub(super) fn damaged(&self, why: impl ToString) -> BackupError {
         BackupError::Damaged {
             at: self.at,
@@ -150,7 +150,7 @@ impl Decoder {
         }
     }
 
-    /// Reads the preamble. Returns false until all of it is there.
+    /// Reads the preamble. Returns false if it is still incomplete.
     fn begin(&mut self) -> Result<bool, BackupError> {
         let begin = &self.buffer[..self.buffer.len().min(MAGIC.len())];
         if !MAGIC.starts_with(begin) {
@@ -162,8 +162,8 @@ impl Decoder {
                 | [0x28, 0xb5, ..]
                 | [0xfd, b'7', ..]
                 | [b'P', b'K', ..]
-                | [b'B', b'Z', ..] => ", or one that has to be unpacked first",
-                [b'{' | b'[', ..] => ", but JSON, which `engine kv import` may read",
+                | [b'B', b'Z', ..] => ", or it must be decompressed first",
+                [b'{' | b'[', ..] => " but JSON, which `engine kv import` may be able to read",
                 _ => "",
             }));
         }
@@ -193,7 +193,7 @@ impl Decoder {
         } = serde_json::from_slice(json).map_err(|error| self.damaged(error))?;
         if data_version > DATA_VERSION {
             return Err(BackupError::Later(format!(
-                "data version {data_version} (of engine {version})"
+                "data version {data_version} (from engine {version})"
             )));
         }
         serde_json::from_slice(json).map_err(|error| self.damaged(error))
@@ -287,7 +287,7 @@ mod tests {
     fn a_later_version_is_refused_by_name() {
         let later = encoded(&frames(DATA_VERSION + 1)).concat();
         let refusal = decoded(&later, 64).expect_err("later").to_string();
-        assert!(refusal.contains("of engine 9.0.0"), "{refusal}");
+        assert!(refusal.contains("from engine 9.0.0"), "{refusal}");
         assert!(decoded(&encoded(&frames(DATA_VERSION - 1)).concat(), 64).is_ok());
     }
 }

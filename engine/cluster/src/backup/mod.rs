@@ -1,4 +1,5 @@
-//! Backups: one file with the data of all services, taken from a running node, and a new data folder made of it.
+//! Backup and restore. A backup is a single file with the data of all services, taken from a running node; restoring it
+//! creates a new data directory.
 //!
 //! ```text
 //! "HFBACKUP" | format u32 = 1 | frames...
@@ -8,10 +9,11 @@
 //!        3  bytes of that part
 //!        4  the end, empty
 //! ```
-//! Integers are little-endian. A checksum is the CRC-32C of everything before it but the other checksums, so a frame that is
-//! missing or in another place is noticed, too. The parts are what a replica would be sent in a snapshot.
+//! Integers are little-endian. Each checksum is the CRC-32C of all preceding bytes except the other checksums, so
+//! missing and reordered frames are also detected. The parts are the same as in a snapshot sent to a replica.
 //!
-//! In a file that `etcdctl snapshot save` has written, zeros up to a multiple of 512 bytes follow, and then the SHA-256 of all before.
+//! A file written by `etcdctl snapshot save` continues with zero padding to a multiple of 512 bytes, followed by the
+//! SHA-256 of all preceding bytes.
 
 mod format;
 mod restore;
@@ -25,16 +27,16 @@ pub(crate) use take::{Backup, Origin, Taken};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, path::PathBuf};
 
-/// The names of parts, and how those of groups and blobs begin.
+/// Part names, and the name prefixes of group and blob parts.
 const KEYS: &str = "keys";
 const TABLES: &str = "tables";
 const GROUP: &str = "groups/";
 const BLOB: &str = "blobs/";
 
-/// The metadata of a backup: its origin, its time and its contents.
+/// The metadata of a backup: its origin, time and contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
-    /// The version of the program that took it.
+    /// The version of the program that took the backup.
     pub version: String,
     /// That program's [data version](holdfast_replica::DATA_VERSION).
     pub data_version: u32,
@@ -42,87 +44,87 @@ pub struct Head {
     pub taken_at: String,
     /// The cluster's name.
     pub cluster: String,
-    /// The cluster's identity, hexadecimal.
+    /// The cluster ID in hexadecimal.
     pub cluster_id: String,
-    /// The node that took it.
+    /// The ID of the node that took the backup.
     pub node: u64,
     /// The revision of the key-value store.
     pub revision: u64,
-    /// The number of its keys.
+    /// The number of keys in the store.
     pub keys: u64,
     /// The log position of the keys and tables.
     pub main: Place,
-    /// The other groups, by name.
+    /// The log positions of the other groups, by name.
     pub groups: BTreeMap<String, Place>,
-    /// The cluster's groups that were switched off at that node, and are not in the backup.
+    /// The groups that are missing from the backup because they were disabled on that node.
     pub left_out: Vec<String>,
-    /// Whether the node's blobs were asked for.
+    /// Whether the node's blobs were requested.
     pub has_blobs: bool,
-    /// True if it was taken without asking a majority, and may lack acknowledged writes.
+    /// Whether the backup was taken without consulting a quorum, and so may lack acknowledged writes.
     pub is_stale: bool,
-    /// In a stale backup, the number of entries in that node's first log that it did not know to be committed.
+    /// For a stale backup, the number of entries in the first group's log that the node did not know to be committed.
     pub unconfirmed: u64,
-    /// Whether that node asked its clients for API keys.
+    /// Whether the node required API keys.
     pub has_auth: bool,
 }
 
-/// The last log entry that a group's data include.
+/// The last log entry included in a group's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
-    /// The group's number; the first has 0.
+    /// The group's number; 0 for the first group.
     pub number: u64,
     /// The entry's index.
     pub index: u64,
-    /// Its term.
+    /// The entry's term.
     pub term: u64,
-    /// The time of the last command, nanoseconds since the epoch.
+    /// The time of the last command, in nanoseconds since the epoch.
     pub time: u64,
-    /// The last entry that changed the data on the disk.
+    /// The last entry that changed the on-disk data.
     pub on_disk: u64,
 }
 
-/// An error in reading or restoring a backup.
+/// An error while reading or restoring a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// The file is something else.
-    #[error("this is no backup{0}. `engine backup FILE` takes one")]
+    /// The file is not a backup.
+    #[error("this is not a backup{0}. Create one with `engine backup FILE`")]
     NoBackup(&'static str),
-    /// The file is a database of etcd.
+    /// The file is an etcd database.
     #[error(
-        "this is a snapshot of etcd itself (a bbolt file), which Holdfast cannot read. To move its keys, restore it in etcd, run \
-         `etcdctl get \"\" --prefix -w json > keys.json` there, and then `engine kv import keys.json`"
+        "this is a native etcd snapshot (a bbolt file), which Holdfast cannot read. To migrate its keys, restore it in \
+         etcd, run `etcdctl get \"\" --prefix -w json > keys.json` there, then run `engine kv import keys.json`"
     )]
     Bbolt,
-    /// A later version wrote it.
+    /// The backup was written by a newer version.
     #[error(
-        "the backup has {0}, which this program does not know. Restore it with the version that took it, or a later one"
+        "the backup has {0}, which this program does not support. Restore it with the version that took it, or a newer one"
     )]
     Later(String),
-    /// Its bytes are not those that were written.
+    /// The backup is corrupt.
     #[error(
-        "the backup is damaged at byte {at}: {why}. Use another copy of it, or an earlier backup"
+        "the backup is corrupt at byte {at}: {why}. Use another copy or an earlier backup"
     )]
     Damaged {
-        /// The offset of the damaged frame.
+        /// The offset of the corrupt frame.
         at: u64,
-        /// A description of the damage.
+        /// A description of the corruption.
         why: String,
     },
-    /// Its end is missing.
+    /// The backup is truncated.
     #[error(
-        "the backup is cut short after {0} bytes: was it copied completely? Use another copy of it, or an earlier backup"
+        "the backup is truncated after {0} bytes: check that it was copied completely. Use another copy or an earlier backup"
     )]
     CutShort(u64),
-    /// The folder has something in it.
-    #[error("the folder {0} is not empty. Name a new one with --data, or move this one away")]
+    /// The target directory is not empty.
+    #[error("the directory {0} is not empty. Specify a new one with --data, or move this one away")]
     NotEmpty(PathBuf),
     /// The backup cannot be read.
     #[error("{0}")]
     Read(io::Error),
-    /// The folder cannot be written.
-    #[error("the folder {folder} cannot be filled: {why}")]
+    /// The target directory cannot be written.
+    #[error("cannot write to the directory {folder}: {why}")]
     Write {
-        /// The folder.
+        /// The target directory.
         folder: PathBuf,
         /// The cause.
         why: String,

@@ -1,4 +1,4 @@
-//! Makes a data folder of a backup: that of a new cluster with one member.
+//! Restores a backup into the data directory of a new single-member cluster.
 
 use super::{
     BLOB, BackupError, Decoder, Frame, GROUP, Head, KEYS, Place, TABLES, format::FRAME_BYTES,
@@ -27,29 +27,29 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The name of a group's data on the disk, until its replica is written.
+/// The temporary file name of a group's on-disk data until its replica is written.
 const ARRIVED: &str = "restored";
-/// `etcdctl` expects a snapshot's hash behind a multiple of this many bytes.
+/// `etcdctl` expects a snapshot's hash at an offset that is a multiple of this value.
 const SECTOR: u64 = 512;
 
-/// The node that a backup is restored for.
+/// The node for which a backup is restored.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// Its data folder, missing or empty.
+    /// The data directory, which must be empty or not exist.
     pub folder: PathBuf,
-    /// Its number.
+    /// The node ID.
     pub node: u64,
-    /// The name and the identity of its cluster; by default those in the backup.
+    /// The cluster's name and ID; defaults to those in the backup.
     pub cluster: Option<(String, u64)>,
-    /// Added to the revision of the key-value store, whose history is then forgotten.
+    /// The amount added to the revision of the key-value store, whose history is then compacted.
     pub skipped_revisions: u64,
-    /// A random number, which keeps the members of other clusters out, those of the backup's included.
+    /// A random data ID that excludes members of other clusters, including the one that was backed up.
     pub birth: u64,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
-/// Reads a whole backup and checks it.
+/// Reads and verifies a whole backup.
 ///
 /// # Errors
 /// [`BackupError`]
@@ -60,7 +60,7 @@ pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
     })
 }
 
-/// Checks a backup, and fills a data folder with it.
+/// Verifies a backup and restores it into a data directory.
 #[doc(hidden)]
 pub fn restore(
     disk: &mut dyn Disk,
@@ -93,14 +93,14 @@ pub fn restore(
     });
     let is_partial = Identity::find(disk, folder).is_ok_and(|found| found.is_none());
     if matches!(restored, Err(BackupError::Write { .. })) && is_partial {
-        // Most likely the disk is full. The mark stays, and the next restore removes what is left.
+        // The disk is probably full. The marker file stays, and the next restore removes any leftovers.
         let _ = clear_parts(disk, folder);
     }
     disk.close(lock);
     restored
 }
 
-/// Refuses a folder with anything but the remains of a restore that did not finish.
+/// Rejects a directory that contains anything but the leftovers of an unfinished restore.
 fn refuse_used(disk: &mut dyn Disk, folder: &Path) -> Result<(), BackupError> {
     let names = match disk.list(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -134,7 +134,7 @@ fn fill(
         .unwrap_or((head.cluster.clone(), before));
     let mut keys = copy_parts(reader, head, target, catalog, (before, cluster))?;
     keys.skip(target.skipped_revisions);
-    // SQLite would sync the tables, and so hide the planted bug.
+    // SQLite would fsync the tables and so hide the planted bug.
     if !planted!(target.mutant, RestoreUnsynced) {
         tell_services(
             reader.disk,
@@ -176,7 +176,7 @@ fn fill(
     Ok(disk.sync_dir(folder)?)
 }
 
-/// Tells the services that their tables were restored. Those that move money then pause.
+/// Notifies the services that their tables were restored. Services that move money then pause.
 fn tell_services(
     disk: &mut dyn Disk,
     tables: &Path,
@@ -215,7 +215,8 @@ fn restored<S>(machine: S, place: &Place, birth: u64) -> Restored<S> {
     }
 }
 
-/// Writes the parts into their files, and returns the keys. Segments pass from the first of two clusters to the second.
+/// Writes the parts to their files and returns the key-value store. Segments are reassigned from cluster `from` to
+/// cluster `to`.
 fn copy_parts(
     reader: &mut Reader<'_>,
     head: &Head,
@@ -245,7 +246,7 @@ fn copy_parts(
             _ => {
                 return Err(reader
                     .decoder
-                    .damaged(format!("a part is called `{name}`"))
+                    .damaged(format!("unexpected part `{name}`"))
                     .into());
             }
         };
@@ -273,19 +274,19 @@ fn copy_parts(
     }
 }
 
-/// The frames of a backup on the disk. As a [`Read`] it gives the bytes of the present part.
+/// A frame reader for a backup file. Its [`Read`] implementation yields the bytes of the current part.
 struct Reader<'a> {
     disk: &'a mut dyn Disk,
     file: FileId,
     at: u64,
     buffer: Vec<u8>,
     decoder: Decoder,
-    /// A frame that was read, and is not used up yet.
+    /// A frame that has been read but not fully consumed.
     next: Option<Frame>,
 }
 
 impl Reader<'_> {
-    /// Opens a backup and reads its head, for the length of a call.
+    /// Opens a backup, reads its head and passes both to `read`, then closes the file.
     fn with<T>(
         disk: &mut dyn Disk,
         path: &Path,
@@ -300,7 +301,7 @@ impl Reader<'_> {
             decoder: Decoder::default(),
             next: None,
         };
-        // A group's name becomes that of a folder.
+        // A group's name is used as a directory name.
         let is_plain = |name: &String| {
             !name.is_empty()
                 && name
@@ -309,13 +310,13 @@ impl Reader<'_> {
         };
         let result = reader.frame().and_then(|frame| match frame {
             Frame::Head(head) if head.groups.keys().all(is_plain) => read(&mut reader, *head),
-            _ => Err(reader.decoder.damaged("its head is not as any")),
+            _ => Err(reader.decoder.damaged("invalid header")),
         });
         disk.close(file);
         result
     }
 
-    /// Reads on. Returns false at the end of the file.
+    /// Reads more input. Returns false at end of file.
     fn feed(&mut self) -> Result<bool, BackupError> {
         let read = self.disk.read_at(self.file, self.at, &mut self.buffer);
         let read = read.map_err(BackupError::Read)?;
@@ -338,7 +339,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Checks what follows the last frame: nothing, or the padding and the hash of etcd's snapshots.
+    /// Verifies what follows the last frame: either nothing, or the padding and hash of an etcd snapshot.
     fn check_trailer(&mut self) -> Result<(), BackupError> {
         let end = self.decoder.position();
         let size = self.disk.len(self.file).map_err(BackupError::Read)?;
@@ -347,7 +348,7 @@ impl Reader<'_> {
         }
         let hashed = size.saturating_sub(Sha256::output_size() as u64);
         if !hashed.is_multiple_of(SECTOR) || !(end..=end + SECTOR).contains(&hashed) {
-            return Err(self.decoder.damaged("there are bytes behind its end"));
+            return Err(self.decoder.damaged("unexpected data after the end frame"));
         }
         let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
         while at < size {
@@ -365,11 +366,11 @@ impl Reader<'_> {
             true => Ok(()),
             false => Err(self
                 .decoder
-                .damaged("the SHA-256 at its end does not match")),
+                .damaged("the trailing SHA-256 does not match")),
         }
     }
 
-    /// The next bytes of the present part; `None` at its end.
+    /// Returns the next bytes of the current part, or `None` at its end.
     fn data(&mut self) -> Result<Option<Bytes>, BackupError> {
         match self.frame()? {
             Frame::Data(bytes) => Ok(Some(bytes)),

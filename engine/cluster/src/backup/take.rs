@@ -1,4 +1,4 @@
-//! Takes a backup at a running node.
+//! Takes a backup on a running node.
 
 use super::{
     BLOB, Frame, GROUP, Head, KEYS, Place, TABLES,
@@ -17,14 +17,14 @@ use holdfast_replica::{
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 use tokio::sync::mpsc;
 
-/// The data on the disk of one group, which stay as they are until this is dropped.
+/// One group's on-disk data, pinned until this value is dropped.
 pub(crate) struct Taken {
     place: Place,
     file: HeldFile,
 }
 
 impl Taken {
-    /// Takes a replica's data on the disk, and its state in memory as of the same entry.
+    /// Captures a replica's on-disk data and its in-memory state as of the same entry.
     pub async fn of<S: StateMachine>(
         replica: &ReplicaHandle<S>,
         consistency: Consistency,
@@ -49,13 +49,13 @@ impl Taken {
     }
 }
 
-/// The blobs of a node, as a backup reads them.
+/// Access to a node's blobs for a backup.
 #[doc(hidden)]
 pub trait BlobSource: Send + Sync {
     /// Returns the store.
     fn blobs(&self) -> &Blobs;
 
-    /// Finds a blob, and verifies its hash.
+    /// Finds a blob and verifies its hash.
     fn find(&self, id: BlobId) -> BoxFuture<'_, Result<BlobInfo, StoreError>>;
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Origin {
     pub has_auth: bool,
 }
 
-/// A backup that is taken, and yet to be sent.
+/// A backup that has been captured but not yet sent.
 pub(crate) struct Backup {
     host: Host,
     head: Head,
@@ -77,8 +77,9 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    /// Takes the data of all groups. The first group comes last: the ledger's transactions are described in its tables before they are
-    /// made, so none is without its description. One backup at a time, and [`clear_up`](Backup::clear_up) after each.
+    /// Captures the data of all groups. The first group comes last: its tables describe ledger transactions before they
+    /// are created, so every captured transaction has its description. Take one backup at a time, and call
+    /// [`clear_up`](Backup::clear_up) after each.
     pub async fn take(
         node: &Upkeep,
         origin: Origin,
@@ -88,7 +89,7 @@ impl Backup {
         if planted!(node.mutant, BackupStale) {
             consistency = Consistency::Stale;
         }
-        // So that the groups are known that were founded before.
+        // This read ensures that all previously created groups are known.
         node.replica.read(consistency).await.map_err(unread)?;
         let status = node.replica.status().await.map_err(unread)?;
         let is_stale = consistency == Consistency::Stale;
@@ -108,14 +109,15 @@ impl Backup {
             groups.insert(name, Place { number, ..place });
         }
         let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node, TABLES)).await?;
-        // After a start, a machine on the disk is ahead of its log until a leader confirms that. It would skip new entries up to there.
+        // After a restart, an on-disk state machine is ahead of its log until a leader confirms those entries. If
+        // restored that way, it would skip new entries up to that index.
         for place in groups.values_mut().chain([&mut main.place]) {
             if !planted!(node.mutant, RestoredLogBehind) {
                 place.index = place.index.max(place.on_disk);
             }
         }
         if main.place.index == 0 || groups.values().any(|place| place.index == 0) {
-            let detail = "this node has not got the cluster's data yet";
+            let detail = "this node has not received the cluster's data yet";
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
         files.insert(0, (TABLES.to_owned(), main.file));
@@ -149,16 +151,16 @@ impl Backup {
         })
     }
 
-    /// Removes the copies of tables.
+    /// Removes the temporary copies of tables.
     pub async fn clear_up(node: &Upkeep) {
         for part in [TABLES].into_iter().chain(node.catalog.table_groups()) {
             let spare = spare(node, part);
-            // If it stays, the next backup says so.
+            // If removal fails, the next backup reports it.
             let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
         }
     }
 
-    /// Sends all of it, as fast as the receiver takes it. Returns the number of bytes.
+    /// Sends the whole backup, subject to backpressure from the receiver. Returns the number of bytes sent.
     pub async fn send(self, pieces: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
         let mut out = Out {
             host: self.host,
@@ -180,7 +182,8 @@ impl Backup {
     }
 }
 
-/// The place for a temporary copy of a part. Only tables are copied. A start removes files that end in `.tmp`.
+/// Returns the path for a temporary copy of a part. Only tables are copied. Files ending in `.tmp` are removed at
+/// startup.
 fn spare(node: &Upkeep, part: &str) -> PathBuf {
     replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
@@ -197,7 +200,7 @@ impl Out<'_> {
         let bytes = self.encoder.encode(&frame);
         self.sent += bytes.len() as u64;
         let sent = self.pieces.send(Ok(bytes)).await;
-        sent.map_err(|_| io::Error::other("the client has gone"))
+        sent.map_err(|_| io::Error::other("the client disconnected"))
     }
 
     async fn send_bytes(&mut self, bytes: Bytes) -> io::Result<()> {
@@ -225,7 +228,7 @@ impl Out<'_> {
     async fn send_held(&mut self, name: String, file: HeldFile) -> io::Result<()> {
         let checked = file.clone();
         if !self.host.blocking(move |disk| checked.is_whole(disk)).await {
-            return Err(io::Error::other(format!("a file of {name} is damaged")));
+            return Err(io::Error::other(format!("a file of {name} is corrupt")));
         }
         self.send(Frame::Part(name)).await?;
         for part in file.parts() {

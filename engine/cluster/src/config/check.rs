@@ -5,16 +5,16 @@ use holdfast_api::units::format_duration;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 impl Config {
-    /// Returns the first error about the list of members.
+    /// Returns the first error in the member list.
     pub fn check_members(&self) -> Option<String> {
         let members = self.members();
         if members.contains_key(&0) {
-            return Some("node.id and the keys of cluster.peers start at 1; 0 names nobody".into());
+            return Some("node.id and the keys of cluster.peers start at 1; 0 is not a valid node ID".into());
         }
         if !members.contains_key(&self.node.id) {
             let listed: Vec<String> = members.keys().map(u64::to_string).collect();
             return Some(format!(
-                "node.id is {0}, but cluster.peers lists only {1}: this node belongs there, too (--peer {0}=HOST:PORT)",
+                "node.id is {0}, but cluster.peers lists only {1}: add this node to the list (--peer {0}=HOST:PORT)",
                 self.node.id,
                 listed.join(", ")
             ));
@@ -26,7 +26,7 @@ impl Config {
         for (id, address) in &members {
             if let Some(other) = owners.insert(address, id) {
                 return Some(format!(
-                    "cluster.peers.{other} and cluster.peers.{id} are both `{address}`: every member has an address of its own"
+                    "cluster.peers.{other} and cluster.peers.{id} are both `{address}`: every member needs its own address"
                 ));
             }
         }
@@ -52,19 +52,19 @@ impl Config {
             && !self.has_auth
         {
             return Some(format!(
-                "{key} is {address}, which other machines can reach, and clients are not authenticated: whoever \
-                 reaches it can read and change everything. Listen on 127.0.0.1, ask for API keys (auth.mode = \
-                 \"keys\"; `engine keys new` makes one), or say --insecure (node.insecure = true) when the network \
-                 itself keeps strangers out"
+                "{key} is {address}, which other machines can reach, and clients are not authenticated: anyone who can \
+                 connect can read and change all data. Listen on 127.0.0.1, require API keys (auth.mode = \"keys\"; \
+                 create one with `engine keys new`), or pass --insecure (node.insecure = true) if the network already \
+                 blocks untrusted clients"
             ));
         }
         let is_guarded = self.peer_tls.is_on() && self.peer_tls.required;
         if is_open(node.peer_listen) && !node.insecure && !node.insecure_peers && !is_guarded {
             return Some(format!(
-                "node.peer_listen is {}, which other machines can reach, and peers are not authenticated: whoever \
-                 reaches it can take part in the cluster. Listen on 127.0.0.1, require a cluster key (--cluster-key FILE; \
-                 `engine cluster key FILE` makes one), or say --insecure-peers \
-                 (node.insecure_peers = true) when the network itself keeps strangers out of that port",
+                "node.peer_listen is {}, which other machines can reach, and peers are not authenticated: anyone who \
+                 can connect can participate in the cluster. Listen on 127.0.0.1, require a cluster key (--cluster-key \
+                 FILE; create one with `engine cluster key FILE`), or pass --insecure-peers (node.insecure_peers = \
+                 true) if the network already blocks untrusted access to that port",
                 node.peer_listen
             ));
         }
@@ -77,13 +77,13 @@ impl Config {
         if raft.heartbeat_interval.is_zero() || raft.election_timeout < raft.heartbeat_interval * 2
         {
             return Some(format!(
-                "raft.heartbeat_interval ({}) must be above zero and at most half of raft.election_timeout ({})",
+                "raft.heartbeat_interval ({}) must be greater than zero and at most half of raft.election_timeout ({})",
                 format_duration(raft.heartbeat_interval),
                 format_duration(raft.election_timeout)
             ));
         }
         if raft.lease_reads && !raft.check_quorum {
-            return Some("raft.lease_reads needs raft.check_quorum".into());
+            return Some("raft.lease_reads requires raft.check_quorum".into());
         }
         let times = [
             ("limits.request_timeout", limits.request_timeout),
@@ -94,7 +94,7 @@ impl Config {
         ];
         times.into_iter().find_map(|(key, time)| {
             (time.is_zero() || time > Duration::from_secs(86_400))
-                .then(|| format!("{key} must be above zero and at most a day"))
+                .then(|| format!("{key} must be greater than zero and at most one day"))
         })
     }
 
@@ -148,7 +148,7 @@ impl Config {
                 let needed = limits.key_bytes + limits.value_bytes + 1024;
                 (limits.command_bytes < needed).then(|| {
                     format!(
-                        "limits.command_bytes is {}; one key and value within their limits need {needed}",
+                        "limits.command_bytes is {}; a key and a value of maximum size need {needed}",
                         limits.command_bytes
                     )
                 })

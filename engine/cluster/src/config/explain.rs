@@ -1,9 +1,9 @@
-//! What is wrong with a configuration file, in words that name the place.
+//! Error messages for configuration files, with the location of the error.
 
 use super::ConfigError;
 use std::path::Path;
 
-/// Puts file, line and key to an error of the TOML reader, and the key that was probably meant.
+/// Adds the file, line and key to a TOML parser error, and suggests the key that was probably intended.
 #[doc(hidden)]
 pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError {
     let start = error.span().map(|span| span.start.min(text.len()));
@@ -14,7 +14,7 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
             .lines()
             .rev()
             .map(str::trim)
-            // The line in which the fault lies may be cut off in the middle of a section's own name.
+            // The text ends at the error, which may be in the middle of a section header.
             .find(|line| line.starts_with('[') && line.contains(']'))
             .map(str::to_owned)
     });
@@ -25,7 +25,7 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
             let meant = nearest(key, known)
                 .map_or(String::new(), |near| format!("; did you mean `{near}`?"));
             format!(
-                "unknown key `{key}`{in_section}{meant} (known here: {})",
+                "unknown key `{key}`{in_section}{meant} (valid keys: {})",
                 known.join(", ")
             )
         }
@@ -46,7 +46,7 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
     }
 }
 
-/// Names a common slip in a line that cannot be read, where the TOML reader would only say what it expected.
+/// Describes a common mistake in an unparsable line, for which the TOML parser would only report what it expected.
 fn slip(line: &str) -> Option<&'static str> {
     let line = line.trim();
     if line.parse::<toml::Table>().is_ok() {
@@ -55,30 +55,30 @@ fn slip(line: &str) -> Option<&'static str> {
     let value = line.split_once('=').map(|(_, value)| value.trim());
     Some(match value {
         _ if line.contains(['“', '”', '„', '‘', '’', '«', '»']) => {
-            "the line has curly quotes, as word processors and chat programs make them. Write straight ones: \""
+            "the line has curly quotes, as inserted by word processors and chat programs. Use straight quotes: \""
         }
         _ if line.contains('\u{a0}') => {
-            "the line has a no-break space, as text from a web page may. Write an ordinary space"
+            "the line has a no-break space, as found in text copied from web pages. Use an ordinary space"
         }
         _ if line.starts_with('[') && line.trim_matches(['[', ']', ' ']).is_empty() => {
             "a section needs a name between its brackets, such as [node]"
         }
         _ if line.starts_with("//") || line.starts_with(';') => "a comment begins with #",
         Some(value) if value.starts_with('"') && value.contains('\\') => {
-            "a backslash in double quotes begins an escape. Write the text in single quotes"
+            "a backslash in double quotes begins an escape sequence. Put the string in single quotes"
         }
         Some("") => "the value is missing",
         Some(value) if !value.contains(['"', '\'', '[', '{']) => {
-            "texts, paths, addresses, sizes and durations need quotes, such as \"10s\"; true and false are in lower case"
+            "strings, paths, addresses, sizes and durations need quotes, such as \"10s\"; true and false must be lower case"
         }
         None if line.contains(':') && !line.contains(['"', '[']) => {
-            "the file is TOML, not YAML: write [section] in a line, and key = \"value\" below it"
+            "the file must be TOML, not YAML: write [section] on its own line, and key = \"value\" below it"
         }
         _ => return None,
     })
 }
 
-/// The text with the ids of API keys that stand in it, and not their secrets.
+/// Redacts the secrets of any API keys in the text, keeping their IDs.
 fn without_secrets(text: &str) -> String {
     let mut parts = text.split("hf_");
     let mut clean = parts.next().unwrap_or_default().to_owned();
@@ -91,7 +91,7 @@ fn without_secrets(text: &str) -> String {
     clean
 }
 
-/// The known word that `word` was probably meant to be.
+/// Returns the known word closest to `word`, if it is a likely typo.
 fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     known
         .iter()

@@ -4,8 +4,8 @@ use serde::Deserialize;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpSection {
-    /// The origins whose web pages may call this node, such as `https://app.example.com`; the node's own name is one of them.
-    /// `*` stands for all, and needs `auth.mode = "keys"`.
+    /// The origins whose web pages may call this node, such as `https://app.example.com`. The node's own host name
+    /// counts as an origin too. `*` allows all origins and requires `auth.mode = "keys"`.
     pub origins: Vec<String>,
 }
 
@@ -19,11 +19,12 @@ impl HttpSection {
         };
         if let Some(bad) = self.origins.iter().find(|one| !is_origin(one)) {
             return Some(format!(
-                "http.origins: `{bad}` is no origin; write scheme, host and, where needed, port, as in https://app.example.com"
+                "http.origins: `{bad}` is not a valid origin; expected a scheme, a host and an optional port, such as \
+                 https://app.example.com"
             ));
         }
         (!has_keys && self.origins.iter().any(|one| one == "*")).then(|| {
-            "http.origins = [\"*\"] lets every web page do everything here: list the sites, or set auth.mode = \"keys\"".into()
+            "http.origins = [\"*\"] gives every web page full access to this node: list the sites, or set auth.mode = \"keys\"".into()
         })
     }
 }

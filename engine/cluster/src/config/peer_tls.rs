@@ -1,21 +1,22 @@
 use serde::Deserialize;
 use std::path::PathBuf;
 
-/// `[peer_tls]`: a cluster key, or certificates. The files are read again when they change.
+/// `[peer_tls]`: a cluster key, or certificates. The files are reloaded when they change.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PeerTlsSection {
-    /// A file with the secret that all members have. This node proves that of the first line, and accepts those of all lines.
+    /// A file with the secret shared by all members. This node authenticates with the secret on the first line, and
+    /// accepts the secret on any line.
     pub cluster_key: Option<PathBuf>,
     /// A PEM file with this node's certificate and its chain.
     pub cert: Option<PathBuf>,
     /// A PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
-    /// A PEM file with the members' certificates, or with those that have signed them.
+    /// A PEM file with the members' certificates or those of their issuers.
     pub ca: Option<PathBuf>,
-    /// A name that every member's certificate must have, where `ca` signs for others, too.
+    /// A name that every member's certificate must contain, for when `ca` also signs other certificates.
     pub name: Option<String>,
-    /// False lets peers without TLS in, while a running cluster is changed node by node.
+    /// If false, peers without TLS are accepted, for a rolling migration of a running cluster.
     pub required: bool,
 }
 
@@ -45,13 +46,13 @@ impl PeerTlsSection {
         let has_any = given.contains(&true) || self.name.is_some();
         if self.cluster_key.is_some() && has_any {
             return Some(
-                "peer_tls has a cluster_key and settings for certificates: keep one of the two"
+                "peer_tls has both a cluster_key and certificate settings: use only one of them"
                     .into(),
             );
         }
         (has_any && given.contains(&false)).then(|| {
-            "certificates for peers need peer_tls.cert, peer_tls.key and peer_tls.ca. Where all members share one self-signed \
-             certificate, it is also their ca"
+            "peer certificates require peer_tls.cert, peer_tls.key and peer_tls.ca. If all members share one \
+             self-signed certificate, use it as the ca too"
                 .into()
         })
     }

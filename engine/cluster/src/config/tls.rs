@@ -5,15 +5,15 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsSection {
-    /// A PEM file with the node's certificate, and behind it those that lead to a root. With it and `key`, clients
-    /// connect by TLS, and in no other way. Read again when it changes.
+    /// A PEM file with the node's certificate, followed by its intermediate certificates. If this and `key` are set,
+    /// clients must connect with TLS. Reloaded when it changes.
     pub cert: Option<PathBuf>,
     /// A PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
 }
 
 impl TlsSection {
-    /// Whether clients connect by TLS.
+    /// Whether clients connect with TLS.
     pub fn is_on(&self) -> bool {
         self.cert.is_some()
     }
@@ -22,8 +22,8 @@ impl TlsSection {
     #[doc(hidden)]
     pub fn fault(&self) -> Option<String> {
         match (&self.cert, &self.key) {
-            (Some(_), None) => Some("tls.cert needs tls.key, the certificate's private key".into()),
-            (None, Some(_)) => Some("tls.key needs tls.cert, the key's certificate".into()),
+            (Some(_), None) => Some("tls.cert requires tls.key, the certificate's private key".into()),
+            (None, Some(_)) => Some("tls.key requires tls.cert, the key's certificate".into()),
             _ => None,
         }
     }

@@ -13,13 +13,13 @@ export async function ask(target, options = {}) {
   const headers = new Headers(options.headers);
   if (key()) headers.set("Authorization", `Bearer ${key()}`);
   const answer = await fetch(target, { ...options, headers }).catch((error) => {
-    throw error.name === "AbortError" ? error : new Error("The node does not answer.");
+    throw error.name === "AbortError" ? error : new Error("The node is not responding.");
   });
   if (answer.ok) return answer;
-  if (answer.status === 401 && !key()) throw new Error("An API key is needed: enter one at the top of the page.");
+  if (answer.status === 401 && !key()) throw new Error("An API key is required: enter one at the top of the page.");
   const problem = await answer.json().catch(() => ({}));
   const reason = [problem.title, problem.detail].filter(Boolean).join(": ");
-  throw new Error(reason || `The node answered with status ${answer.status}`);
+  throw new Error(reason || `The node responded with status ${answer.status}`);
 }
 
 export const read = async (target, options) => (await ask(target, options)).json();

@@ -13,8 +13,8 @@ export function page(main, leaving) {
     if (found instanceof Error) return place.replaceChildren(fault(found));
     const [cluster, status] = found;
     const leader = cluster.leader == null
-      ? make("p", { class: "bad" }, "No leader is known: nothing can be changed now.")
-      : make("p", { class: "good" }, `Node ${cluster.leader} leads.`, cluster.changing ? " Its members are being changed." : "");
+      ? make("p", { class: "bad" }, "No leader: writes are currently unavailable.")
+      : make("p", { class: "good" }, `Node ${cluster.leader} is the leader.`, cluster.changing ? " A membership change is in progress." : "");
     const { members: _, ...own } = status;
     place.replaceChildren(leader, cluster.waiting ? make("p", {}, cluster.waiting) : "", table(cluster.members),
       make("h2", {}, `Node ${cluster.node}`), members(own));

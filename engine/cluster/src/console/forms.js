@@ -29,7 +29,7 @@ function control(api, schema, id, isRequired) {
     return { made, read: () => (made.value === "" && !isRequired ? undefined : made.value) };
   }
   const isLines = types.includes("array") && [resolved(api, own.items).type].flat().includes("string");
-  const placeholder = isLines ? "one a line" : `JSON, such as ${JSON.stringify(example(api, schema))}`;
+  const placeholder = isLines ? "one per line" : `JSON, such as ${JSON.stringify(example(api, schema))}`;
   const made = make("textarea", { ...attributes, rows: "3", placeholder });
   const lines = () => made.value.split("\n").map((line) => line.trim()).filter(Boolean);
   return {

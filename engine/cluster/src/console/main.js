@@ -20,7 +20,7 @@ function operations(api, service) {
 
 function service(api, name, rest) {
   const tag = api.tags.find((one) => one.name === name);
-  if (!tag) throw new Error(`There is no service ${name}.`);
+  if (!tag) throw new Error(`Service ${name} not found.`);
   // Its own page stands above its operations.
   if (OWN[name]) OWN[name](MAIN, leaving.signal, rest, api);
   const title = OWN[name] ? make("h2", {}, "All operations") : make("h1", {}, name);

@@ -7,45 +7,45 @@ use holdfast_kv::{Size, api::full};
 use holdfast_replica::{MemberStatus, Status};
 use std::{collections::BTreeMap, time::Duration};
 
-/// A member that lacks more entries of a log than this is behind.
+/// A member counts as lagging if it is missing more than this many entries of a log.
 const BEHIND_ENTRIES: u64 = 10_000;
-/// A slow sync raises its alarm for so long.
+/// The time for which a slow fsync keeps its alarm raised.
 const SLOW_FOR: Duration = Duration::from_secs(60);
-/// A write to a log raises that alarm once it has been under way for so long.
+/// A log write raises the slow-disk alarm once it has been in flight for this long.
 pub(super) const SLOW_WRITE: Duration = Duration::from_millis(500);
-/// The room that a disk should have, beside that for the next snapshot of the keys.
+/// The free disk space required in addition to that for the next snapshot of the keys.
 const SPARE_BYTES: u64 = 512 << 20;
 
-/// The state of a node at one time.
+/// The state of a node at one point in time.
 pub(crate) struct Reading {
     pub now: Moment,
     /// The first group, unless its replica has stopped.
     pub main: Option<Status>,
     /// The other groups, by name.
     pub groups: Vec<(String, Status)>,
-    /// The groups that the cluster has, and whose service is switched off at this node.
+    /// The cluster's groups whose service is disabled on this node.
     pub switched_off: Vec<String>,
-    /// The services that a panic has stopped, each with the reason.
+    /// The services stopped by a panic, each with the reason.
     pub stopped: BTreeMap<String, String>,
     pub size: Size,
-    /// The quota of the keys; 0 without one.
+    /// The storage quota for keys; 0 if there is none.
     pub quota: u64,
-    /// The room on the data folder's disk.
+    /// The free space on the data directory's disk.
     pub free_bytes: Option<u64>,
-    /// The age of the oldest write to a log that is still under way.
+    /// The age of the oldest log write in flight.
     pub writing_for: Duration,
     /// The number of failed handshakes with peers.
     pub peers_refused: u64,
     /// Warnings about certificates and the cluster key.
     pub credentials: Vec<String>,
-    /// The peers that work as another cluster of the same name.
+    /// The peers that run as another cluster of the same name.
     pub rivals: Vec<u64>,
     /// The alarms that services have raised.
     pub services: Vec<Alarm>,
 }
 
 impl Reading {
-    /// Returns the alarms that are raised.
+    /// Returns the active alarms.
     pub fn alarms(&self) -> Vec<Alarm> {
         let mut alarms = Vec::new();
         if let Some(status) = &self.main {
@@ -58,7 +58,7 @@ impl Reading {
             alarms.extend(self.of_majority(name, status));
         }
         alarms.extend(self.switched_off.iter().map(|name| {
-            let detail = format!("the cluster has `{name}`, and this node holds no copy of it. Start it with {name}.enabled = true");
+            let detail = format!("the cluster has `{name}`, but this node holds no replica of it. Start it with {name}.enabled = true");
             alarm("service-off", detail)
         }));
         alarms.extend(self.stopped.iter().map(|(service, reason)| {
@@ -84,14 +84,14 @@ impl Reading {
         let handshakes = match self.peers_refused {
             0 => String::new(),
             refused => format!(
-                ", and {refused} handshakes with peers have failed over keys or certificates"
+                ", and {refused} peer handshakes have failed because of keys or certificates"
             ),
         };
-        let detail = format!("this node knows no leader{handshakes}. Its log says why");
+        let detail = format!("this node has no known leader{handshakes}. See its log for the cause");
         status.leader.is_none().then(|| alarm("no-leader", detail))
     }
 
-    /// Tells of a group that lacks its leader or a member, unless the first group lacks them, too.
+    /// Returns alarms for a group that is missing its leader or a member, unless the first group is missing them too.
     fn of_majority(&self, name: &str, status: &Status) -> Vec<Alarm> {
         let Some(main) = self
             .main
@@ -102,7 +102,7 @@ impl Reading {
         };
         if status.leader.is_none() {
             let detail = format!(
-                "this node knows no leader of `{name}`. Is it switched on at a majority of the members?"
+                "this node has no known leader for `{name}`. Check that it is enabled on a majority of the members"
             );
             return vec![alarm("no-leader", detail)];
         }
@@ -112,7 +112,7 @@ impl Reading {
             .filter(|node| !is_down(*node));
         let told = |node| {
             format!(
-                "node {node} does not answer for `{name}`. Start it, with {name}.enabled = true"
+                "node {node} is unreachable for `{name}`. Start it with {name}.enabled = true"
             )
         };
         missing
@@ -127,7 +127,7 @@ impl Reading {
         {
             let took = took.as_millis();
             let detail = format!(
-                "a sync of the log{of} took {took} ms in the last minute. Give the data folder a faster disk, or one of its own"
+                "an fsync of the log{of} took {took} ms in the last minute. Move the data directory to a faster or dedicated disk"
             );
             alarms.push(alarm("slow-disk", detail));
         }
@@ -137,7 +137,7 @@ impl Reading {
             {
                 let node = member.id;
                 let detail = format!(
-                    "node {node} lacks {behind} entries of the log{of}. Stop no other member until it has caught up"
+                    "node {node} is {behind} entries behind in the log{of}. Do not stop another member until it has caught up"
                 );
                 alarms.push(alarm("member-behind", detail));
             }
@@ -155,7 +155,7 @@ impl Reading {
         }
         let (used, quota) = (format_bytes(used), format_bytes(quota));
         let detail = format!(
-            "the keys take {used} of their quota of {quota}. Delete keys, or raise kv.quota_bytes"
+            "the keys use {used} of their quota of {quota}. Delete keys, or raise kv.quota_bytes"
         );
         Some(alarm("quota-near", detail))
     }
@@ -163,8 +163,9 @@ impl Reading {
     fn of_rivals(&self) -> Option<Alarm> {
         let rivals = &self.rivals;
         let detail = format!(
-            "this node is a cluster of one, and its peers {rivals:?} work apart from it: was a backup restored on each? Keep one node, \
-             start the others with empty data folders, and say `engine cluster add` for each"
+            "this node is a single-member cluster, and its peers {rivals:?} run separately from it, possibly because a \
+             backup was restored on each. Keep one node, start the others with empty data directories, and run `engine \
+             cluster add` for each"
         );
         (!rivals.is_empty()).then(|| alarm("other-cluster", detail))
     }
@@ -173,16 +174,17 @@ impl Reading {
         let needed = SPARE_BYTES + self.size.bytes + self.size.old_bytes;
         let free = format_bytes(self.free_bytes.filter(|free| *free < needed)?);
         let detail = format!(
-            "the data folder's disk has only {free} left, and the node stops when it is full. Make room on it"
+            "the data directory's disk has only {free} left, and the node stops when it is full. Free up space on it"
         );
         Some(alarm("disk-space", detail))
     }
 }
 
-/// Describes a write that has been under way for so long.
+/// Describes a write that has been in flight for `writing_for`.
 pub(super) fn stalled(writing_for: Duration) -> String {
     format!(
-        "a write to a log has been under way for {} ms, and this node stores nothing until it ends. Check the data folder's disk",
+        "a log write has been in flight for {} ms, and this node cannot store anything until it completes. Check the \
+         data directory's disk",
         writing_for.as_millis()
     )
 }
@@ -198,7 +200,7 @@ fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
     silent(status).map(|member| {
         let (node, address) = (member.id, &member.address);
         let detail = format!(
-            "node {node} does not answer at {address}. Start it, or say `engine cluster add {node} HOST:PORT` if it has moved"
+            "node {node} is unreachable at {address}. Start it, or run `engine cluster add {node} HOST:PORT` if it has moved"
         );
         alarm("member-down", detail)
     })

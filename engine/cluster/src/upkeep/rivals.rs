@@ -1,4 +1,4 @@
-//! Finds peers that work as another cluster of the same name, as after a restore on each of them.
+//! Detects peers that run as another cluster of the same name, for example after a restore on each of them.
 
 use crate::{config::Config, lineage::kin, replica::VERSION_TIMEOUT};
 use holdfast_kv::Kv;
@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-/// The peers in a node's configuration, and those of them that work in another cluster. Clones share what was found.
+/// The peers in a node's configuration, and those among them that run in another cluster. Clones share the results.
 #[derive(Clone)]
 pub(crate) struct Rivals {
     peers: Arc<BTreeMap<u64, String>>,
@@ -27,7 +27,7 @@ impl Rivals {
         }
     }
 
-    /// Asks the peers, if this node is the only member of its cluster: nothing else connects it with them then.
+    /// Probes the peers if this node is the only member of its cluster, because it then has no other contact with them.
     pub async fn look(&self, replica: &ReplicaHandle<Kv>) {
         let (host, own) = (replica.host(), *replica.disk().standing().borrow());
         let is_rival = |met: &Met| {
@@ -44,7 +44,7 @@ impl Rivals {
         *self.lock() = found;
     }
 
-    /// The numbers of the peers that worked in another cluster at the last look.
+    /// Returns the IDs of the peers that were in another cluster at the last check.
     pub fn found(&self) -> Vec<u64> {
         self.lock().clone()
     }

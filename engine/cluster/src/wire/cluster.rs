@@ -1,4 +1,4 @@
-//! The JSON of a cluster's members.
+//! The JSON types of cluster membership.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,27 +7,27 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MemberRequest {
-    /// The node's number.
+    /// The node ID.
     pub node: u64,
-    /// Where it listens for its peers, `host:port`.
+    /// The node's peer address, as `host:port`.
     pub address: String,
     /// The member that it replaces, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<u64>,
 }
 
-/// The members of a cluster, as a node knows them.
+/// The members of a cluster, as known to one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterReply {
-    /// The node that answers.
+    /// The ID of the responding node.
     pub node: u64,
     /// The leader, if known.
     pub leader: Option<u64>,
     /// Whether a member is being added or removed.
     pub changing: bool,
-    /// The members, by their numbers.
+    /// The members, ordered by ID.
     pub members: Vec<ClusterMember>,
-    /// Why the answering node does not take part yet; absent if it does.
+    /// The reason the responding node is not participating yet; absent if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
 }
@@ -35,16 +35,16 @@ pub struct ClusterReply {
 /// A member of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterMember {
-    /// Its number.
+    /// The node ID.
     pub node: u64,
-    /// Where it listens for its peers.
+    /// The member's peer address.
     pub address: String,
-    /// `voter`, `learner` (receives the data, and does not vote yet), `coming` or `leaving`.
+    /// `voter`, `learner` (receives data but does not vote yet), `coming` or `leaving`.
     pub role: String,
-    /// Whether it has answered lately. Only the leader knows this of other members.
+    /// Whether the member has responded recently. Only the leader reports this for other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<bool>,
-    /// How many entries of the log it lacks. Only the leader knows this of other members.
+    /// The number of log entries by which the member lags. Only the leader reports this for other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<u64>,
 }

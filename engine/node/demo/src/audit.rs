@@ -1,4 +1,4 @@
-//! Compares what each service tells with the shop's own record.
+//! Compares each service's data with the shop's own record.
 
 use crate::{
     Fault, NOTES, RANKING, Record, Result, Shop,
@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 impl Shop {
-    /// Checks at each node that every order and every note is there exactly once, in all services. No visit may be under way.
+    /// Checks on each node that every order and every note exists exactly once, in all services. No visit may be in
+    /// progress.
     pub async fn audit(&self) -> Result {
         for endpoint in &self.settings.endpoints {
             let audit = Audit {
@@ -29,7 +30,7 @@ impl Shop {
     }
 }
 
-/// A look at one node.
+/// An audit of one node.
 struct Audit {
     rest: Rest,
     record: Record,
@@ -49,7 +50,7 @@ impl Audit {
         self.experiment().await
     }
 
-    /// Compares rows that begin with an order's id with the rows that the orders must have.
+    /// Compares rows keyed by order ID with the rows expected for the orders.
     fn rows(&self, what: &str, told: &[Value], row: impl Fn(&Order) -> Value) -> Result {
         for order in &self.record.orders {
             let own = Vec::from_iter(told.iter().filter(|told| told[0] == order.id));
@@ -92,7 +93,7 @@ impl Audit {
         })
     }
 
-    /// Waits until the ledger has all entries, which invoices and payouts make after their answers.
+    /// Waits until the ledger has all entries, which invoices and payouts create after they respond.
     async fn ledger(&self) -> Result {
         let sum = |part: fn(&Order) -> i64| self.record.orders.iter().map(part).sum::<i64>();
         let expected = [
@@ -120,7 +121,8 @@ impl Audit {
         self.rows("sales", &rows.await?, |order| json!([order.id, order.net]))
     }
 
-    /// A crash loses the exposures of the last second, so some visitors may be missing. None may have another variant.
+    /// A crash loses the last second of exposures, so some visitors may be missing. No visitor may have a different
+    /// variant.
     async fn experiment(&self) -> Result {
         let events = self.query("SELECT DISTINCT id FROM experiment_events WHERE event = 'order'");
         self.rows("events", &events.await?, |order| json!([order.id]))?;
@@ -138,7 +140,7 @@ impl Audit {
     }
 }
 
-/// Returns the debits less the credits of an account in the ledger's list.
+/// Returns the debits minus the credits of an account in the ledger's list.
 fn balance(list: &Value, name: &str) -> Option<i64> {
     let mut accounts = list["accounts"].as_array()?.iter();
     let account = accounts.find(|account| account["name"] == name)?;

@@ -1,19 +1,19 @@
-//! The products of the shop. All are made up.
+//! The shop's products. All are fictional.
 
-/// The words that visitors search for. Each is in the name of four products.
+/// The words that visitors search for. Each occurs in the names of four products.
 pub(crate) const WORDS: [&str; 3] = ["lamp", "stool", "mug"];
-/// The path of a product that is gone, to which the first page still links.
+/// The path of a removed product that the home page still links to.
 pub(crate) const GONE: &str = "/products/lava-lamp";
 /// The VAT on all products, in percent.
 pub(crate) const VAT: i64 = 19;
 
-/// Something that the shop sells.
+/// A product that the shop sells.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Product {
     pub name: &'static str,
-    /// Whole units of the currency, without VAT.
+    /// The price in whole currency units, excluding VAT.
     pub price: i64,
-    /// The mean of its reviews, from 1 to 5.
+    /// The mean review score, from 1 to 5.
     pub rating: f32,
 }
 
@@ -41,18 +41,18 @@ pub(crate) static PRODUCTS: [Product; 12] = [
 ];
 
 impl Product {
-    /// Returns the path of its page.
+    /// Returns the path of the product's page.
     pub fn path(&self) -> String {
         format!("/products/{}", self.name.to_lowercase().replace(' ', "-"))
     }
 
-    /// Returns how much visitors like it. `ranker.onnx` computes the same.
+    /// Returns the product's appeal to visitors. `ranker.onnx` computes the same score.
     pub fn appeal(&self) -> f32 {
         1.5 * self.rating - 0.02 * self.price as f32
     }
 }
 
-/// Writes an amount of cents in the main unit.
+/// Formats an amount of cents in major currency units.
 pub(crate) fn major(cents: i64) -> String {
     format!("{}.{:02}", cents / 100, cents % 100)
 }

@@ -1,7 +1,7 @@
-//! A small shop that uses the services together, through their REST interfaces alone.
+//! A small shop that combines the services, using only their REST APIs.
 //!
-//! [`Shop`] sets the services up, serves visitors, and checks that all services tell the same story. [`play`] is that story as
-//! `engine demo` shows it. The simulator runs the same shop for a day.
+//! [`Shop`] sets up the services, serves visitors, and checks that all services agree. [`play`] runs the script that
+//! `engine demo` shows. The simulator runs the same shop for a day.
 
 mod audit;
 mod catalog;
@@ -22,24 +22,24 @@ use std::{
 };
 use trade::Order;
 
-/// The name of the shop's search index and of its set of flags.
+/// The name of the shop's search index and flag set.
 const NAME: &str = "shop";
-/// The name of its flag and of the experiment that gives the flag's variants out.
+/// The name of the shop's flag and of the experiment that assigns the flag's variants.
 const RANKING: &str = "ranking";
-/// The path of the document that its staff edit.
+/// The path of the document that the shop's staff edit.
 const NOTES: &str = "/v1/documents/shop/notes";
 
-/// The reason why the shop cannot go on.
+/// An error that stops the shop.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
-    /// The cluster has not answered in time.
-    #[error("no answer in time: {0}")]
+    /// The cluster did not respond in time.
+    #[error("timed out: {0}")]
     Unanswered(String),
-    /// The cluster has refused an ordinary request.
+    /// The cluster rejected a valid request.
     #[error("refused: {0}")]
     Refused(String),
-    /// An answer contradicts what the shop has done.
-    #[error("wrong answer: {0}")]
+    /// A response contradicts the shop's record.
+    #[error("unexpected response: {0}")]
     Wrong(String),
     /// A node could not be stopped or started.
     #[error(transparent)]
@@ -48,7 +48,7 @@ pub enum Fault {
 
 type Result<T = ()> = std::result::Result<T, Fault>;
 
-/// Fails unless a service has told the expected value.
+/// Fails unless a service returned the expected value.
 fn expect<T: PartialEq + std::fmt::Debug>(what: &str, told: T, expected: T) -> Result {
     match told == expected {
         true => Ok(()),
@@ -56,16 +56,16 @@ fn expect<T: PartialEq + std::fmt::Debug>(what: &str, told: T, expected: T) -> R
     }
 }
 
-/// The surroundings of a shop.
+/// The configuration of a shop.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The client addresses of all nodes. They need `ledger.enabled`.
+    /// The client addresses of all nodes. The nodes need `ledger.enabled`.
     pub endpoints: Vec<String>,
-    /// The URL at which the nodes reach [`serve_site`], without a slash at its end.
+    /// The URL at which the nodes reach [`serve_site`], without a trailing slash.
     pub site: String,
-    /// The currency, with two decimals. Nobody else may book in it.
+    /// The currency, which must have two decimals. No other client may book in it.
     pub currency: &'static str,
-    /// The longest time that a request is repeated, or that work in the background is waited for.
+    /// Timeout for retrying a request or waiting for background work.
     pub patience: Duration,
 }
 
@@ -79,16 +79,16 @@ pub struct Shop {
 
 #[derive(Clone, Default)]
 struct Record {
-    /// The version of the flags that has the experiment's rule.
+    /// The version of the flag set that contains the experiment's rule.
     flags_version: u64,
-    /// The variant that each visitor got, by the visitor's number.
+    /// The variant assigned to each visitor, indexed by visitor number.
     variants: Vec<String>,
     orders: Vec<Order>,
     notes: Vec<String>,
 }
 
 impl Shop {
-    /// Makes a shop that has not asked for anything yet.
+    /// Creates a shop without sending any request.
     pub fn new(host: &Host, settings: Settings) -> Shop {
         Shop {
             host: host.clone(),
@@ -98,7 +98,7 @@ impl Shop {
         }
     }
 
-    /// Returns the number of requests that were answered.
+    /// Returns the number of requests that succeeded.
     pub fn requests(&self) -> u64 {
         self.rest.answered()
     }

@@ -1,4 +1,4 @@
-//! Sets the services up for the shop.
+//! Sets up the services for the shop.
 
 use crate::{
     NAME, RANKING, Result, Shop,
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 const RANKER: &[u8] = include_bytes!("../ranker.onnx");
 
 impl Shop {
-    /// Takes all steps that come before the first visitor.
+    /// Performs all setup steps needed before the first visitor.
     pub async fn open(&self) -> Result {
         self.crawl().await?;
         self.check_links().await?;
@@ -31,7 +31,7 @@ impl Shop {
         Ok(pages)
     }
 
-    /// Checks the links of the site, of which exactly one is broken. Returns its target.
+    /// Checks the site's links, exactly one of which is broken. Returns that link's target.
     pub(crate) async fn check_links(&self) -> Result<String> {
         let site = &self.settings.site;
         let job = json!({"start_urls": [format!("{site}/")], "options": {"gap_ms": 0}});
@@ -53,7 +53,7 @@ impl Shop {
         added.await.map(drop)
     }
 
-    /// Makes the flag that chooses the order of hits, and lets an experiment give its variants out.
+    /// Creates the flag that selects the ranking of hits, and starts an experiment that assigns its variants.
     pub(crate) async fn start_experiment(&self) -> Result {
         let variants = json!({"relevance": "relevance", "model": "model"});
         let flag = json!({"state": "ENABLED", "variants": variants, "defaultVariant": "relevance"});
@@ -80,7 +80,7 @@ impl Shop {
         Ok(())
     }
 
-    /// Names the seller, its bank account and its supplier, and makes the table of sales.
+    /// Registers the seller, its bank account and its supplier, and creates the sales table.
     pub(crate) async fn open_books(&self) -> Result {
         let (name, iban) = ("Demo Shop GmbH", "DE89370400440532013000");
         let seller = json!({
@@ -91,7 +91,7 @@ impl Shop {
         for (target, record) in [
             ("/v1/invoices/seller", seller),
             ("/v1/payouts/accounts/shop", account),
-            // This rail pays at once, and needs no bank.
+            // This rail pays immediately and needs no bank.
             ("/v1/payouts/rails/test", json!({"account": "shop"})),
             ("/v1/payouts/recipients/workshop", workshop),
         ] {
@@ -102,7 +102,7 @@ impl Shop {
     }
 }
 
-/// Returns the text that a value is, or an empty one.
+/// Returns a JSON value as a string, or an empty string if it is not one.
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

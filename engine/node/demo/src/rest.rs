@@ -1,4 +1,4 @@
-//! Requests in JSON that are repeated until they are answered, and carried out once.
+//! JSON requests that are retried until they get a response, and executed exactly once.
 
 use crate::{Fault, Result};
 use bytes::Bytes;
@@ -19,10 +19,10 @@ use std::{
     time::Duration,
 };
 
-/// The longest pause before a request is repeated, or its answer is looked at again.
+/// Maximum delay before a request is retried or polled again.
 const PAUSE: Duration = Duration::from_millis(150);
 
-/// A client of some nodes.
+/// A client for a set of nodes.
 pub(crate) struct Rest {
     client: Client,
     patience: Duration,
@@ -64,20 +64,20 @@ impl Rest {
             .await
     }
 
-    /// Posts bytes as they are.
+    /// Posts raw bytes.
     pub async fn upload(&self, target: &str, file: &'static [u8]) -> Result<Value> {
         let mut call = self.change(Method::POST, target);
         call.body = Bytes::from_static(file).into();
         self.send(call).await
     }
 
-    /// Runs a statement, and returns its rows.
+    /// Runs a statement and returns its rows.
     pub async fn sql(&self, sql: &str, parameters: Value) -> Result<Value> {
         let request = json!({"sql": sql, "parameters": parameters});
         Ok(self.post("/v1/columns/sql", request).await?["rows"].take())
     }
 
-    /// Reads all pages of a list. The target has a query.
+    /// Reads all pages of a list. The target must already have a query string.
     pub async fn list(&self, target: &str) -> Result<Vec<Value>> {
         let (mut all, mut page) = (Vec::new(), self.get(target).await?);
         loop {
@@ -89,7 +89,7 @@ impl Rest {
         }
     }
 
-    /// Reads a target until its answer shows that some work is done.
+    /// Polls a target until its response satisfies `is_done`.
     pub async fn wait(&self, target: &str, is_done: impl Fn(&Value) -> bool) -> Result<Value> {
         let host = self.client.host();
         let deadline = host.now().saturating_add(self.patience);
@@ -99,13 +99,13 @@ impl Rest {
                 return Ok(answer);
             }
             if host.now() > deadline {
-                return Err(Fault::Unanswered(format!("{target} still says {answer}")));
+                return Err(Fault::Unanswered(format!("{target} still returns {answer}")));
             }
             host.sleep(PAUSE).await;
         }
     }
 
-    /// Makes a call with an idempotency key, by which the cluster knows its repetitions.
+    /// Builds a call with an idempotency key, which lets the cluster recognise retries.
     fn change(&self, method: Method, target: &str) -> Call {
         let key = self.keys.lock().expect("no panic under it").next_u64();
         let name = HeaderName::from_static(IDEMPOTENCY_KEY_HEADER);
@@ -114,7 +114,7 @@ impl Rest {
         call
     }
 
-    /// Asks one node after the other until one answers.
+    /// Tries the nodes in turn until one responds.
     fn send(&self, call: Call) -> BoxFuture<'_, Result<Value>> {
         Box::pin(async move {
             let host = self.client.host();
@@ -144,11 +144,11 @@ impl Rest {
     }
 }
 
-/// Returns true if the same request may succeed later.
+/// Returns whether the same request may succeed later.
 fn may_pass(error: &ClientError) -> bool {
     error.refusal().is_none_or(|kind| match kind {
         ProblemKind::Internal => false,
-        // A cluster takes the first command of a service only while it hears of all members.
+        // A cluster accepts a service's first command only while all members are reachable.
         ProblemKind::WrongStatus | ProblemKind::RequestTimeout => true,
         kind => kind.status().is_server_error(),
     })

@@ -1,4 +1,4 @@
-//! The shop's web site: a first page, and a page for each product.
+//! The shop's web site: a home page and a page for each product.
 
 use crate::catalog::{GONE, PRODUCTS};
 use holdfast_api::{Handler, HttpLimits, ReplyBody, Server};
@@ -7,7 +7,7 @@ use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
 use hyper::body::Incoming;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-/// Serves the site until the result is dropped.
+/// Serves the site until the returned server is dropped.
 pub fn serve_site(host: &Host, listener: Listener) -> Server {
     let patience = Duration::from_secs(60);
     let limits = HttpLimits {

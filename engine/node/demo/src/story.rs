@@ -1,37 +1,37 @@
-//! The story that `engine demo` tells: a shop opens and trades, and a node dies in the middle.
+//! The script of `engine demo`: a shop opens and trades, and a node is killed halfway through.
 
 use crate::{RANKING, Result, Shop, catalog::major, open::text, trade::Order};
 use futures_util::future::try_join4;
 use serde_json::{Value, json};
 use std::{io, time::Duration};
 
-/// The number of visitors. The leader dies when half of them have come.
+/// The number of visitors. The leader is killed after half of them.
 const VISITORS: usize = 240;
-/// The lines that each of the two people adds to the notes.
+/// The number of lines that each of the two editors adds to the notes.
 const LINES: usize = 6;
-/// The pause between two looks at how far the visitors are.
+/// Interval between checks of the visitor count.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// The nodes that the story is played on, and its audience. Nodes count from 1.
+/// The nodes on which the demo runs, and its output. Node IDs start at 1.
 pub trait Stage {
-    /// Tells of a step.
+    /// Reports a step.
     fn tell(&mut self, topic: &str, line: &str);
 
     /// Kills a node without warning.
     fn kill(&mut self, node: usize) -> io::Result<()>;
 
-    /// Starts a node again with its data.
+    /// Restarts a node with its existing data.
     fn start(&mut self, node: usize) -> io::Result<()>;
 }
 
-/// Plays the story on an empty cluster. It fails if any service tells something else than the shop has done.
+/// Runs the demo on an empty cluster. Fails if any service contradicts the shop's record.
 pub async fn play(shop: &Shop, stage: &mut impl Stage) -> Result {
     open(shop, stage).await?;
     let killed = trade(shop, stage).await?;
     stage.start(killed)?;
     stage.tell(
         "cluster",
-        &format!("node {killed} is started again, and catches up"),
+        &format!("node {killed} restarted and is catching up"),
     );
     shop.audit().await?;
     sum_up(shop, stage).await?;
@@ -58,17 +58,17 @@ async fn open(shop: &Shop, stage: &mut impl Stage) -> Result {
     shop.start_experiment().await?;
     stage.tell(
         "flags",
-        "the experiment `ranking` gives half of the visitors the model's order of hits",
+        "the experiment `ranking` shows half of the visitors hits ranked by the model",
     );
     shop.open_books().await
 }
 
-/// Lets visitors come and two people edit, and kills the leader meanwhile. Returns the killed node.
+/// Runs the visitors and two editors, and kills the leader meanwhile. Returns the killed node.
 async fn trade(shop: &Shop, stage: &mut impl Stage) -> Result<usize> {
     stage.tell(
         "trade",
         &format!(
-            "{VISITORS} made-up visitors search and order, while two people edit `shop/notes`"
+            "{VISITORS} simulated visitors search and order, while two users edit `shop/notes`"
         ),
     );
     let visits = async {
@@ -84,7 +84,7 @@ async fn trade(shop: &Shop, stage: &mut impl Stage) -> Result<usize> {
         stage.kill(leader)?;
         stage.tell(
             "cluster",
-            &format!("node {leader}, the leader, is killed; the other two go on"),
+            &format!("node {leader}, the leader, is killed; the other two continue"),
         );
         Ok(leader)
     };
@@ -99,7 +99,7 @@ async fn until_visitor(shop: &Shop, count: usize) {
     }
 }
 
-/// Adds lines to the notes, at the same moments as the other person.
+/// Adds lines to the notes, concurrently with the other editor.
 async fn edit(shop: &Shop, author: &str) -> Result {
     for line in 0..LINES {
         let visitors = line * VISITORS / LINES;
@@ -149,7 +149,7 @@ async fn sum_up(shop: &Shop, stage: &mut impl Stage) -> Result {
     let [one, other] = [0, 1].map(|variant| share(&report["metrics"][0]["variants"][variant]));
     stage.tell(
         "report",
-        &format!("so far, of the visitors {one} have bought, and {other}"),
+        &format!("share of visitors who have bought so far: {one}, {other}"),
     );
     Ok(())
 }

@@ -13,15 +13,15 @@ use rand_chacha::{
 };
 use serde_json::json;
 
-/// The part of a price that goes to the workshop, in percent.
+/// The share of a price that goes to the workshop, in percent.
 const WORKSHOP_SHARE: i64 = 60;
 
 /// An order that all services have acknowledged.
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
-    /// The id of its invoice, payment, payout, row and event.
+    /// The ID of its invoice, payment, payout, row and event.
     pub id: String,
-    /// The price in cents, without VAT.
+    /// The price in cents, excluding VAT.
     pub net: i64,
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn visitor(number: usize) -> String {
 }
 
 impl Shop {
-    /// Serves the next visitor, who searches for a word and may buy the first hit. One visit runs at a time.
+    /// Serves the next visitor, who searches for a word and may buy the first hit. Visits must not run concurrently.
     pub async fn visit(&self) -> Result {
         let number = self.record().variants.len();
         let mut taste = ChaCha8Rng::seed_from_u64(number as u64);
@@ -60,7 +60,7 @@ impl Shop {
         Ok(())
     }
 
-    /// Adds a line to the notes of the staff. Each line must be a new one.
+    /// Adds a line to the staff notes. Each line must be unique.
     pub async fn note(&self, line: String) -> Result {
         let changes = json!({"changes": [{"write": {"text": format!("{line}\n")}}]});
         self.rest.post(NOTES, changes).await?;
@@ -68,7 +68,7 @@ impl Shop {
         Ok(())
     }
 
-    /// Asks the flag for a visitor's variant, which is also an exposure of the experiment.
+    /// Evaluates the flag for a visitor and returns the variant. This also records an exposure to the experiment.
     async fn variant(&self, visitor: &str) -> Result<String> {
         let context = json!({"targetingKey": visitor}).to_string();
         let context = percent_encode(context.as_bytes());
@@ -78,7 +78,7 @@ impl Shop {
         Ok(text(&self.rest.get(&target).await?["variant"]).to_owned())
     }
 
-    /// Finds the products with a word in their name, the most relevant first.
+    /// Finds the products with a word in their name, most relevant first.
     async fn search(&self, word: &str) -> Result<Vec<&'static Product>> {
         let target = format!("/v1/search/indexes/{NAME}/query?q=title:{word}");
         let found = self.rest.get(&target).await?;
@@ -93,7 +93,7 @@ impl Shop {
         Ok(hits)
     }
 
-    /// Has the model score the hits, and returns the best.
+    /// Scores the hits with the model and returns the best.
     async fn best(&self, hits: &[&'static Product]) -> Result<&'static Product> {
         let rows = Vec::from_iter(hits.iter().flat_map(|it| [it.rating, it.price as f32]));
         let input =
@@ -114,7 +114,7 @@ impl Shop {
         Ok(best.1)
     }
 
-    /// Bills the visitor, pays the workshop, and records the sale. The ledger's entries follow from the first two.
+    /// Bills the visitor, pays the workshop, and records the sale. The first two steps produce the ledger entries.
     async fn order(&self, visitor: &str, variant: &str, product: &Product) -> Result<Order> {
         let (rest, currency) = (&self.rest, self.settings.currency);
         let id = visitor.replace("visitor", "order");

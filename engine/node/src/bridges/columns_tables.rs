@@ -1,4 +1,4 @@
-//! The data of other services, as tables of the schema `holdfast`.
+//! Exposes the data of other services as tables in the `holdfast` schema.
 
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext,
@@ -18,7 +18,7 @@ use holdfast_links::{
 use holdfast_tables::{AuditEntry, MAX_RECORDS, Reader, SqlError, audit_entries};
 use std::sync::Arc;
 
-/// A column, and how its value is found in a record.
+/// A column: its name, its type, and the function that extracts its value from a record.
 type Column<T> = (&'static str, Type, fn(&T) -> Value);
 type Row = Vec<Value>;
 
@@ -104,7 +104,7 @@ fn date(text: Option<&str>) -> Value {
         .into()
 }
 
-/// Ids have up to 39 digits, which no decimal holds, so they are texts.
+/// IDs have up to 39 digits, more than any decimal type holds, so they are exposed as text.
 const TRANSFERS: &[Column<Transfer>] = &[
     ("timestamp", Type::Int64, |transfer| {
         number(transfer.timestamp)
@@ -157,7 +157,7 @@ const TRANSFERS: &[Column<Transfer>] = &[
 ];
 const AMOUNT: Type = Type::Decimal(38, 0);
 
-/// `read` gets the last row of the page before.
+/// Defines a paginated table. `read` receives the last row of the previous page.
 fn table<T: 'static, F>(
     name: &'static str,
     scope: Scope,
@@ -191,7 +191,7 @@ async fn of_tables<T: Send + 'static>(
     backend.read_tables(Consistency::Linearizable, read).await
 }
 
-/// The next results of a job, or else the first ones of an older job.
+/// Returns the next results of a job, or else the first results of an older job.
 fn links(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<LinkResult>, SqlError> {
     let (mut job, mut after): (Option<JobId>, _) = last.map_or((None, 0), |last| {
         (last[0].text().parse().ok(), last[1].int() as u64)
@@ -212,7 +212,7 @@ fn links(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<LinkResult>, SqlEr
     }
 }
 
-/// The next pages of a crawl job, or else the first ones of an older job.
+/// Returns the next pages of a crawl job, or else the first pages of an older job.
 fn pages(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<(String, CrawledPage)>, SqlError> {
     let mut place = last.map(|last| (last[0].text().into_owned(), last[1].int() as u64));
     loop {
@@ -236,7 +236,7 @@ async fn crawled(
     last: Option<Row>,
 ) -> Result<Vec<(String, CrawledPage)>, Problem> {
     let crawl = crawl.ok_or_else(|| {
-        Problem::bad_request("this node has no crawler: say crawl.enabled = true")
+        Problem::bad_request("the crawler is disabled on this node: set crawl.enabled = true")
     })?;
     crawl
         .read(Consistency::Linearizable, move |reader| pages(reader, last))
@@ -249,7 +249,7 @@ async fn transfers(
     last: Option<Row>,
 ) -> Result<Vec<Transfer>, Problem> {
     let ledger = ledger.ok_or_else(|| {
-        Problem::bad_request("this node has no ledger: say ledger.enabled = true")
+        Problem::bad_request("the ledger is disabled on this node: set ledger.enabled = true")
     })?;
     let filter = QueryFilter {
         timestamp_min: last.map_or(0, |last| last[0].int() as u64 + 1),

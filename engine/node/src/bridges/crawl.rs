@@ -1,4 +1,4 @@
-//! Gives the crawler the HTTP client of `[links]`, and search as its index.
+//! Connects the crawler to the HTTP client settings in `[links]`, and to the search service as its index.
 
 use holdfast_api::launch::{Launcher, StartContext, Step};
 use holdfast_crawl::{Archives, CrawlSection, WorkerSettings};

@@ -41,19 +41,19 @@ impl Store for Tables {
     }
 }
 
-/// Rewords a refusal that blames a statement, since no client has written it.
+/// Rewords an error about an internal statement, which the client did not write.
 fn ours(problem: Problem) -> Problem {
     match problem.kind {
         P::BadRequest => Problem::new(
             P::WrongStatus,
             format!(
-                "experiment_exposures or experiment_events was altered, and must get its columns back: {}",
+                "experiment_exposures or experiment_events was altered; restore its original columns: {}",
                 problem.detail
             ),
         ),
         P::QuotaReached => Problem::new(
             P::QuotaReached,
-            "this needs more memory than is left of columns.query_bytes: raise that",
+            "the query needs more memory than columns.query_bytes has left: raise that limit",
         ),
         _ => problem,
     }
@@ -76,7 +76,7 @@ fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
         ] => (times, [a, b, c], Some(values)),
         _ => {
             return Err(ErrorKind::Exists
-                .because("a table of the experiments has columns of other types than they need"));
+                .because("an experiments table has columns of the wrong type"));
         }
     };
     for (row, time) in times.iter().enumerate() {

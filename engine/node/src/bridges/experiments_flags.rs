@@ -9,7 +9,7 @@ use holdfast_flags_service::{
 use holdfast_tables::{Change, Fault, Reader, SqlError};
 use serde_json::Value;
 
-/// Returns the service of tables.
+/// Returns the experiments table service.
 pub(crate) fn tables(planted: &Planted) -> Experiments {
     Experiments {
         flags: &Flags,
@@ -22,7 +22,7 @@ pub(crate) fn connect(context: &mut StartContext) {
     setup.resources.insert(tables(&setup.planted));
 }
 
-/// Runs after experiments have started.
+/// Registers the hook that records exposures. Runs after the experiments service has started.
 pub(crate) fn record_exposures(context: &mut StartContext) {
     let flags: LiveFlags = context
         .part()

@@ -15,7 +15,7 @@ pub(crate) fn connect(context: &mut StartContext) {
     }
 }
 
-/// The node's blobs, as Gnutella reads them.
+/// An adapter that lets Gnutella read the node's blobs.
 struct Blobs(NodeBlobs);
 
 fn blob_id(id: &str) -> io::Result<BlobId> {

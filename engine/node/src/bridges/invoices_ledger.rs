@@ -1,4 +1,4 @@
-//! Books the entries of invoices in the ledger.
+//! Books invoice entries in the ledger.
 
 use holdfast_api::{
     Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext,
@@ -18,7 +18,7 @@ use std::{
 };
 use tokio::sync::Mutex;
 
-/// The code of the service's accounts and transfers in the ledger: that of a commercial invoice in UNTDID 1001.
+/// The ledger code of this service's accounts and transfers: the UNTDID 1001 code for a commercial invoice.
 const CODE: u16 = 380;
 
 pub(crate) fn connect(context: &mut StartContext) {
@@ -34,14 +34,14 @@ pub(crate) fn connect(context: &mut StartContext) {
     }
 }
 
-/// The ledger, reached through its own operations.
+/// The ledger, accessed through its public operations.
 struct Ledger {
     backend: Arc<Backend>,
     parts: Parts,
     opened: Mutex<BTreeSet<String>>,
 }
 
-/// The id of an entry whose day lay in a closed period. It is booked on the day of its booking.
+/// Returns the ID for an entry dated in a closed period. Such an entry is dated on the day it is booked instead.
 fn late(id: &str) -> String {
     format!("{id}:late")
 }
@@ -52,8 +52,8 @@ impl Ledger {
         Ok(T::carry_out(asked, request).await?.into_reply())
     }
 
-    /// Opens the accounts of a transaction, once in the life of the node. An account that is there may still lack its name, if a crash has
-    /// cut its opening short.
+    /// Opens the accounts of a transaction, each once per node run. An existing account may still lack its name if a
+    /// crash interrupted its opening.
     async fn open(&self, request: &BookRequest, ledger: u32) -> Result<(), Problem> {
         let mut opened = self.opened.lock().await;
         for name in request.debit.keys().chain(request.credit.keys()) {
@@ -72,7 +72,7 @@ impl Ledger {
                 user_data_32: 0,
             };
             match self.ask::<Open>(account).await {
-                // In the second case, somebody has opened it with choices of their own.
+                // `WrongStatus` means that the account was already opened with different settings.
                 Ok(_)
                 | Err(Problem {
                     kind: ProblemKind::WrongStatus,
@@ -106,7 +106,7 @@ impl Books for Ledger {
                 debit: side(1),
                 credit: side(-1),
                 description: entry.description.clone(),
-                // The ledger's days begin with 1970.
+                // The ledger supports no dates before 1970.
                 date: (entry.date.number() >= 0).then(|| entry.date.to_string()),
                 notes: [("customer".to_owned(), entry.customer.clone())].into(),
                 code: CODE,

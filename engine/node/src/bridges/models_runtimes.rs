@@ -1,4 +1,4 @@
-//! Gives model serving the runtimes for neural networks.
+//! Provides the neural network runtimes for model serving.
 
 use crate::error::NodeError;
 use holdfast_api::launch::{LaunchError, Launcher, Setup, Step};

@@ -1,4 +1,4 @@
-//! Books the transfers of payouts in the ledger.
+//! Books payout transfers in the ledger.
 
 use holdfast_api::{
     Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed,
@@ -18,7 +18,7 @@ use holdfast_money::Currency;
 use holdfast_payouts::{Books, Movement, PayoutsSection, Phase, ReservationState};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The code of the service's accounts and transfers in the ledger: that of a payment order in UNTDID 1001.
+/// The ledger code of this service's accounts and transfers: the UNTDID 1001 code for a payment order.
 const CODE: u16 = 450;
 
 pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerSection);
@@ -26,7 +26,7 @@ pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerSectio
 impl Launcher for PayoutsLedger<'_> {
     fn validate(&self, _node: &NodeSettings) -> Option<String> {
         let lacks_ledger = self.0.has_drop() && !self.1.enabled;
-        let error = "payouts have an outbox or an inbox, and need ledger.enabled = true";
+        let error = "payouts with an outbox or an inbox require ledger.enabled = true";
         self.0.fault().or(lacks_ledger.then(|| error.to_owned()))
     }
 
@@ -45,7 +45,8 @@ impl Launcher for PayoutsLedger<'_> {
     }
 }
 
-/// The ledger. Accounts go through its operations, and transfers straight into its log, since they come by the thousand.
+/// The ledger. Accounts use its public operations; transfers are proposed directly to its log, because they arrive by
+/// the thousand.
 struct Ledger {
     backend: Arc<Backend>,
     handle: LedgerHandle,
@@ -67,14 +68,14 @@ impl Ledger {
         })
     }
 
-    /// Finds the ids of the accounts that transfers name.
+    /// Resolves the account names in the transfers to IDs.
     async fn ids<'m>(&self, movements: &'m [Movement]) -> Result<BTreeMap<&'m str, u128>, Problem> {
         let names = movements
             .iter()
             .flat_map(|one| [one.debit.as_str(), one.credit.as_str()]);
         let mut ids: BTreeMap<&str, u128> = BTreeMap::new();
         ids.extend(names.map(|name| (name, 0)));
-        // The ledger refuses a transfer with the account 0, which a text that is no name becomes.
+        // An invalid name maps to account 0, so the ledger rejects the transfer.
         let names: Vec<AccountName> = ids
             .keys()
             .map(|name| named(name).unwrap_or(0.into()))
@@ -102,7 +103,7 @@ impl Books for Ledger {
                 user_data_32: 0,
             };
             match Open::carry_out(self.asked::<Open>(), account).await {
-                // Otherwise somebody has opened it with choices of their own.
+                // `WrongStatus` means that the account was already opened with different settings.
                 Err(problem) if problem.kind != ProblemKind::WrongStatus => Err(problem),
                 _ => Ok(()),
             }
@@ -149,7 +150,7 @@ impl Books for Ledger {
             let results = results.ok_or_else(|| {
                 Problem::new(
                     ProblemKind::Internal,
-                    "the ledger gives another answer than expected",
+                    "unexpected response from the ledger",
                 )
             })?;
             let refusal = |status| {

@@ -1,4 +1,4 @@
-//! Gives the commands that work without a server a node of their own.
+//! Provides an embedded node for commands that work without a server.
 
 use holdfast_host::BoxFuture;
 use holdfast_links_cli::{LocalChecker, StartChecker};
@@ -16,7 +16,7 @@ pub const START_CHECKER: StartChecker = |host, data, links| {
     })
 };
 
-/// Configures a cluster of one node on free loopback ports.
+/// Configures a single-member cluster on free loopback ports.
 fn config(data: PathBuf, links: LinksSection) -> NodeConfig {
     let mut config = NodeConfig {
         links,
@@ -53,7 +53,7 @@ pub mod crawl {
 
     pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
         let mut config = config(data, links);
-        // The cluster's name keeps a crawl from opening the data directory of a node.
+        // A distinct cluster name prevents a crawl from opening a node's data directory.
         config.cluster.name = "crawl".to_owned();
         Box::pin(async move {
             let crawler = LoneCrawler::start(host, config, archives).await?;

@@ -1,4 +1,4 @@
-//! `engine etcd`: a node that is started like etcd. `README.md` is its manual.
+//! `engine etcd`: runs a node with etcd's command line. See `README.md`.
 
 use super::serve::{Launch, live, resolve_paths};
 use clap::Args;
@@ -22,12 +22,12 @@ use std::{
     time::Duration,
 };
 
-/// How long requests under way may take to finish when the node is told to stop.
+/// Time allowed for requests in flight to finish at shutdown.
 const DRAIN: Duration = Duration::from_secs(10);
-/// Largest configuration file that is read.
+/// Maximum size of a configuration file.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// Words in the node's messages, and etcd's flags that stand for them.
+/// Fragments of the node's messages, and the etcd flags that replace them.
 const WORDS: [(&str, &str); 12] = [
     ("--listen, node.listen", "--listen-client-urls"),
     ("--peer-listen, node.peer_listen", "--listen-peer-urls"),
@@ -56,7 +56,7 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// Recognises `engine etcd ...`, and a program that is called `etcd`. Their flags follow Go's rules, not clap's.
+    /// Recognises `engine etcd ...` and a binary named `etcd`. Their flags follow Go's rules, not clap's.
     pub fn called(line: &[OsString]) -> Option<Etcd> {
         let flags = match line {
             [program, flags @ ..] if Path::new(program).file_name()? == "etcd" => flags,
@@ -90,7 +90,7 @@ impl Etcd {
     fn read(self) -> Result<Asked, String> {
         let words = self.flags.into_iter().map(OsString::into_string);
         let words: Result<Vec<String>, _> = words.collect();
-        let words = words.map_err(|word| format!("{} is not UTF-8", word.display()))?;
+        let words = words.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
         Asked::read(&words, &os::variables())
     }
 }
@@ -102,7 +102,7 @@ struct Launcher {
 }
 
 impl Launcher {
-    /// Starts the log as the flags say.
+    /// Creates the launcher and starts logging as configured by the flags.
     fn with_logs(given: &Flags) -> Result<Launcher, String> {
         let flags = given.effective(read_file)?;
         let is_joining = members::is_joining(&flags)?;
@@ -111,7 +111,7 @@ impl Launcher {
             .map_err(|error| flags.fault("log-outputs", &error.to_string()))?;
         let idle = flags.idle();
         if !idle.is_empty() {
-            tracing::info!("these flags have no meaning here: --{}", idle.join(" --"));
+            tracing::info!("these flags have no effect and are ignored: --{}", idle.join(" --"));
         }
         Ok(Launcher {
             flags,
@@ -128,20 +128,20 @@ fn logs(flags: &Flags) -> Result<(&str, LogFormat, LogOutput), String> {
         _ => {
             return Err(flags.fault(
                 "log-level",
-                "write debug, info, warn, error, panic or fatal",
+                "expected debug, info, warn, error, panic or fatal",
             ));
         }
     };
     let format = match flags.text("log-format") {
         None | Some("console") => LogFormat::Text,
         Some("json") => LogFormat::Json,
-        Some(_) => return Err(flags.fault("log-format", "write console or json")),
+        Some(_) => return Err(flags.fault("log-format", "expected console or json")),
     };
     let output = match flags.list("log-outputs")[..] {
         [] | ["default" | "stderr" | "systemd/journal"] => LogOutput::Stderr,
         ["stdout"] => LogOutput::Stdout,
         [file] => LogOutput::File(file.into()),
-        _ => return Err(flags.fault("log-outputs", "the log goes to one place")),
+        _ => return Err(flags.fault("log-outputs", "only one log output is supported")),
     };
     Ok((level, format, output))
 }
@@ -150,15 +150,15 @@ fn read_file(path: &str) -> Result<String, String> {
     text_of(read_input(Path::new(path), MAX_FILE_BYTES).map_err(|error| error.to_string())?)
 }
 
-/// Refuses a folder that etcd itself has written.
+/// Rejects a data directory written by etcd itself.
 fn refuse_foreign(folder: &Path) -> Result<(), String> {
     let parts = ["member/snap", "member/wal"];
     match parts.iter().any(|part| exists(&folder.join(part))) {
         false => Ok(()),
         true => Err(format!(
-            "{} is a data folder of etcd itself, which Holdfast cannot read. Nothing was changed. To move the keys, run \
-             `etcdctl get \"\" --prefix -w json > keys.json` against etcd, start this member with another --data-dir, and \
-             run `engine kv import keys.json --endpoint HOST:PORT`",
+            "{} is a native etcd data directory, which Holdfast cannot read. Nothing was changed. To migrate the keys, \
+             run `etcdctl get \"\" --prefix -w json > keys.json` against etcd, start this member with another \
+             --data-dir, and run `engine kv import keys.json --endpoint HOST:PORT`",
             folder.display()
         )),
     }
@@ -203,7 +203,7 @@ impl Launch for Launcher {
     /// Logs the lines of etcd 3.3 to 3.5 that wrappers wait for.
     async fn announce(&self, node: &Node, config: &NodeConfig) {
         let addresses = node.addresses();
-        // Before there is a leader: pifpaf starts the second member when the first has said this.
+        // Log this before there is a leader: pifpaf starts the second member only after the first has logged it.
         for address in &addresses {
             tracing::info!("listening for client requests on {address}");
         }

@@ -14,37 +14,37 @@ use std::{
     process::ExitCode,
 };
 
-/// Make and revoke API keys.
+/// Create and revoke API keys.
 #[derive(Debug, Subcommand)]
 pub enum Keys {
-    /// Make a key, and the lines of a configuration that take it
+    /// Generate a key and the configuration lines that enable it
     New(New),
 }
 
 impl Keys {
-    /// What of `connection` does not go with this, for people.
+    /// Returns an error message if the options in `connection` do not apply to this command.
     pub fn conflict(&self, connection: &Connection) -> Option<&'static str> {
         let Keys::New(_) = self;
         connection.is_for_nodes().then_some(
-            "--endpoint, --timeout, --api-key-file and --ca-file are for talking to a node, and `keys new` asks none",
+            "--endpoint, --timeout, --api-key-file and --ca-file are connection options, and `keys new` does not contact a node",
         )
     }
 }
 
-/// Make a key, and the lines of a configuration that take it.
+/// Generate a key and the configuration lines that enable it.
 ///
-/// No node is asked. The key is shown once: what the configuration gets is its hash, from which the key cannot be
-/// found.
+/// No node is contacted. The key is shown only once: the configuration contains its hash, from which the key cannot be
+/// recovered.
 #[derive(Debug, Args)]
 pub struct New {
-    /// What the key may be used for, such as kv:read; repeat for several. `kv:*`, `*:read` and `*` stand for many;
-    /// `kv:*:app/` is only for the keys that begin with app/
+    /// A scope to grant, such as kv:read; can be repeated. `kv:*`, `*:read` and `*` are wildcards; `kv:*:app/` covers
+    /// only keys that start with app/
     #[arg(long = "scope", value_name = "SCOPE", required = true, value_parser = parse_scope)]
     scopes: Vec<Grant>,
-    /// Whose it is, for people
+    /// A human-readable name, such as the key's owner
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
-    /// From when on it opens nothing, such as 2027-01-01T00:00:00Z
+    /// The expiry time, such as 2027-01-01T00:00:00Z
     #[arg(long, value_name = "TIME", value_parser = time)]
     expires: Option<String>,
 }
@@ -55,7 +55,7 @@ fn parse_scope(text: &str) -> Result<Grant, String> {
     Ok(grant)
 }
 
-/// A key that was made, as it is printed in JSON and, without the key itself, stands in a configuration.
+/// A generated key, as printed in JSON and, without the secret, as written in a configuration.
 #[derive(Serialize)]
 struct Made {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +69,7 @@ struct Made {
     name: Option<String>,
 }
 
-/// Carries out one command.
+/// Runs a command.
 pub fn run(host: &Host, keys: Keys, connection: &Connection) -> ExitCode {
     let Keys::New(new) = keys;
     finish(new.run(host, connection).map_err(Failure::Io))
@@ -79,7 +79,7 @@ impl New {
     fn run(self, host: &Host, connection: &Connection) -> io::Result<()> {
         let expires = self.expires.as_deref().and_then(parse_rfc3339);
         if expires.is_some_and(|expires| expires <= host.unix_time()) {
-            return Err(io::Error::other("--expires: this is past"));
+            return Err(io::Error::other("--expires: the time is in the past"));
         }
         let key = ApiKey::generate(&mut host.rng("api-key"));
         let made = Made {
@@ -95,11 +95,11 @@ impl New {
         }
         let mut text = String::new();
         let lines = toml::to_string(&made).map_err(io::Error::other)?;
-        // A string takes what is written.
+        // Writing to a string cannot fail.
         let _ = write!(
             text,
-            "{}\n\n# The key stands above, and is not shown again. For the configuration of the nodes that take it:\n\
-             [auth]\nmode = \"keys\"\n\n[[auth.keys]]\n{lines}",
+            "{}\n\n# The key above will not be shown again. Add this to the configuration of the nodes that should \
+             accept it:\n[auth]\nmode = \"keys\"\n\n[[auth.keys]]\n{lines}",
             key.reveal()
         );
         let mut out = io::stdout().lock();

@@ -1,4 +1,4 @@
-//! The list of commands, and those that need the node itself.
+//! The command list, and the commands that need the node itself.
 
 #[cfg(feature = "links")]
 mod embedded;
@@ -14,13 +14,12 @@ use std::{ffi::OsString, process::ExitCode};
 
 /// Holdfast: replicated services for back ends, in one program.
 ///
-/// `engine serve` runs a node, and most other commands talk to one. `engine demo` shows the services at work.
+/// `engine serve` runs a node, and most other commands connect to one. `engine demo` demonstrates the services.
 #[derive(Debug, Parser)]
 #[command(
     name = "engine",
     version,
-    after_help = "Exit codes: 0 done, 1 refused or failed, 2 bad usage or configuration, 3 no node reached, \
-                  4 outcome unknown"
+    after_help = "Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3 no node reachable, 4 outcome unknown"
 )]
 pub struct Arguments {
     #[command(subcommand)]
@@ -38,10 +37,10 @@ pub enum Command {
     Status(holdfast_cli::status::Status),
     Backup(holdfast_cli::backup::Backup),
     Restore(holdfast_cli::restore::Restore),
-    /// See and change who belongs to the cluster
+    /// Show and change cluster membership
     #[command(subcommand)]
     Cluster(holdfast_cli::cluster::Cluster),
-    /// Read and change keys
+    /// Read and write keys
     #[command(subcommand)]
     Kv(holdfast_kv_cli::Kv),
     /// Check sites for broken links
@@ -54,7 +53,7 @@ pub enum Command {
     Sitemap(holdfast_crawl_cli::sitemap::Sitemap),
     #[cfg(feature = "crawl")]
     Warc(holdfast_crawl_cli::warc::Warc),
-    /// Ask and store in the BitTorrent DHT
+    /// Query and store data in the BitTorrent DHT
     #[cfg(feature = "dht")]
     #[command(subcommand)]
     Dht(holdfast_peers_cli::Dht),
@@ -62,23 +61,23 @@ pub enum Command {
     #[cfg(feature = "gnutella")]
     #[command(subcommand)]
     Gnutella(holdfast_gnutella_cli::Gnutella),
-    /// Make, send and check invoices, and record their payments
+    /// Create, send and validate invoices, and record their payments
     #[cfg(feature = "invoices")]
     #[command(subcommand)]
     Invoices(holdfast_invoices_cli::Invoices),
-    /// Pay people and companies over ACH, SEPA and wire, and reconcile the bank's statements
+    /// Send payouts over ACH, SEPA and wire, and reconcile bank statements
     #[cfg(feature = "payouts")]
     #[command(subcommand)]
     Payouts(holdfast_payouts_cli::Payouts),
-    /// Plan A/B tests, take their events, and report what changed
+    /// Plan A/B tests, ingest their events, and report the results
     #[cfg(feature = "experiments")]
     #[command(subcommand)]
     Experiments(holdfast_experiments_cli::Experiments),
-    /// Serve machine-learning models, and watch their predictions
+    /// Serve machine-learning models and monitor their predictions
     #[cfg(feature = "models")]
     #[command(subcommand)]
     Models(holdfast_models_cli::Models),
-    /// Make and revoke API keys
+    /// Create and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),
     /// Index documents, and search them with Lucene's query syntax
@@ -99,7 +98,7 @@ impl Command {
     pub fn run(self, connection: Connection) -> ExitCode {
         match self {
             Command::Serve(_) if connection.is_given() => conflict(
-                "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
+                "--endpoint, --timeout, --api-key-file, --ca-file and --json are client options, and do not apply to `serve`",
             ),
             Command::Serve(serve) => {
                 os::start_logs(&serve.log, serve.log_format);
@@ -107,11 +106,11 @@ impl Command {
             }
             #[cfg(feature = "demo")]
             Command::Demo(_) if connection.is_given() => conflict(
-                "`demo` starts its own nodes and tells its story in words: it takes only --port, --no-open and --once",
+                "`demo` starts its own nodes and prints plain text: it accepts only --port, --no-open and --once",
             ),
             #[cfg(feature = "demo")]
             Command::Demo(demo) => os::run(|host| demo.run(host)),
-            Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
+            Command::Etcd(_) => conflict("`etcd` must be the first argument, and accepts only etcd's flags"),
             Command::Status(status) => {
                 os::run(|host| holdfast_cli::status::run(host, status, connection))
             }
@@ -119,7 +118,7 @@ impl Command {
                 os::run(|host| holdfast_cli::backup::run(host, backup, connection))
             }
             Command::Restore(_) if connection.is_for_nodes() => {
-                conflict("`restore` fills a folder of this machine and asks no node")
+                conflict("`restore` writes a local directory and does not contact a node")
             }
             Command::Restore(restore) => {
                 os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
@@ -144,7 +143,7 @@ impl Command {
             },
             #[cfg(feature = "crawl")]
             Command::Crawl(_) if connection.names_nodes() => conflict(
-                "`crawl URL` runs here and asks no node; `crawl start URL` starts a job on a server",
+                "`crawl URL` runs locally and does not contact a node; `crawl start URL` starts a job on a server",
             ),
             #[cfg(feature = "crawl")]
             Command::Crawl(crawl) if crawl.local.state.is_some() => {
@@ -193,22 +192,22 @@ impl Command {
     }
 }
 
-/// Ends the process as bad usage does.
+/// Exits with a usage error.
 fn conflict(message: &str) -> ! {
     let kind = ErrorKind::ArgumentConflict;
     Arguments::command().error(kind, message).exit()
 }
 
-/// A command line that was read.
+/// A parsed command line.
 pub enum Asked {
-    /// A command that is written by hand.
+    /// A hand-written command.
     Command(Arguments),
     /// An operation of a service.
     Operation(operations::Given, Connection),
 }
 
 impl Asked {
-    /// Reads the command line. Ends the process where it is wrong.
+    /// Parses the command line. Exits the process if it is invalid.
     pub fn read(given: Vec<OsString>) -> Asked {
         let mut command = operations::with_operations(Arguments::command(), OFFERED);
         let matches = command.try_get_matches_from_mut(&given);

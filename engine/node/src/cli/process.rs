@@ -6,7 +6,7 @@ use holdfast_host::Host;
 use holdfast_node::config::Setting;
 use std::process::ExitCode;
 
-/// Runs a program with a node, after its log has started.
+/// Runs a program that hosts a node. Logging must already be started.
 pub fn run_node<F: Future<Output = ExitCode>>(
     format: LogFormat,
     program: impl FnOnce(Host) -> F,
@@ -17,12 +17,13 @@ pub fn run_node<F: Future<Output = ExitCode>>(
     os::run(program)
 }
 
-/// The keys of the configuration that variables of the environment set. Tells of variables that look as if they did.
+/// Returns the configuration settings given by environment variables. Warns about variables that look like settings but
+/// are not.
 pub fn settings(warn: impl Fn(&str)) -> Vec<Setting> {
     let variables = os::variables();
     for (name, _) in &variables {
         if let Some(meant) = Setting::meant_by(name) {
-            warn(&format!("{name} sets nothing; {meant} would"));
+            warn(&format!("{name} has no effect; did you mean {meant}?"));
         }
     }
     let settings = variables.iter();
@@ -31,8 +32,8 @@ pub fn settings(warn: impl Fn(&str)) -> Vec<Setting> {
         .collect()
 }
 
-/// Logs every panic. One that is not [contained](holdfast_host::contained) is in consensus or in the node itself, and aborts the
-/// process.
+/// Installs a hook that logs every panic. A panic that is not [contained](holdfast_host::contained) is in consensus or
+/// in the node itself, and aborts the process.
 fn stop_on_panic(format: LogFormat) {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -46,7 +47,7 @@ fn stop_on_panic(format: LogFormat) {
         if holdfast_host::is_contained() {
             return tracing::error!(%panic, "a request or service panicked");
         }
-        tracing::error!(%panic, "a broken invariant; the node stops");
+        tracing::error!(%panic, "invariant violated; aborting the node");
         std::process::abort();
     }));
 }

@@ -17,75 +17,77 @@ use std::{
     time::Duration,
 };
 
-/// Largest configuration file that is read.
+/// Maximum size of a configuration file.
 const MAX_CONFIG_BYTES: u64 = 1 << 20;
 
 /// Run a node.
 ///
-/// Without options: a cluster of one, data in ./holdfast-data, clients on 127.0.0.1:7480.
+/// Defaults: a single-member cluster, data in ./holdfast-data, clients on 127.0.0.1:7480.
 #[derive(Debug, Args)]
 pub struct Serve {
-    /// The configuration file (TOML); options given here go before what it says
+    /// The configuration file (TOML); command-line options take precedence over it
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Check the configuration, the certificates, whose data folder it is and that no part of it is lost, and end. Changes nothing; the node may run meanwhile
+    /// Validate the configuration, the certificates, and the data directory's identity and completeness, then exit.
+    /// Changes nothing, and is safe while the node is running
     #[arg(long)]
     pub check: bool,
-    /// A key of the configuration, such as raft.election_timeout=2s; repeat for several. Variables of the environment such
-    /// as HOLDFAST_RAFT__ELECTION_TIMEOUT do the same
+    /// Set a configuration key, such as raft.election_timeout=2s; can be repeated. Environment variables such as
+    /// HOLDFAST_RAFT__ELECTION_TIMEOUT have the same effect
     #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = Setting::parse)]
     pub set: Vec<Setting>,
-    /// This node's number in its cluster, from 1
+    /// This node's ID in its cluster, starting at 1
     #[arg(long, value_name = "NUMBER")]
     pub id: Option<u64>,
-    /// The folder of everything that must survive
+    /// The data directory, which holds all persistent state
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
-    /// Where clients connect
+    /// The listen address for clients
     #[arg(long, value_name = "IP:PORT")]
     pub listen: Option<SocketAddr>,
-    /// Where the other nodes connect
+    /// The listen address for the other nodes
     #[arg(long, value_name = "IP:PORT")]
     pub peer_listen: Option<SocketAddr>,
-    /// A member of the cluster and where it listens for peers; repeat for every member, this node too
+    /// A member's ID and peer address; repeat for every member, including this node
     #[arg(long = "peer", value_name = "NUMBER=HOST:PORT", value_parser = parse_peer)]
     pub peers: Vec<(u64, String)>,
-    /// The cluster's name; its identity is derived from it
+    /// The cluster's name, from which the cluster ID is derived
     #[arg(long, value_name = "NAME")]
     pub cluster_name: Option<String>,
-    /// Find the members through the DHT, by this public key of the cluster, instead of being told them; see
+    /// Discover the members through the DHT with this cluster public key, instead of listing them; see
     /// `engine dht cluster`
     #[cfg(feature = "dht")]
     #[arg(long, value_name = "KEY")]
     pub discover: Option<holdfast_node::discovery::ClusterKey>,
-    /// A node of the DHT to begin with; repeat for several. The node becomes one of the DHT
+    /// A DHT bootstrap node; can be repeated. Enables the DHT on this node
     #[cfg(feature = "dht")]
     #[arg(long = "dht-bootstrap", value_name = "HOST:PORT")]
     pub dht_bootstrap: Vec<String>,
-    /// Listen beyond loopback although nobody is authenticated; for clients, API keys (auth.mode in the configuration)
-    /// are the better way
+    /// Allow listening on non-loopback addresses without authentication; for clients, prefer API keys (auth.mode in the
+    /// configuration)
     #[arg(long)]
     pub insecure: bool,
-    /// Listen for peers beyond loopback although they are not authenticated
+    /// Allow listening for peers on a non-loopback address without authentication
     #[arg(long)]
     pub insecure_peers: bool,
-    /// A file with the secret by which members know each other and encrypt; `engine cluster key FILE` makes it
+    /// A file with the secret that members use to authenticate each other and encrypt traffic; create it with
+    /// `engine cluster key FILE`
     #[arg(long, value_name = "FILE")]
     pub cluster_key: Option<PathBuf>,
-    /// A PEM file with the node's certificate and those that lead to a root: clients connect by TLS
+    /// A PEM file with the node's certificate and its chain; enables TLS for clients
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     pub tls_cert: Option<PathBuf>,
     /// A PEM file with the certificate's private key
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     pub tls_key: Option<PathBuf>,
-    /// How long requests under way may take to finish when the node is told to stop
+    /// Time allowed for requests in flight to finish at shutdown
     #[arg(long, value_name = "DURATION", default_value = "10s",
           value_parser = holdfast_node::config::parse_duration)]
     pub drain: Duration,
-    /// What to log: error, warn, info, debug, trace, or a filter such as info,holdfast_replica=debug
+    /// The log level: error, warn, info, debug, trace, or a filter such as info,holdfast_replica=debug
     #[arg(long, value_name = "LEVEL", default_value = "info", value_parser = parse_log_filter)]
     pub log: String,
-    /// How log lines look
+    /// The log format
     #[arg(long, value_enum, default_value = "text")]
     pub log_format: LogFormat,
 }
@@ -93,7 +95,7 @@ pub struct Serve {
 fn parse_peer(text: &str) -> Result<(u64, String), String> {
     text.split_once('=')
         .and_then(|(id, address)| Some((id.parse().ok()?, address.to_owned())))
-        .ok_or_else(|| "write a number, `=`, and host:port, such as 2=10.0.0.2:7481".to_owned())
+        .ok_or_else(|| "expected ID=HOST:PORT, such as 2=10.0.0.2:7481".to_owned())
 }
 
 impl Serve {
@@ -166,7 +168,7 @@ impl Launch for Serve {
     }
 }
 
-/// Brings the paths of a configuration into a form that the host's disk takes.
+/// Converts the paths in a configuration to a form that the host's disk accepts.
 pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
     config.node.data = resolved(&config.node.data)?;
     for file in config.credential_paths() {
@@ -186,16 +188,16 @@ async fn read_config(host: &Host, file: &Path) -> Result<String, ConfigError> {
     text.map_err(|message| fault(Some(file), message))
 }
 
-/// A path as an operator wrote it, in a form that the host's disk takes.
+/// Converts a user-supplied path to a form that the host's disk accepts.
 fn resolved(path: &Path) -> Result<PathBuf, ConfigError> {
-    // A folder that is really called `~` stays usable.
+    // A directory that is literally named `~` remains usable.
     if let Ok(rest) = path.strip_prefix("~")
         && !exists(path)
     {
         let home = environment("HOME").unwrap_or_else(|| "/home/NAME".to_owned());
         let meant = Path::new(&home).join(rest);
         let message = format!(
-            "only a shell knows `~`: write the whole path, such as {}",
+            "`~` is expanded only by a shell: use the full path, such as {}",
             meant.display()
         );
         return Err(fault(Some(path), message));

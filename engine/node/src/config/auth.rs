@@ -11,23 +11,23 @@ use holdfast_tables::TablesHandle;
 use serde::{Deserialize, Deserializer, de};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// Keys of the cluster that a node remembers without looking them up.
+/// Maximum number of the cluster's API keys that a node caches.
 const CACHED_KEYS: usize = 10_000;
-/// Longest `auth.cache_ttl`.
+/// Maximum value of `auth.cache_ttl`.
 const MAX_CACHE_TTL: Duration = Duration::from_secs(600);
 
 /// `[auth]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuthSection {
-    /// Whether clients must say who they are.
+    /// The client authentication mode.
     pub mode: AuthMode,
-    /// `[[auth.keys]]`: keys that this node takes beside those of the cluster. At least one, so that there is a way in
-    /// that does not depend on what is in the tables: with it the first of the cluster's keys is made
-    /// (`engine keys create`). It is best kept away, and another used day by day.
+    /// `[[auth.keys]]`: keys that this node accepts in addition to those stored in the cluster. At least one is
+    /// required, so that access never depends on the tables; it is used to create the cluster's first key
+    /// (`engine keys create`). Store it safely, and use other keys for daily work.
     pub keys: Vec<AuthKey>,
-    /// How long a key of the cluster is taken without looking it up again: how long after this node has applied its
-    /// revocation it may still be taken. 10 minutes at most.
+    /// Time for which a key stored in the cluster is cached. This node may accept a key for this long after applying
+    /// its revocation. At most 10 minutes.
     #[serde(deserialize_with = "units::duration")]
     pub cache_ttl: Duration,
 }
@@ -42,32 +42,32 @@ impl Default for AuthSection {
     }
 }
 
-/// Whether clients must say who they are.
+/// The client authentication mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AuthMode {
-    /// They need not, and may do everything.
+    /// No authentication: every client has full access.
     #[default]
     None,
-    /// They send an API key.
+    /// Clients must send an API key.
     Keys,
 }
 
-/// `[[auth.keys]]`: what `engine keys new` prints.
+/// `[[auth.keys]]`: an entry as printed by `engine keys new`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuthKey {
-    /// The key's id, the part between `hf_` and the secret.
+    /// The key's ID: the part between `hf_` and the secret.
     pub id: KeyId,
     /// The hash of the key.
     pub hash: KeyHash,
-    /// What it may be used for.
+    /// The scopes granted to the key.
     #[serde(deserialize_with = "grants")]
     pub scopes: BTreeSet<Grant>,
-    /// From when on it opens nothing, such as `2027-01-01T00:00:00Z`.
+    /// The expiry time, such as `2027-01-01T00:00:00Z`.
     #[serde(default, deserialize_with = "expiry")]
     pub expires: Option<UnixTime>,
-    /// Whose it is, for people; nothing is done with it.
+    /// A human-readable name, such as the key's owner. Informational only.
     #[serde(default)]
     pub name: String,
 }
@@ -80,7 +80,7 @@ fn grants<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeSet<Grant>, D::Error>
     grants.collect()
 }
 
-/// Parses what a key may be used for. Refuses what no operation asks for.
+/// Parses a scope grant. Rejects scopes that no operation requires.
 pub fn parse_grant(text: &str) -> Result<Grant, UnknownScope> {
     Grant::parse_known(text, &scopes(OFFERED))
 }
@@ -89,7 +89,7 @@ fn expiry<'de, D: Deserializer<'de>>(de: D) -> Result<Option<UnixTime>, D::Error
     let text = String::deserialize(de)?;
     let time = parse_rfc3339(&text).ok_or_else(|| {
         de::Error::custom(format!(
-            "`{text}` is no time: write it as in 2027-01-01T00:00:00Z"
+            "`{text}` is not a valid time: expected a value such as 2027-01-01T00:00:00Z"
         ))
     })?;
     Ok(Some(time))
@@ -101,7 +101,7 @@ impl AuthSection {
         self.mode == AuthMode::Keys
     }
 
-    /// What authenticates clients as this says: by the keys listed here, and by those that the cluster keeps in its
+    /// Returns the authenticator for this section. It accepts the keys listed here and those stored in the cluster's
     /// tables.
     pub fn authenticator(&self, host: &Host, tables: &TablesHandle) -> Authenticator {
         if !self.is_on() {
@@ -117,8 +117,8 @@ impl AuthSection {
         };
         if !self.keys.iter().any(|key| makes_keys(&key)) {
             tracing::warn!(
-                "no key of auth.keys that is still taken may make others: if those of the cluster are lost, make one with \
-                 `engine keys new --scope '*'` and put it into the configuration"
+                "no unexpired key in auth.keys can create other keys: if the cluster's keys are lost, generate one \
+                 with `engine keys new --scope '*'` and add it to the configuration"
             );
         }
         let keys = self.keys.iter().map(|key| {
@@ -146,26 +146,26 @@ impl AuthSection {
     pub(super) fn fault(&self) -> Option<String> {
         if !self.is_on() && !self.keys.is_empty() {
             return Some(
-                "auth.keys lists keys, but auth.mode is none: nobody would be asked for one".into(),
+                "auth.keys lists keys, but auth.mode is none: no client would be asked for a key".into(),
             );
         }
         if self.is_on() && self.keys.is_empty() {
             return Some(
-                "auth.mode is keys, but auth.keys lists none: nobody could make the first of the cluster. Make one with \
-                 `engine keys new` and put what it prints into the configuration"
+                "auth.mode is keys, but auth.keys lists none: the cluster's first key could not be created. Generate \
+                 one with `engine keys new` and add its output to the configuration"
                     .into(),
             );
         }
         if self.cache_ttl > MAX_CACHE_TTL {
             return Some(
-                "auth.cache_ttl must be at most 10m: so long a revoked key may be taken".into(),
+                "auth.cache_ttl must be at most 10m: a revoked key may be accepted for that long".into(),
             );
         }
         let mut ids = BTreeSet::new();
         self.keys.iter().find_map(|key| {
             if key.scopes.is_empty() {
                 return Some(format!(
-                    "auth.keys: the key {} has no scopes, and opens nothing",
+                    "auth.keys: the key {} has no scopes, so it grants no access",
                     key.id
                 ));
             }
@@ -178,7 +178,7 @@ impl AuthSection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditSection {
-    /// Log a line, of the target `audit`, for every change that is asked for, also in vain. When nothing is said: where
-    /// clients are authenticated, since a line that knows nobody is worth little and costs as much.
+    /// Log a line with the target `audit` for every requested change, including failed ones. By default this is enabled
+    /// only when clients are authenticated, because an anonymous line costs as much and is of little use.
     pub log: Option<bool>,
 }

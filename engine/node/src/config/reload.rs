@@ -3,8 +3,8 @@
 use super::{KvSection, NodeConfig};
 
 impl NodeConfig {
-    /// Takes over from `newer` what [`Node::reload`](crate::Node::reload) can change: the bounds of the key-value store except that on its memory, and the
-    /// files for ports that have TLS.
+    /// Copies from `newer` the settings that [`Node::reload`](crate::Node::reload) can change: the key-value store's
+    /// limits, except its memory limit, and the files of ports that use TLS.
     pub fn take_over(&mut self, newer: NodeConfig) {
         self.kv = KvSection {
             memory_bytes: self.kv.memory_bytes,
@@ -20,7 +20,7 @@ impl NodeConfig {
         }
     }
 
-    /// The sections in which `newer` has changes that a running node cannot take over.
+    /// Returns the sections in which `newer` has changes that require a restart.
     pub fn needs_restart(&self, newer: &NodeConfig) -> Vec<&'static str> {
         let mut own = self.clone();
         own.take_over(newer.clone());

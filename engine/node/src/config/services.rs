@@ -64,7 +64,7 @@ macro_rules! sections {
 }
 
 sections! {
-    /// `[node]`: this node's id, data directory and addresses.
+    /// `[node]`: this node's ID, data directory and addresses.
     node: NodeSection,
     /// `[cluster]`: the cluster's name and members; the same on all nodes.
     cluster: ClusterSection,
@@ -80,7 +80,7 @@ sections! {
     audit: AuditSection,
     /// `[kv]`: quota and history of the key-value store.
     kv: KvSection,
-    /// `[etcd]`: its etcd interface.
+    /// `[etcd]`: the etcd-compatible API.
     etcd: EtcdSection,
     /// `[links]`: the link checker, and outbound HTTP of all services.
     "links" => links: LinksSection,
@@ -96,7 +96,7 @@ sections! {
     "ledger" => ledger: LedgerSection,
     /// `[invoices]`: the mail server and the payment provider.
     "invoices" => invoices: InvoicesSection,
-    /// `[payouts]`: where files are exchanged with banks.
+    /// `[payouts]`: the locations for exchanging files with banks.
     "payouts" => payouts: PayoutsSection,
     /// `[experiments]`: guardrail checks, and the size of uploads.
     "experiments" => experiments: ExperimentsSection,
@@ -115,7 +115,7 @@ sections! {
 }
 
 impl NodeConfig {
-    /// Returns the services and bridges in start order: each one after those that it uses.
+    /// Returns the services and bridges in start order, each after its dependencies.
     pub(crate) fn launchers(&self) -> Vec<Box<dyn Launcher + '_>> {
         vec![
             #[cfg(feature = "ledger")]
@@ -184,7 +184,7 @@ impl NodeConfig {
         }
     }
 
-    /// Whether the members' addresses come from discovery, and not from the configuration or the data directory.
+    /// Whether the members' addresses come from discovery rather than from the configuration or the data directory.
     pub(crate) fn discovers_members(&self) -> bool {
         [
             #[cfg(feature = "dht")]
@@ -193,7 +193,7 @@ impl NodeConfig {
         .contains(&true)
     }
 
-    /// Returns the paths of the certificates and keys that it names.
+    /// Returns the paths of the configured certificates and keys.
     #[doc(hidden)]
     pub fn credential_paths(&mut self) -> Vec<&mut Option<PathBuf>> {
         vec![

@@ -1,15 +1,15 @@
-//! Single keys of the configuration, from the command line or the environment.
+//! Individual configuration keys, set on the command line or in the environment.
 
 use super::{ConfigError, NodeConfig};
 use holdfast_cluster::config::explain;
 use std::path::Path;
 use toml::{Table, Value};
 
-/// How variables of the environment begin that set keys.
+/// The prefix of environment variables that set keys.
 const PREFIX: &str = "HOLDFAST_";
-/// Separates the parts of a key in a variable's name.
+/// The separator between the parts of a key in a variable name.
 const SEPARATOR: &str = "__";
-/// The options of `engine serve` that have no key of their name, spelled as in a variable.
+/// The options of `engine serve` that have no configuration key of the same name, spelled as in a variable name.
 const OPTIONS: [&str; 8] = [
     "CONFIG",
     "PEER",
@@ -21,22 +21,22 @@ const OPTIONS: [&str; 8] = [
     "SET",
 ];
 
-/// A key of the configuration and a value for it.
+/// A configuration key and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// Where it was given, for messages.
+    /// The source of the setting, for error messages.
     origin: String,
-    /// The names of the sections and of the key.
+    /// The section names, followed by the key name.
     path: Vec<String>,
-    /// A TOML value, or text without quotes.
+    /// A TOML value, or an unquoted string.
     value: String,
 }
 
 impl Setting {
-    /// Reads `section.key=value`.
+    /// Parses `section.key=value`.
     ///
     /// # Errors
-    /// If it does not begin with a key of TOML and `=`.
+    /// If the text does not start with a TOML key followed by `=`.
     pub fn parse(text: &str) -> Result<Setting, String> {
         // A quoted part of the key may contain `=`.
         let mut places = text.match_indices('=').map(|(at, _)| at);
@@ -49,10 +49,11 @@ impl Setting {
                     value: text[at + 1..].trim().to_owned(),
                 })
             })
-            .ok_or_else(|| "write section.key=value, such as raft.election_timeout=2s".to_owned())
+            .ok_or_else(|| "expected section.key=value, such as raft.election_timeout=2s".to_owned())
     }
 
-    /// Reads the variable `HOLDFAST_SECTION__KEY` of the environment; `None` for all others and for empty ones.
+    /// Parses an environment variable of the form `HOLDFAST_SECTION__KEY`. Returns `None` for other names and for empty
+    /// values.
     pub fn of_variable(name: &str, value: &str) -> Option<Setting> {
         let key = name.strip_prefix(PREFIX)?;
         if !key.contains(SEPARATOR) || value.is_empty() {
@@ -66,8 +67,8 @@ impl Setting {
         })
     }
 
-    /// The variable or option that is probably meant by a variable that sets nothing: `HOLDFAST_AUTH__MODE` by `HOLDFAST_AUTH_MODE`,
-    /// `HOLDFAST_NODE__DATA` by `HOLDFAST_DATA`, and `--config` by `HOLDFAST_CONFIG`.
+    /// Returns the variable or option probably intended by a variable that has no effect: `HOLDFAST_AUTH__MODE` for
+    /// `HOLDFAST_AUTH_MODE`, `HOLDFAST_NODE__DATA` for `HOLDFAST_DATA`, and `--config` for `HOLDFAST_CONFIG`.
     pub fn meant_by(name: &str) -> Option<String> {
         let key = name.strip_prefix(PREFIX)?;
         if key.contains(SEPARATOR) {
@@ -85,7 +86,7 @@ impl Setting {
         })
     }
 
-    /// Puts the value into `table`, and returns the configuration that this makes.
+    /// Inserts the value into `table` and returns the resulting configuration.
     fn apply(&self, table: &mut Table) -> Result<NodeConfig, ConfigError> {
         let typed = self.value.parse::<Value>().ok();
         let text = Value::from(self.value.as_str());
@@ -98,7 +99,7 @@ impl Setting {
                     *table = changed;
                     return Ok(config);
                 }
-                // What is wrong with the value as it was written says more than what is wrong with it as a text.
+                // The error for the typed value is more informative than the error for the string fallback.
                 Err(error) => refused = refused.or(Some(error)),
             }
         }
@@ -112,7 +113,7 @@ impl Setting {
     }
 }
 
-/// The parts of a dotted key with at least two.
+/// Splits a dotted key. Returns `None` unless it has at least two parts.
 fn path_of(key: &str) -> Option<Vec<String>> {
     let mut table: Table = toml::from_str(&format!("{key} = 0")).ok()?;
     let mut path = Vec::new();
@@ -148,16 +149,16 @@ fn is_known(path: &[String]) -> bool {
     let mut table = Table::new();
     put(&mut table, path, Value::from(false));
     let read: Result<NodeConfig, _> = table.try_into();
-    // A value of the wrong type is refused in other words.
+    // A value of the wrong type produces a different error.
     read.map_or_else(|error| !error.message().contains("unknown field"), |_| true)
 }
 
 impl NodeConfig {
-    /// Reads the text of a configuration file and sets single keys: of two with the same key the later one counts.
-    /// `file` names the file in errors.
+    /// Parses the text of a configuration file and applies `settings`. For duplicate keys, the last setting wins.
+    /// `file` is used in error messages.
     ///
     /// # Errors
-    /// If the text or a setting cannot be read, or has a key that does not exist.
+    /// If the text or a setting cannot be parsed or has an unknown key.
     pub fn parse_with(
         text: &str,
         file: &Path,
@@ -232,9 +233,9 @@ mod tests {
             ),
             ("limit.burst=1", "did you mean `limits`?"),
             ("node.id=first", "--set node.id: "),
-            ("node=1", "write section.key=value"),
-            ("limits.burst", "write section.key=value"),
-            ("=1", "write section.key=value"),
+            ("node=1", "expected section.key=value"),
+            ("limits.burst", "expected section.key=value"),
+            ("=1", "expected section.key=value"),
         ] {
             let error = with("", &[setting]).expect_err(setting);
             assert!(error.contains(words), "{error}");

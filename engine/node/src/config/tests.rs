@@ -164,7 +164,7 @@ fn what_cannot_work_is_refused() {
     );
     check_invalid(
         "[raft]\nlease_reads = true\ncheck_quorum = false",
-        "needs raft.check_quorum",
+        "requires raft.check_quorum",
     );
     check_invalid("[limits]\nconnections = 0", "limits.connections");
     check_invalid("[limits]\nburst = 0", "limits.burst");

@@ -12,19 +12,19 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_tables::{Services, TablesHandle};
 
-/// A crawler inside a program: a data folder of its own, a replica without peers, and no interface.
+/// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
 pub struct LoneCrawler {
     host: Host,
     folder: DataFolder,
     replica: ReplicaHandle<()>,
-    /// Its jobs and its frontier.
+    /// The tables with its jobs and frontier.
     pub tables: TablesHandle,
-    /// Its worker, which the program runs.
+    /// The worker, which the embedding program must run.
     pub worker: Worker,
 }
 
 impl LoneCrawler {
-    /// Takes the data folder of `config`, and goes on with what is in it.
+    /// Locks the data directory of `config` and resumes from its contents.
     ///
     /// # Errors
     /// [`NodeError`].
@@ -70,7 +70,7 @@ impl LoneCrawler {
         })
     }
 
-    /// Stops in order, and gives the folder back.
+    /// Shuts down gracefully and releases the data directory.
     pub fn shutdown(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.replica.shutdown().await;

@@ -14,8 +14,8 @@ use holdfast_links::LinksWorker;
 use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_tables::TablesHandle;
 
-/// A node without an interface, inside a program that uses its services itself: a data folder, a replica, and the
-/// workers of the services. Nobody can ask it for anything over HTTP.
+/// A node embedded in a program that calls its services directly. It has a data directory, a replica and the services'
+/// workers, but no HTTP API.
 pub struct Embedded {
     host: Host,
     folder: DataFolder,
@@ -25,11 +25,11 @@ pub struct Embedded {
 }
 
 impl Embedded {
-    /// Takes the data folder, recovers what is in it, and joins the cluster: most likely one of its own. Of `config`, what
-    /// concerns clients counts for nothing.
+    /// Locks the data directory, recovers its state, and joins the cluster, which usually has no other member.
+    /// Client-related settings in `config` are ignored.
     ///
     /// # Errors
-    /// [`NodeError`]; the folder is as it was.
+    /// [`NodeError`]; the directory is left unchanged.
     pub fn start(
         host: Host,
         config: NodeConfig,
@@ -54,12 +54,12 @@ impl Embedded {
         }
     }
 
-    /// The tables of the services.
+    /// Returns the services' tables.
     pub fn tables(&self) -> &TablesHandle {
         &self.tables
     }
 
-    /// Completes when storage has failed for good, with the reason.
+    /// Waits until storage fails permanently, and returns the reason.
     pub async fn failed(&self) -> String {
         let mut failed = self.replica.failed();
         match failed.wait_for(Option::is_some).await {
@@ -68,7 +68,7 @@ impl Embedded {
         }
     }
 
-    /// Stops in order, and gives the folder back.
+    /// Shuts down gracefully and releases the data directory.
     pub fn shutdown(self) -> BoxFuture<'static, ()> {
         Box::pin(self.stop())
     }

@@ -1,4 +1,4 @@
-//! Services that run inside another program: with a data directory and a replica, but without a port for clients.
+//! Services embedded in another program, with a data directory and a replica but no client port.
 
 #[cfg(feature = "crawl")]
 mod crawl;
@@ -12,7 +12,7 @@ use crate::{config::NodeConfig, error::NodeError};
 use holdfast_cluster::{bootstrap, folder::DataFolder};
 use holdfast_host::Host;
 
-/// Validates a configuration, and locks its data directory.
+/// Validates a configuration and locks its data directory.
 async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
     config.validate()?;
     Ok(bootstrap::open_embedded(host, &config.base()).await?)

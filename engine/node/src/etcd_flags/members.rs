@@ -1,4 +1,4 @@
-//! Finds this member's id and the other members: in the data folder, or else in the `--initial-*` flags.
+//! Determines this member's ID and the other members, from the data directory or else from the `--initial-*` flags.
 
 use crate::{
     config::NodeConfig,
@@ -11,18 +11,19 @@ use std::{collections::BTreeMap, time::Duration};
 
 const ADVERTISED: &str = "initial-advertise-peer-urls";
 const CLUSTER: &str = "initial-cluster";
-/// The number of times that a joining member asks the others, and the time between.
+/// The number of times a joining member tries to contact the others, and the interval between attempts.
 const KNOCKS: u32 = 10;
 const KNOCK_PAUSE: Duration = Duration::from_millis(500);
 
-/// Gives the configuration the id, the cluster and the members that a folder with data has.
+/// Sets the node ID, cluster and members in the configuration from an existing data directory.
 pub fn resume(flags: &Flags, config: &mut NodeConfig, folder: Remembered) -> Result<(), String> {
     let Remembered { node, mut cluster } = folder;
     let own = advertised(flags)?.map(|url| url.address);
     let own = own.or_else(|| cluster.peers.remove(&node));
     let own = own.unwrap_or_else(|| listened(config));
     if cluster.peers.keys().all(|known| *known == node) {
-        // If each of them was restored, they are several clusters. The node must know their addresses to raise its alarm.
+        // If every member was restored separately, they form separate clusters. The node needs their addresses to raise
+        // that alarm.
         let others = listed(flags, config).unwrap_or_default().into_values();
         cluster.peers.extend(others.map(|at| (member_id(&at), at)));
     }
@@ -33,11 +34,11 @@ pub fn resume(flags: &Flags, config: &mut NodeConfig, folder: Remembered) -> Res
     Ok(())
 }
 
-/// Gives the configuration the id and the members of a first start. Members that it lists already keep their ids.
+/// Sets the node ID and members in the configuration for a first start. Members already listed keep their IDs.
 pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
     let (name, advertised) = (&config.etcd.name, advertised(flags)?);
     let mut members = listed(flags, config)?;
-    // As in etcd, the default follows --name even where a file spells it out.
+    // As in etcd, the default follows --name even if a file specifies the default explicitly.
     if members.is_empty() || flags.text(CLUSTER) == Some("default=http://localhost:2380") {
         members.clear();
         let own = advertised.as_ref().map(|url| url.address.clone());
@@ -48,12 +49,12 @@ pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
         return Err(flags.fault(CLUSTER, &why));
     };
     if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own)) {
-        let why = format!("it has {name} at {own}, but --{ADVERTISED} is {url}");
+        let why = format!("it lists {name} at {own}, but --{ADVERTISED} is {url}");
         return Err(flags.fault(CLUSTER, &why));
     }
     if is_joining(flags)? && members.len() == 1 {
         let why =
-            "--initial-cluster must list the other members, as `etcdctl member add` prints them";
+            "--initial-cluster must list the other members, as printed by `etcdctl member add`";
         return Err(flags.fault("initial-cluster-state", why));
     }
     let id = |address: &String| {
@@ -65,16 +66,16 @@ pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether `--initial-cluster-state` says that the cluster exists.
+/// Whether `--initial-cluster-state` is `existing`.
 pub fn is_joining(flags: &Flags) -> Result<bool, String> {
     match flags.text("initial-cluster-state") {
         None | Some("new") => Ok(false),
         Some("existing") => Ok(true),
-        Some(_) => Err(flags.fault("initial-cluster-state", "write new or existing")),
+        Some(_) => Err(flags.fault("initial-cluster-state", "expected new or existing")),
     }
 }
 
-/// Makes sure that the cluster to join is there, before anything is written.
+/// Verifies that the cluster to join is reachable, before anything is written.
 pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String> {
     for _ in 0..KNOCKS {
         match knock(host, config)
@@ -84,16 +85,17 @@ pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String
             Welcome::Member => return Ok(()),
             Welcome::Stranger(address) => {
                 return Err(format!(
-                    "the cluster at {address} was not started with the token `{}`. Unlike etcd, a member that joins needs \
-                     the cluster's --initial-cluster-token; `engine status --json` at a member shows it as `cluster`",
+                    "the cluster at {address} was not started with the token `{}`. Unlike in etcd, a joining member \
+                     needs the cluster's --initial-cluster-token; `engine status --json` on a member shows it as \
+                     `cluster`",
                     config.cluster.name
                 ));
             }
             Welcome::Nobody => host.sleep(KNOCK_PAUSE).await,
         }
     }
-    Err("cannot fetch cluster info from peer urls: no other member of --initial-cluster answers. They must run, be \
-         Holdfast and not etcd, and have the same settings of TLS for peers"
+    Err("cannot fetch cluster info from peer urls: no other member of --initial-cluster responded. They must be running, \
+     be Holdfast rather than etcd, and use the same peer TLS settings"
         .to_owned())
 }
 
@@ -101,11 +103,11 @@ fn advertised(flags: &Flags) -> Result<Option<Url>, String> {
     let mut urls = Url::all(flags, ADVERTISED)?;
     match urls.len() {
         0 | 1 => Ok(urls.pop()),
-        _ => Err(flags.fault(ADVERTISED, "a member has one peer URL here")),
+        _ => Err(flags.fault(ADVERTISED, "only one peer URL per member is supported")),
     }
 }
 
-/// The address of a member that advertises none.
+/// Returns the address of a member that advertises none.
 fn listened(config: &NodeConfig) -> String {
     let socket = config.node.peer_listen;
     match socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
@@ -114,32 +116,33 @@ fn listened(config: &NodeConfig) -> String {
     }
 }
 
-/// The addresses in `--initial-cluster`, by name.
+/// Returns the addresses in `--initial-cluster`, by name.
 fn listed<'a>(flags: &'a Flags, config: &NodeConfig) -> Result<BTreeMap<&'a str, String>, String> {
     let fault = |why: String| flags.fault(CLUSTER, &why);
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {
         let parts = member.split_once('=');
-        let (name, url) = parts.ok_or_else(|| fault(format!("write NAME=URL, not `{member}`")))?;
+        let (name, url) = parts.ok_or_else(|| fault(format!("expected NAME=URL, not `{member}`")))?;
         let url = Url::parse(url).map_err(fault)?;
         if url.is_secure && !config.peer_tls.is_on() {
             return Err(fault(format!(
-                "{url} needs https in --listen-peer-urls, too"
+                "{url} also requires https in --listen-peer-urls"
             )));
         }
         if members.values().any(|address| *address == url.address) {
-            return Err(fault(format!("it has {url} twice")));
+            return Err(fault(format!("it lists {url} twice")));
         }
         if members.insert(name, url.address).is_some() {
             return Err(fault(format!(
-                "it has `{name}` twice; a member has one peer URL here"
+                "it lists `{name}` twice; only one peer URL per member is supported"
             )));
         }
     }
     Ok(members)
 }
 
-/// Whether two addresses can mean the same. Names are not looked up: in a new cluster they often do not resolve yet.
+/// Whether two addresses may be equivalent. Host names are not resolved, because in a new cluster they often do not
+/// resolve yet.
 fn may_be_equal(one: &str, other: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     match [one, other].map(str::parse::<std::net::SocketAddr>) {

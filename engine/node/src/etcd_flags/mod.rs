@@ -1,5 +1,5 @@
-//! Makes a node's configuration of etcd's flags, variables and configuration file, for `engine etcd`. Errors are messages
-//! that name the flag, the variable or the line.
+//! Builds a node's configuration from etcd's flags, environment variables and configuration file, for `engine etcd`.
+//! Errors are messages that name the flag, variable or line.
 
 pub mod members;
 mod settings;

@@ -1,4 +1,4 @@
-//! Turns etcd's flags into a node's configuration.
+//! Converts etcd's flags to a node's configuration.
 
 use crate::config::{NodeConfig, Setting};
 use holdfast_etcd_flags::{
@@ -11,22 +11,22 @@ use std::{
     time::Duration,
 };
 
-/// The largest request that fits into a command of the log.
+/// Maximum size of a request that fits in a log command.
 const MAX_REQUEST_BYTES: u64 = 7 << 20;
-/// The cost of bcrypt that stands for the default number of rounds.
+/// The bcrypt cost that maps to the default number of rounds.
 const DEFAULT_COST: i64 = 10;
 
-/// A configuration that lacks only its members.
+/// A configuration that is complete except for its members.
 #[derive(Debug)]
 pub struct Settings {
     /// The configuration.
     pub config: NodeConfig,
-    /// Remarks for the operator.
+    /// Warnings for the operator.
     pub warnings: Vec<String>,
 }
 
 impl Settings {
-    /// Flags override `variables`, which are Holdfast's own, and those override etcd's defaults.
+    /// Builds the settings. Flags override Holdfast's own `variables`, which override etcd's defaults.
     pub fn of(flags: &Flags, variables: &[Setting]) -> Result<Settings, String> {
         let parse = |text: &str| {
             NodeConfig::parse_with(text, Path::new(""), variables).map_err(|error| error.message)
@@ -66,7 +66,7 @@ impl Settings {
         let metrics = Listening::of(flags, "listen-metrics-urls")?;
         let config = &mut self.config;
         if metrics.is_secure {
-            let why = "these URLs have no TLS: write http, or read /metrics at an https client URL";
+            let why = "these URLs do not support TLS: use http, or read /metrics from an https client URL";
             return Err(flags.fault("listen-metrics-urls", why));
         }
         if !metrics.sockets.is_empty() {
@@ -94,7 +94,7 @@ impl Settings {
         config.node.insecure |= open.is_some() && !config.auth.is_on();
         if let Some(open) = open.filter(|_| !config.tls.is_on()) {
             self.warnings.push(format!(
-                "other machines can reach {open}, which has no TLS: keys, values and passwords travel in the clear"
+                "other machines can reach {open}, which has no TLS: keys, values and passwords are sent in plaintext"
             ));
         }
         match &flags.list("cors")[..] {
@@ -117,7 +117,7 @@ impl Settings {
         );
         if listening.sockets.len() > 1 {
             self.warnings.push(format!(
-                "a member has one address for its peers: of --listen-peer-urls only {} is used",
+                "only one peer address per member is supported: of --listen-peer-urls, only {} is used",
                 node.peer_listen
             ));
         }
@@ -134,19 +134,19 @@ impl Settings {
         }
         if let Some(name) = flags.text("peer-cert-allowed-hostname") {
             if tls.cert.is_none() {
-                let why = "this needs https in --listen-peer-urls, and --peer-cert-file";
+                let why = "this requires https in --listen-peer-urls, and --peer-cert-file";
                 return Err(flags.fault("peer-cert-allowed-hostname", why));
             }
             tls.name = Some(name.to_owned());
         }
         if flags.switch("peer-client-cert-auth") == Some(true) && !(tls.is_on() && tls.required) {
-            let why = "this needs https in --listen-peer-urls, and --peer-cert-file";
+            let why = "this requires https in --listen-peer-urls, and --peer-cert-file";
             return Err(flags.fault("peer-client-cert-auth", why));
         }
         if let Some(open) = open.filter(|_| !tls.is_on()) {
             node.insecure_peers = true;
             self.warnings.push(format!(
-                "other machines can reach {open}, which has no TLS: whoever reaches it can take part in the cluster"
+                "other machines can reach {open}, which has no TLS: anyone who can connect can participate in the cluster"
             ));
         }
         Ok(())
@@ -178,17 +178,17 @@ impl Settings {
                 kv.history_age = hours.or(duration(text)).ok_or_else(|| {
                     flags.fault(
                         RETENTION,
-                        "write a number of hours, or a duration such as 30m",
+                        "expected a number of hours, or a duration such as 30m",
                     )
                 })?;
             }
             (Some("revision"), Some(text)) => {
-                let fault = |_| flags.fault(RETENTION, "write a number of revisions");
+                let fault = |_| flags.fault(RETENTION, "expected a number of revisions");
                 let revisions: u64 = text.parse().map_err(fault)?;
-                // A compaction goes an eighth below the bound.
+                // Compaction trims the history to an eighth below the limit.
                 kv.history_versions = revisions.saturating_add(revisions.div_ceil(7));
             }
-            _ => return Err(flags.fault("auto-compaction-mode", "write periodic or revision")),
+            _ => return Err(flags.fault("auto-compaction-mode", "expected periodic or revision")),
         }
         Ok(())
     }
@@ -203,7 +203,7 @@ impl Settings {
         if let Some(bytes) = flags.count("max-request-bytes")? {
             etcd.request_bytes = bytes.min(MAX_REQUEST_BYTES);
             self.warnings.extend((bytes > MAX_REQUEST_BYTES).then(|| {
-                format!("--max-request-bytes is {bytes}, but requests can have at most {MAX_REQUEST_BYTES} bytes")
+                format!("--max-request-bytes is {bytes}, but requests are limited to {MAX_REQUEST_BYTES} bytes")
             }));
         }
         let interval = flags.time("experimental-watch-progress-notify-interval");
@@ -228,8 +228,9 @@ impl Settings {
     }
 }
 
-/// etcd's defaults, as a configuration file. Whoever asks for etcd does not expect a crawler on its port, so the services that
-/// have a switch are off. The REST interface gets its widest limits, so that `engine kv import` takes what etcd has taken.
+/// Returns etcd's defaults as a configuration file. etcd users do not expect a crawler on the port, so all optional
+/// services are disabled. The REST API gets its highest limits, so that `engine kv import` accepts whatever etcd
+/// accepted.
 fn defaults(name: &str, quota: u64) -> String {
     let (data, name) = (
         toml::Value::from(format!("{name}.etcd")),
@@ -262,7 +263,8 @@ fn is_open(socket: &SocketAddr) -> bool {
     !socket.ip().is_loopback()
 }
 
-/// Takes the files of TLS for https URLs, which need all of them. For http URLs etcd ignores them: returns a warning then.
+/// Sets the TLS files for https URLs, which require all of them. For http URLs etcd ignores the files, so this returns
+/// a warning.
 fn take_files<const N: usize>(
     flags: &Flags,
     urls: &str,
@@ -272,13 +274,13 @@ fn take_files<const N: usize>(
     if !listening.is_secure {
         let given = files.iter().find(|(name, _)| flags.text(name).is_some());
         return Ok(given.map(|(name, _)| {
-            format!("there is no TLS in spite of --{name}, because --{urls} does not say https")
+            format!("TLS is disabled despite --{name}, because --{urls} does not use https")
         }));
     }
     for (name, file) in files {
         set(file, flags.text(name).map(PathBuf::from));
         if file.is_none() {
-            return Err(flags.fault(urls, &format!("https needs --{name}")));
+            return Err(flags.fault(urls, &format!("https requires --{name}")));
         }
     }
     Ok(None)

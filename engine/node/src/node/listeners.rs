@@ -1,4 +1,4 @@
-//! The further addresses of `[etcd]`: those for clients, and those for metrics and health checks alone.
+//! The additional listeners of `[etcd]`: those for clients, and those for metrics and health checks only.
 
 use crate::{
     api::Api,
@@ -11,18 +11,18 @@ use http::{Request, Response};
 use hyper::body::Incoming;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-/// The paths that an address for metrics answers.
+/// The paths served by a metrics listener.
 const PROBES: [&str; 5] = ["/metrics", "/health", "/livez", "/healthz", "/readyz"];
-/// The most connections to an address for metrics. They come on top of `limits.connections`.
+/// Maximum number of connections to a metrics listener, in addition to `limits.connections`.
 const PROBE_CONNECTIONS: usize = 64;
 
-/// Addresses that are taken, and not served yet.
+/// Listeners that are bound but not yet serving.
 pub(super) struct Listeners {
     clients: Vec<Listener>,
     probes: Vec<Listener>,
 }
 
-/// The servers at the further addresses.
+/// The servers on the additional listeners.
 pub(super) struct Servers {
     clients: Vec<Server>,
     probes: Vec<Server>,
@@ -37,7 +37,7 @@ impl Listeners {
         })
     }
 
-    /// Serves clients as the node's first address does. Probes have no TLS.
+    /// Serves clients in the same way as the node's main listener. Metrics listeners do not use TLS.
     pub fn serve(
         self,
         host: &Host,
@@ -64,12 +64,12 @@ impl Listeners {
 }
 
 impl Servers {
-    /// The further addresses for clients.
+    /// Returns the additional client addresses.
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         self.clients.iter().map(Server::address)
     }
 
-    /// Drains all servers at the same time.
+    /// Drains all servers concurrently.
     pub fn shutdown(&self, drain: Duration) -> BoxFuture<'_, ()> {
         let none: BoxFuture<'_, ()> = Box::pin(async {});
         let servers = self.clients.iter().chain(&self.probes);
@@ -96,7 +96,7 @@ async fn listen(
     Ok(listeners)
 }
 
-/// Lets only metrics and health checks through to the node.
+/// A handler that forwards only metrics and health check requests to the node.
 struct Probes(Arc<Api>);
 
 impl Handler for Probes {
@@ -108,7 +108,7 @@ impl Handler for Probes {
         if PROBES.contains(&request.uri().path()) {
             return self.0.handle(request, remote);
         }
-        let detail = format!("this address answers only {}", PROBES.join(", "));
+        let detail = format!("this address serves only {}", PROBES.join(", "));
         let problem = Problem::new(ProblemKind::UnknownRoute, detail);
         Box::pin(std::future::ready(problem.into_response()))
     }

@@ -27,9 +27,9 @@ use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
-/// What a node has learned about its cluster before it serves.
+/// The information that a node gathers about its cluster before it starts serving.
 pub(super) struct Meeting {
-    /// The ids of the members in the configuration of this start.
+    /// The IDs of the members in the current configuration.
     pub told: Vec<u64>,
     pub is_settled: bool,
     pub has_begun: bool,
@@ -38,7 +38,7 @@ pub(super) struct Meeting {
 /// The running parts of a node.
 pub(super) struct Parts {
     pub replica: ReplicaHandle<Kv>,
-    /// Records the id of the cluster's data in the data directory.
+    /// The task that records the cluster's data ID in the data directory.
     pub birth: TaskHandle,
     pub tables: TablesHandle,
     pub api: Arc<Api>,
@@ -51,7 +51,7 @@ pub(super) struct Parts {
     pub guards: holdfast_api::Parts,
 }
 
-/// Reads the files that the services' configuration names.
+/// Reads the files named in the services' configuration.
 pub(super) async fn load(
     host: &Host,
     config: &NodeConfig,
@@ -70,7 +70,8 @@ pub(super) async fn load(
     Ok(setup)
 }
 
-/// Starts everything but the data directory. All ports are bound first: a node that clients cannot reach must not join.
+/// Starts all components once the data directory is open. All ports are bound first, because a node that clients cannot
+/// reach must not join.
 pub(super) async fn serve(
     host: &Host,
     config: &NodeConfig,
@@ -191,9 +192,9 @@ async fn join(
     if let Ok(status) = replica.status().await {
         let mut unknown = met.told;
         unknown.retain(|id| status.members.iter().all(|member| member.id != *id));
-        // `engine etcd` lists the members of its first start, of which some may have left.
+        // `engine etcd` lists the initial members, some of which may have left since.
         if status.last_index > 0 && !unknown.is_empty() && !config.etcd.publish {
-            tracing::warn!(nodes = ?unknown, "--peer names nodes that are no members yet: `engine cluster add` adds them");
+            tracing::warn!(nodes = ?unknown, "--peer lists nodes that are not members yet: add them with `engine cluster add`");
         }
     }
 
@@ -214,7 +215,7 @@ async fn join(
 
 fn announce(config: &NodeConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
-        tracing::warn!("API keys travel in the clear, unless something before this node ends TLS");
+        tracing::warn!("API keys are sent in plaintext, unless a proxy in front of this node terminates TLS");
     }
     tracing::info!(
         node = config.node.id,

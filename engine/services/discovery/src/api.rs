@@ -7,31 +7,31 @@ use holdfast_peers::api::types::DhtMember;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The cluster's list of members in the DHT, as this node last saw it.
+/// The cluster's member list in the DHT, as last seen by this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtClusterReply {
-    /// The public key that signs it, 64 hexadecimal digits.
+    /// The public key that signs the list, as 64 hexadecimal digits.
     pub key: String,
     /// The item's salt.
     pub salt: String,
-    /// What the item is stored under.
+    /// The DHT target under which the item is stored.
     #[schemars(with = "String")]
     pub target: Id,
-    /// Whether this node writes it.
+    /// Whether this node publishes the list.
     pub writes: bool,
-    /// The sequence number of the newest one that was seen.
+    /// The highest sequence number seen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<i64>,
-    /// The members that it lists, by number.
+    /// The listed members, ordered by ID.
     pub members: Vec<DhtMember>,
-    /// When it was last looked for.
+    /// The time of the last lookup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub looked_at: Option<String>,
-    /// Nodes that took it when this node stored it last.
+    /// The number of DHT nodes that accepted the item when this node last stored it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<u64>,
-    /// The error of the last look, if it failed.
+    /// The error of the last lookup, if it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }

@@ -14,26 +14,26 @@ pub struct DiscoveryConfig<'a> {
     pub dht: &'a DhtSection,
 }
 
-/// `[discovery]`: how members find each other, and clients find members, by a signed item of the DHT (BEP 44).
+/// `[discovery]`: discovery of the members, by other members and by clients, through a signed DHT item (BEP 44).
 ///
-/// It finds addresses. Who the members are it says only to a node without data that was told none; from then on the
-/// data folder says it.
+/// Discovery provides addresses. It determines the membership only for a node that has no data and no configured
+/// members; afterwards the data directory does.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiscoverySection {
-    /// Whom to believe: the cluster's public key, 64 hexadecimal digits.
+    /// The cluster's trusted public key, as 64 hexadecimal digits.
     pub key: Option<ClusterKey>,
-    /// A file with the secret of that key: who has it tells others where this node is. `engine dht cluster key` makes
-    /// one.
+    /// A file with the matching secret key. A node that has it publishes its own address. Create one with
+    /// `engine dht cluster key`.
     pub key_file: Option<PathBuf>,
-    /// Where peers find this node, `host:port`; `node.peer_listen` when nothing is said.
+    /// The peer address to advertise, as `host:port`. Defaults to `node.peer_listen`.
     pub advertise_peer: Option<String>,
-    /// Where clients find this node, `host:port`; `node.listen` when nothing is said.
+    /// The client address to advertise, as `host:port`. Defaults to `node.listen`.
     pub advertise_client: Option<String>,
-    /// How often the item is looked up, and stored again: nodes of the DHT forget one after two hours (BEP 44).
+    /// Interval at which the item is looked up and republished. DHT nodes expire items after two hours (BEP 44).
     #[serde(deserialize_with = "units::duration")]
     pub interval: Duration,
-    /// How long a node that was told no members looks for them before it gives up.
+    /// Timeout for discovering the members on a node that has none configured.
     #[serde(deserialize_with = "units::duration")]
     pub patience: Duration,
 }
@@ -65,19 +65,19 @@ impl DiscoverySection {
         }
         if !dht.enabled {
             return Some(
-                "discovery.key asks the DHT, and this node is none of it: set dht.enabled = true"
+                "discovery.key requires the DHT, which is disabled on this node: set dht.enabled = true"
                     .to_owned(),
             );
         }
         let (least, most) = (Duration::from_secs(1), Duration::from_secs(2 * 3_600));
         if !(least..=most).contains(&self.interval) {
             return Some(format!(
-                "discovery.interval is {}; it must be from 1s to 2h, after which the DHT forgets",
+                "discovery.interval is {}; it must be from 1s to 2h, because DHT items expire after 2h",
                 format_duration(self.interval)
             ));
         }
         if self.patience.is_zero() || self.patience > Duration::from_secs(86_400) {
-            return Some("discovery.patience must be above zero and at most a day".to_owned());
+            return Some("discovery.patience must be greater than zero and at most one day".to_owned());
         }
         let told = [
             (
@@ -105,7 +105,7 @@ impl DiscoverySection {
         let is_told = self.key_file.is_some() && address.ip().is_unspecified();
         is_told.then(|| {
             format!(
-                "node.{listens} is {address}, which is no address to find this node at: set discovery.{key}"
+                "node.{listens} is {address}, which cannot be advertised as this node's address: set discovery.{key}"
             )
         })
     }

@@ -58,7 +58,7 @@ pub enum RoundError {
     #[error(transparent)]
     Dht(#[from] DhtError),
     /// None of the nodes that answered has the item, and this node does not write it.
-    #[error("none of the {replies} nodes that answered has the cluster's item")]
+    #[error("none of the {replies} nodes that responded has the cluster's item")]
     Missing {
         /// How many did.
         replies: u32,
@@ -68,7 +68,7 @@ pub enum RoundError {
     Unusable(#[from] Unusable),
     /// The item is of other members. It is replaced only by who is told to.
     #[error(
-        "the cluster's item, number {sequence}, lists the members {found:?}, and the members are {own:?}"
+        "the cluster's item with sequence number {sequence} lists the members {found:?}, but the actual members are {own:?}"
     )]
     OtherMembers {
         /// Its number.
@@ -82,22 +82,22 @@ pub enum RoundError {
     #[error(transparent)]
     List(#[from] SignError),
     /// It has the last number that there is.
-    #[error("the cluster's item has the last sequence number: the cluster needs a new key")]
+    #[error("the cluster's item has reached the maximum sequence number: the cluster needs a new key")]
     Exhausted,
     /// Nobody took it.
     #[error("no node has stored the cluster's item")]
     NotStored,
     /// Others wrote it at the same time, again and again.
-    #[error("others changed the cluster's item at the same time, {ATTEMPTS} times")]
+    #[error("the cluster's item was modified concurrently in all {ATTEMPTS} attempts")]
     Overtaken,
     /// This node has no secret.
-    #[error("this node does not write the cluster's item: it has no discovery.key_file")]
+    #[error("this node cannot publish the cluster's item: it has no discovery.key_file")]
     ReadOnly,
     /// Too many wait for a round already.
-    #[error("too many wait for the cluster's item already")]
+    #[error("too many requests are already waiting for the cluster's item")]
     Busy,
     /// The node is being stopped.
-    #[error("the node is being stopped")]
+    #[error("the node is stopping")]
     Stopped,
 }
 
@@ -296,7 +296,7 @@ impl Keeper {
             if let Err(error) = &round
                 && self.last_error().as_ref() != Some(error)
             {
-                tracing::warn!(item = %self.name.target(), %error, "members through the DHT");
+                tracing::warn!(item = %self.name.target(), %error, "member discovery through the DHT failed");
             }
             let has_changed = before != self.known.as_ref().map(SignedRoster::sequence);
             let state = self.note(&round);
@@ -439,7 +439,7 @@ impl Keeper {
         if self.known.as_ref() == Some(&signed) {
             return;
         }
-        tracing::info!(sequence = signed.sequence(), members = ?signed.roster().members(), "members through the DHT");
+        tracing::info!(sequence = signed.sequence(), members = ?signed.roster().members(), "updated the member list from the DHT");
         self.hint(signed.roster());
         save(&self.host, &self.file, &signed).await;
         self.known = Some(signed);

@@ -18,13 +18,13 @@ impl Lifecycle for DiscoveryHandle {
             let state = self.state();
             page.gauge(
                 "holdfast_discovery_failed",
-                "1 when the cluster's list of members could not be read or stored last time.",
+                "1 if the last attempt to read or store the cluster's member list failed.",
                 f64::from(u8::from(state.error.is_some())),
             );
             let sequence = state.known.map_or(0, |known| known.sequence());
             page.gauge(
                 "holdfast_discovery_sequence",
-                "The number of the newest list of members that was seen.",
+                "The highest sequence number seen for the member list.",
                 sequence as f64,
             );
         })

@@ -52,7 +52,7 @@ pub enum DiscoveryError {
     Dht(#[from] holdfast_peers::StartError),
     /// Nothing usable was found in time.
     #[error(
-        "no members were found through the DHT in {}: {last}. Tell them (--peer, or cluster.peers) to begin a cluster",
+        "no members were found through the DHT in {}: {last}. To bootstrap a cluster, list them with --peer or cluster.peers",
         holdfast_api::units::format_duration(*patience)
     )]
     NotFound {
@@ -62,7 +62,7 @@ pub enum DiscoveryError {
         last: Refused,
     },
     /// What was found cannot work.
-    #[error("the members that were found through the DHT: {0}")]
+    #[error("the members found through the DHT are invalid: {0}")]
     Config(ConfigError),
 }
 
@@ -70,13 +70,13 @@ pub enum DiscoveryError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
     /// Nothing was looked at yet.
-    #[error("the DHT did not answer")]
+    #[error("the DHT did not respond")]
     NoAnswer,
     /// Nothing was found.
     #[error(transparent)]
     Look(#[from] LookError),
     /// An older list than one that was seen before.
-    #[error("the item has the number {found}, and number {seen} was seen before")]
+    #[error("the item has sequence number {found}, but {seen} was seen before")]
     Older {
         /// Its number.
         found: i64,
@@ -85,7 +85,7 @@ pub enum Refused {
     },
     /// The folder belongs to a cluster of others.
     #[error(
-        "it lists the members {}, and the data folder belongs to a cluster of {}",
+        "it lists the members {}, but the data directory belongs to a cluster of {}",
         list(found),
         list(own)
     )]
@@ -96,7 +96,7 @@ pub enum Refused {
         own: BTreeSet<u64>,
     },
     /// It does not list this node.
-    #[error("it lists the members {}, and not this node, {node}", list(found))]
+    #[error("it lists the members {}, but not this node, {node}", list(found))]
     NotListed {
         /// Those that it lists.
         found: BTreeSet<u64>,
@@ -104,10 +104,10 @@ pub enum Refused {
         node: u64,
     },
     /// It lists nobody else.
-    #[error("it lists nobody but this node, and no item makes a node a cluster of its own")]
+    #[error("it lists only this node, and discovery never bootstraps a single-member cluster")]
     Alone,
     /// It does not say where a member is.
-    #[error("it does not say where member {member} listens for its peers")]
+    #[error("it has no peer address for member {member}")]
     NoAddress {
         /// Which.
         member: u64,
@@ -151,7 +151,7 @@ pub async fn find_members(
         _ if members.is_some_and(|members| members == [config.base.node.id]) => return Ok(None),
         _ => find(host, config, &name, &judge, mutant).await?,
     };
-    tracing::info!(members = ?peers, "found through the DHT");
+    tracing::info!(members = ?peers, "members found through the DHT");
     Ok(Some(peers))
 }
 
@@ -250,7 +250,7 @@ async fn ask(
                 if is_new {
                     tracing::warn!(
                         item = %name.target(), reason = %refused,
-                        "no members through the DHT yet; the first nodes of a cluster name each other with --peer"
+                        "no members found through the DHT yet; the initial members of a cluster must list each other with --peer"
                     );
                 }
                 *last = refused;
@@ -309,7 +309,7 @@ pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
         holdfast_host::write_durably(disk, folder, name.unwrap_or("roster"), &bytes)
     });
     if let Err(error) = written.await {
-        tracing::warn!(file = shown, %error, "what was found of the members is not kept");
+        tracing::warn!(file = shown, %error, "cannot save the discovered member list");
     }
 }
 

@@ -11,8 +11,7 @@ use http::Method;
 /// The routes.
 pub static SERVICE: Service = Service {
     name: "discovery",
-    about: "Where the cluster's members are, as the DHT has it, where `[discovery]` of the configuration says that they are \
-            found so.",
+    about: "The addresses of the cluster's members as published in the DHT. Requires `[discovery]` in the configuration.",
     paths: &[Path {
         template: "/v1/dht/cluster",
         label: "dht-cluster",
@@ -26,13 +25,13 @@ const CLUSTER: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "dhtShowCluster",
-    summary: "Show where the DHT says that the members are",
+    summary: "Show the member addresses published in the DHT",
     access: Access::Scope(Scope::DHT_READ),
     effect: Effect::Read,
     types: None,
     parameters: &[],
     request: None,
-    reply: Reply::json::<DhtClusterReply>("What was found the last time that it was looked for."),
+    reply: Reply::json::<DhtClusterReply>("The result of the last lookup."),
     refusals: &[NONE, SEARCHED],
     run: |call| Box::pin(handlers::dht_cluster(call)),
 };
@@ -41,17 +40,17 @@ const PUBLISH: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "dhtPublishCluster",
-    summary: "Tell the DHT where the members are",
+    summary: "Publish the member addresses in the DHT",
     access: Access::Scope(Scope::DHT_WRITE),
     effect: Effect::Change,
     types: None,
     parameters: &[Parameter::query(
         "replace",
         Kind::Switch,
-        "Also in place of an item of other members, or of one that is no list of members.",
+        "Also overwrite an item that lists different members or is not a member list.",
     )],
     request: None,
-    reply: Reply::json::<DhtClusterReply>("What is known of the item then."),
+    reply: Reply::json::<DhtClusterReply>("The state of the item after publishing."),
     refusals: &[NONE, STORED, &[P::WrongStatus]],
     run: |call| Box::pin(handlers::dht_publish(call)),
 };

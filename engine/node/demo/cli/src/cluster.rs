@@ -1,4 +1,4 @@
-//! Nodes of this program as processes on loopback, for `engine demo`.
+//! Runs nodes as child processes on loopback, for `engine demo`.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use holdfast_cli::os::{child::Child, environment, scratch_folder, variables};
@@ -13,19 +13,20 @@ use std::{
 /// The number of nodes.
 pub const NODES: usize = 3;
 
-/// Nodes with their data in a temporary folder. They are killed when this is dropped, and when this process dies.
+/// Nodes with their data in a temporary directory. They are killed when this value is dropped or when this process
+/// dies.
 pub struct LocalCluster {
-    /// Dropped before their folder.
+    /// Declared first, so that the nodes are dropped before their directory.
     nodes: [Option<Child>; NODES],
     folder: tempfile::TempDir,
     first_port: u16,
 }
 
 impl LocalCluster {
-    /// The number of ports that it takes: those for clients, and then those for peers.
+    /// The number of ports used: the client ports, followed by the peer ports.
     pub const PORTS: u16 = 2 * NODES as u16;
 
-    /// Starts all nodes. They may not serve yet.
+    /// Starts all nodes without waiting for them to be ready.
     pub fn start(first_port: u16) -> io::Result<LocalCluster> {
         for port in first_port..first_port + Self::PORTS {
             TcpListener::bind((Ipv4Addr::LOCALHOST, port))
@@ -40,7 +41,7 @@ impl LocalCluster {
         Ok(cluster)
     }
 
-    /// Returns the address of a node for clients. Nodes count from 1.
+    /// Returns a node's client address. Node IDs start at 1.
     pub fn address(&self, node: usize) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.first_port + node as u16 - 1).into()
     }
@@ -49,7 +50,7 @@ impl LocalCluster {
         self.address(NODES + node)
     }
 
-    /// Returns the folder with the data and logs of all nodes.
+    /// Returns the directory with the data and logs of all nodes.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
@@ -58,7 +59,7 @@ impl LocalCluster {
         self.folder().join(format!("node-{node}.log"))
     }
 
-    /// Returns the id of a node's process, unless it was killed.
+    /// Returns a node's process ID, unless it was killed.
     pub fn process(&self, node: usize) -> Option<u32> {
         self.nodes[node - 1].as_ref().map(Child::id)
     }
@@ -73,7 +74,7 @@ impl LocalCluster {
             command.args(["--peer", &format!("{peer}={}", self.peer_address(peer))]);
         }
         command.args(["--cluster-name", "demo", "--set", "ledger.enabled=true"]);
-        // Settings that are meant for the user's own nodes, such as an outbox or a mail server, must not reach these.
+        // Settings meant for the user's own nodes, such as an outbox or a mail server, must not affect the demo nodes.
         let names = variables().into_iter().map(|(name, _)| name);
         for name in names.filter(|name| name.starts_with("HOLDFAST_")) {
             command.env_remove(name);
@@ -92,7 +93,7 @@ impl LocalCluster {
         self.nodes[node - 1] = None;
     }
 
-    /// Finds a node that has ended by itself. Each is found once.
+    /// Returns a node that has exited unexpectedly. Each exit is reported once.
     pub fn casualty(&mut self) -> Option<Casualty> {
         let mut nodes = (1..).zip(&mut self.nodes);
         let (node, code) =
@@ -108,16 +109,16 @@ impl LocalCluster {
     }
 }
 
-/// A node that has ended by itself.
+/// A node that has exited unexpectedly.
 pub struct Casualty {
     pub node: usize,
-    /// Its exit code as a shell tells it.
+    /// The shell-style exit code.
     pub code: u8,
-    /// The last line of its log.
+    /// The last line of the node's log.
     pub last_words: String,
 }
 
-/// Opens a URL in the user's browser, if a person with a desktop or a `BROWSER` is there.
+/// Opens a URL in a browser, if `BROWSER` is set or the session is interactive and has a desktop.
 pub fn open_in_browser(url: &str) {
     let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"]
         .iter()
@@ -133,6 +134,6 @@ pub fn open_in_browser(url: &str) {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    // The URL is printed, too, so a missing browser does no harm.
+    // The URL is also printed, so a missing browser is harmless.
     let _ = command.spawn();
 }

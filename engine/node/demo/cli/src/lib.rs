@@ -21,26 +21,26 @@ use std::{
     time::Duration,
 };
 
-/// The longest time that a step of the story may take.
+/// Timeout for one step of the demo.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The pause between two looks at whether the nodes still run.
+/// Interval between checks that the nodes are still running.
 const LOOK: Duration = Duration::from_millis(250);
-/// The time for which a node stays down that ends after the story.
+/// Delay before restarting a node that exits after the scripted steps.
 const RESTART: Duration = Duration::from_secs(20);
 
-/// See the services work together: a small shop on three nodes, one of which is killed.
+/// Run a demo of the services: a small shop on three nodes, one of which is killed.
 ///
-/// It starts the nodes on loopback, tells each step, checks the results, and opens the console. The nodes then run until Ctrl-C, which also
-/// removes their data.
+/// Starts the nodes on loopback, prints each step, checks the results, and opens the console. The nodes then run until
+/// Ctrl-C, which also removes their data.
 #[derive(Debug, Args)]
 pub struct Demo {
-    /// The first of seven ports in a row: three for clients, three for peers, and one for the shop's site
+    /// The first of seven consecutive ports: three for clients, three for peers, and one for the shop's site
     #[arg(long, default_value = "7480", value_parser = clap::value_parser!(u16).range(1..=65_529))]
     port: u16,
     /// Do not open the console in a browser
     #[arg(long)]
     no_open: bool,
-    /// End when the story is over
+    /// Exit when the scripted steps are done
     #[arg(long)]
     once: bool,
 }
@@ -48,7 +48,7 @@ pub struct Demo {
 impl Demo {
     /// Runs the command.
     pub async fn run(self, host: Host) -> ExitCode {
-        // A terminal that is closed sends SIGHUP.
+        // Closing a terminal sends SIGHUP.
         let (stop, mut hangups) = (stop_signal(), hangups());
         match first(Box::pin(self.show(&host)), first(stop, hangups.recv())).await {
             First::One(result) => finish(result),
@@ -60,7 +60,7 @@ impl Demo {
         let hint = |error: io::Error| match error.kind() {
             io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => {
                 Failure::Invalid(format!(
-                    "{error}. The demo needs seven free ports in a row: choose others with --port"
+                    "{error}. The demo needs seven consecutive free ports: choose others with --port"
                 ))
             }
             _ => Failure::Io(error),
@@ -81,7 +81,7 @@ impl Demo {
         };
         stage.tell(
             "cluster",
-            &format!("three nodes start at {}", endpoints.join(", ")),
+            &format!("starting three nodes at {}", endpoints.join(", ")),
         );
         let settings = Settings {
             endpoints,
@@ -98,7 +98,7 @@ impl Demo {
                 last_words,
             }) => {
                 let told = format!(
-                    "node {node} has ended with code {code}. The last line of its log: {last_words}"
+                    "node {node} exited with code {code}. The last line of its log: {last_words}"
                 );
                 return Err(Failure::Incomplete(told));
             }
@@ -112,7 +112,7 @@ impl Demo {
             stage.tell(
                 "cluster",
                 &format!(
-                    "node {node} has ended, and starts again in {} s",
+                    "node {node} exited, and will restart in {} s",
                     RESTART.as_secs()
                 ),
             );
@@ -121,12 +121,12 @@ impl Demo {
             let process = cluster.borrow().process(node).unwrap_or_default();
             stage.tell(
                 "cluster",
-                &format!("node {node} is started again, as process {process}"),
+                &format!("node {node} restarted as process {process}"),
             );
         }
     }
 
-    /// Opens the console, and tells what to try.
+    /// Opens the console and prints commands to try.
     fn invite(&self, cluster: &LocalCluster) -> io::Result<()> {
         let console = format!("http://{}/", cluster.address(1));
         if !self.no_open {
@@ -151,13 +151,13 @@ The console is at {console}. In another terminal, try:
   engine cluster status
 
 The nodes are the processes {processes}, with data and logs in {folder}.
-One that you kill is started again after a while.
-Ctrl-C stops them and removes that folder."
+If you kill a node, it restarts after a short delay.
+Ctrl-C stops the nodes and removes that directory."
         )
     }
 }
 
-/// Completes when a node has ended by itself.
+/// Waits until a node exits unexpectedly.
 async fn casualty(host: &Host, cluster: &RefCell<LocalCluster>) -> Casualty {
     loop {
         host.sleep(LOOK).await;
@@ -167,7 +167,7 @@ async fn casualty(host: &Host, cluster: &RefCell<LocalCluster>) -> Casualty {
     }
 }
 
-/// Prints the story, and does to the processes what it asks for.
+/// A stage that prints the demo's steps and kills or starts processes on request.
 struct Terminal<'a> {
     host: &'a Host,
     began: Moment,
@@ -177,7 +177,7 @@ struct Terminal<'a> {
 impl Stage for Terminal<'_> {
     fn tell(&mut self, topic: &str, line: &str) {
         let seconds = self.host.now().since(self.began).as_secs_f64();
-        // The story goes on if nobody reads it.
+        // The demo continues even if standard output is closed.
         let _ = writeln!(io::stdout(), "{seconds:5.1} s  {topic:<9} {line}");
     }
 

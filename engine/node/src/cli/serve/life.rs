@@ -1,4 +1,4 @@
-//! The life of a node's process: start, reloads, and the end.
+//! The lifecycle of a node's process: startup, reloads and shutdown.
 
 use super::Serve;
 use holdfast_cli::{
@@ -20,12 +20,12 @@ use holdfast_node::{
 use std::{convert::Infallible, process::ExitCode, time::Duration};
 use tokio::signal::unix::Signal;
 
-/// The number of open files that a node keeps for its data, its peers and what it asks of others.
+/// The number of file descriptors reserved for a node's data, peers and outgoing requests.
 const OWN_FILES: u64 = 512;
 
 /// A command that runs a node.
 pub trait Launch {
-    /// Reads the configuration, at the start and at each SIGHUP.
+    /// Loads the configuration, at startup and on each SIGHUP.
     async fn load(&self, host: &Host) -> Result<NodeConfig, String>;
 
     /// Runs before the node starts. An error ends the process.
@@ -33,20 +33,20 @@ pub trait Launch {
         Ok(())
     }
 
-    /// Runs beside a node that has started.
+    /// Runs concurrently with a started node.
     async fn announce(&self, _node: &Node, _config: &NodeConfig) {}
 
-    /// Puts a message into the words of the command.
+    /// Rewrites a message in terms of this command's flags.
     fn reword(&self, message: String) -> String {
         message
     }
 
     fn log_format(&self) -> LogFormat;
 
-    /// How long requests under way may take to finish when the node is told to stop.
+    /// Returns the time allowed for requests in flight to finish at shutdown.
     fn drain(&self) -> Duration;
 
-    /// Tells of something that does not keep the node from working, in the format of the log.
+    /// Reports a non-fatal problem in the configured log format.
     fn warn(&self, warning: &str) {
         match self.log_format() {
             LogFormat::Text => eprintln!("warning: {warning}"),
@@ -54,7 +54,7 @@ pub trait Launch {
         }
     }
 
-    /// Tells why the process ends, and what helps, in the format of the log.
+    /// Reports a fatal error, with advice, in the configured log format.
     fn fail(&self, error: &str, advice: Option<String>) {
         let told = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
         let told = self.reword(told);
@@ -65,8 +65,8 @@ pub trait Launch {
     }
 }
 
-/// Takes fewer clients than it was told to, if the system allows the process so few open files that none would be left for its data
-/// and its peers.
+/// Lowers the client connection limit if the open file limit would otherwise leave no descriptors for the node's data
+/// and peers.
 fn keep_files(config: &mut NodeConfig, open_files: u64) {
     let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
     #[cfg(feature = "gnutella")]
@@ -74,8 +74,8 @@ fn keep_files(config: &mut NodeConfig, open_files: u64) {
     if config.limits.connections > room {
         tracing::warn!(
             open_files,
-            "the system allows this process few open files, so it takes only {room} connections of clients at a time, not {}; \
-             raise the limit (ulimit -n, LimitNOFILE of systemd)",
+            "the open file limit is low, so this node accepts only {room} concurrent client connections, not {}; raise \
+             the limit (ulimit -n, or LimitNOFILE in systemd)",
             config.limits.connections
         );
         config.limits.connections = room;
@@ -93,7 +93,7 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
     }
 }
 
-/// Loads the configuration, and tells of its faults.
+/// Loads the configuration and reports any errors.
 async fn configuration(host: &Host, launch: &impl Launch) -> Option<NodeConfig> {
     let loaded = launch.load(host).await;
     let config = loaded.map_err(|error| launch.fail(&error, None)).ok()?;
@@ -101,7 +101,7 @@ async fn configuration(host: &Host, launch: &impl Launch) -> Option<NodeConfig> 
     Some(config)
 }
 
-/// Starts a node. An error comes with advice.
+/// Starts a node. Errors are returned with advice.
 async fn start(
     host: &Host,
     launch: &impl Launch,
@@ -115,7 +115,7 @@ async fn start(
 
 /// Runs a node until a signal or a fatal error.
 pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
-    // From here on a signal is not the end of the process, but the beginning of an orderly one.
+    // From here on, a signal starts a graceful shutdown instead of killing the process.
     let (mut stop, mut hangups) = (std::pin::pin!(stop_signal()), hangups());
     let Some(written) = Box::pin(configuration(&host, &launch)).await else {
         return ExitCode::from(2);
@@ -124,7 +124,7 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     keep_files(&mut config, raise_open_files());
     make_files_private();
     let node = loop {
-        // A node that looks for its members may do so for long.
+        // Member discovery can take a long time, so startup must be interruptible.
         let starting = Box::pin(start(&host, &launch, &config));
         let node = match first(starting, stop.as_mut()).await {
             First::One(Ok(node)) => node,
@@ -133,12 +133,12 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
                 return ExitCode::FAILURE;
             }
             First::Other(signal) => {
-                tracing::info!(signal, "stopped before it served");
+                tracing::info!(signal, "stopped during startup");
                 return ExitCode::SUCCESS;
             }
         };
         keep_private(&config.node.data);
-        // Not only when there is a leader: the first member of a new cluster would wait for the others to be started.
+        // Do not wait for a leader: the first member of a new cluster would block until the others are started.
         notify(&format!(
             "READY=1\nSTATUS=serving clients at {}",
             node.address()
@@ -151,8 +151,8 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
         let beside = Box::pin(first(announced, reloads));
         match first(until_failure(&node, beside), stop.as_mut()).await {
             First::One(failure) if node.starts_again() => {
-                tracing::warn!(%failure, "starting again");
-                // Where the system chose the port, clients know that one.
+                tracing::warn!(%failure, "restarting the node");
+                // Keep a system-assigned port, because clients already use it.
                 config.node.listen = node.address();
                 node.shutdown(Duration::ZERO).await;
             }
@@ -174,7 +174,7 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
         }
         First::Other(signal) => {
             launch.fail(
-                &format!("{signal} again: stopped before everything was in order"),
+                &format!("{signal} again: stopped before the graceful shutdown completed"),
                 None,
             );
             ExitCode::FAILURE
@@ -182,7 +182,7 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     }
 }
 
-/// Looks after a node until it fails. Returns why.
+/// Runs a node's maintenance until the node fails. Returns the reason.
 async fn until_failure(
     node: &Node,
     beside: impl Future<Output = First<Infallible, Infallible>>,
@@ -193,7 +193,7 @@ async fn until_failure(
     }
 }
 
-/// Reads the configuration again at each SIGHUP. `written` is that of the start; `running` is kept up to date.
+/// Reloads the configuration on each SIGHUP. `written` is the configuration at startup; `running` is kept up to date.
 async fn reload(
     host: &Host,
     launch: &impl Launch,
@@ -206,13 +206,13 @@ async fn reload(
         hangups.recv().await;
         match launch.load(host).await {
             Err(error) => {
-                tracing::error!("SIGHUP: {error}. The node goes on with its settings as they were")
+                tracing::error!("SIGHUP: {error}. The node keeps its previous settings")
             }
             Ok(newer) => {
                 let later = written.needs_restart(&newer);
                 running.take_over(newer);
                 match later.is_empty() {
-                    true => tracing::info!("SIGHUP: the configuration was read again"),
+                    true => tracing::info!("SIGHUP: configuration reloaded"),
                     false => {
                         tracing::warn!(sections = ?later, "SIGHUP: changes in these sections need a restart")
                     }
@@ -232,7 +232,7 @@ fn warn_of_weak_peer_tls(launch: &impl Launch, config: &NodeConfig) {
         ));
     }
     if config.peer_tls.is_on() && !config.peer_tls.required {
-        launch.warn("peer_tls.required is false, so peers without a key are let in. Remove it when all members encrypt");
+        launch.warn("peer_tls.required is false, so peers without a key are accepted. Remove this setting once all members use TLS");
     }
 }
 

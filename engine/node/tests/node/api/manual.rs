@@ -39,7 +39,7 @@ fn parse(text: &str) -> Result<NodeConfig, String> {
 /// The keys that are known where `text` ends, as the refusal of another one tells them.
 fn known(text: &str) -> BTreeSet<String> {
     let refused = parse(&format!("{text}nonsense = 1\n")).expect_err("no such key");
-    let (_, known) = refused.split_once("(known here: ").expect("it tells them");
+    let (_, known) = refused.split_once("(valid keys: ").expect("it tells them");
     let known = known.trim_end_matches(')').split(", ");
     known.map(str::to_owned).collect()
 }

@@ -148,7 +148,7 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
     fs::write(&file, "notes").expect("written");
     let (_, words) = run(&["backup", &file, "--endpoint", &node.address]);
     assert!(
-        words.contains("is no backup") && fs::read(&file).expect("there") == b"notes",
+        words.contains("is not a backup") && fs::read(&file).expect("there") == b"notes",
         "{words}"
     );
     fs::remove_file(&file).expect("removed");
@@ -166,11 +166,11 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
         bytes
     };
     for (bytes, expected) in [
-        (changed(good.len() - 20), "is damaged at byte"),
-        (good[..good.len() - 9].to_vec(), "cut short"),
-        ([&good[..], b"\n"].concat(), "behind its end"),
-        (changed(8), "format 3, which this program does not know"),
-        (b"\x1f\x8b\x08".to_vec(), "unpacked first"),
+        (changed(good.len() - 20), "is corrupt at byte"),
+        (good[..good.len() - 9].to_vec(), "is truncated"),
+        ([&good[..], b"\n"].concat(), "after the end frame"),
+        (changed(8), "format 3, which this program does not support"),
+        (b"\x1f\x8b\x08".to_vec(), "decompressed first"),
         (Vec::new(), "empty"),
     ] {
         fs::write(&file, bytes).expect("written");

@@ -29,7 +29,7 @@ assert(own > 10_000 && own < 100_000, `the console has ${own} bytes`);
 await page.getByLabel("API key").focus();
 await page.keyboard.type(key);
 await page.keyboard.press("Enter");
-await sees("Node 1 leads.");
+await sees("Node 1 is the leader.");
 
 await page.getByRole("link", { name: "kv", exact: true }).click();
 const put = await opened("Put a key");

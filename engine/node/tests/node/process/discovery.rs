@@ -136,7 +136,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     let file = file.display().to_string();
     let (code, error) = run(&["serve", "--config", &file, "--log", "error"]);
     assert_eq!(code, Some(1), "{error}");
-    assert!(error.contains("1, 2, 3, and not this node, 4"), "{error}");
+    assert!(error.contains("1, 2, 3, but not this node, 4"), "{error}");
     assert!(!folder.join("data-4").exists(), "nothing was made");
 
     // It moves. Its folder says who its members are, and where they were; it says where it is now.

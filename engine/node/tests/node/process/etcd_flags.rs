@@ -317,7 +317,7 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
     let bbolt = [&[0; 16][..], &[0xed, 0xda, 0x0c, 0xed], &[0; 4076]].concat();
     for (bytes, words) in [
         (&[padded, &[7; 32]].concat()[..], "SHA-256"),
-        (&bytes[..bytes.len() - 1], "behind its end"),
+        (&bytes[..bytes.len() - 1], "after the end frame"),
         (&bbolt, "a bbolt file"),
     ] {
         let (code, told) = restore(bytes);

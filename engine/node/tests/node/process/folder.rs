@@ -154,7 +154,7 @@ fn a_damaged_identity_is_refused() {
     fs::write(&file, text.replace("node = 1", "node = 3")).expect("written");
     let (code, stderr) = refused_start(folder.path(), &[]);
     assert_eq!(code, Some(1));
-    assert!(stderr.contains("identity is damaged"), "{stderr}");
+    assert!(stderr.contains("identity is corrupt"), "{stderr}");
 }
 
 /// Asserts that the check and the start both refuse a folder, and that the check says `words` and gives advice.
@@ -178,9 +178,9 @@ fn a_lone_node_that_has_lost_its_replica_does_not_start_empty() {
     engine.kill();
     let replica = data.join("replica");
     fs::rename(&replica, &away).expect("moved");
-    assert_refused(&data, "`replica` in it is missing");
+    assert_refused(&data, "its `replica` is missing");
     fs::create_dir(&replica).expect("made");
-    assert_refused(&data, "`replica` in it is missing");
+    assert_refused(&data, "its `replica` is missing");
     fs::rename(&away, &replica).expect("moved back");
     assert_eq!(Engine::start(&data).kv_out(&["get", "a"]), "1");
 }
@@ -225,8 +225,8 @@ fn a_check_finds_each_part_that_a_start_would_miss() {
         (data.join("replica/log"), "log is lost"),
         (data.join("replica/hard-state"), "vote are lost"),
         (snapshot.expect("a snapshot"), "no snapshot covers"),
-        (data.join("replica"), "`replica` in it is missing"),
-        (data.join("tables.db"), "`tables.db` in it is missing"),
+        (data.join("replica"), "its `replica` is missing"),
+        (data.join("tables.db"), "its `tables.db` is missing"),
     ] {
         fs::rename(&part, &away).expect("moved");
         assert_refused(&data, words);

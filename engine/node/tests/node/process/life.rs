@@ -128,7 +128,7 @@ fn a_wrong_configuration_is_refused_by_name() {
     );
     let (code, stderr) = run(&["serve", "--endpoint", "127.0.0.1:1"]);
     assert!(
-        code == Some(2) && stderr.contains("not for `serve`"),
+        code == Some(2) && stderr.contains("do not apply to `serve`"),
         "{stderr}"
     );
     let (code, stderr) = run(&["serve", "--lisen", "127.0.0.1:1"]);
@@ -393,7 +393,7 @@ fn status_tells_who_answers_and_who_does_not() {
         "{table}"
     );
     assert!(
-        lines[1].contains("leader") && lines[2].contains("no answer"),
+        lines[1].contains("leader") && lines[2].contains("no response"),
         "{table}"
     );
     let json = status(&["--json"]);

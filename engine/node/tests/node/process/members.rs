@@ -145,7 +145,7 @@ fn one_node_goes_on_when_the_others_are_lost_for_good() {
     let careless = recover(&place.data(1), &[]);
     assert_eq!(careless.status.code(), Some(2), "{careless:?}");
     let words = told(&recover(&place.data(1), &["--accept-loss"]));
-    assert!(words.contains("node 1 is the only member"), "{words}");
+    assert!(words.contains("node 1 is now the only member"), "{words}");
     let alone = place.start(1, &[1, 2, 3]);
     assert_eq!(alone.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     std::fs::remove_dir_all(place.data(2)).expect("removed");
@@ -164,7 +164,7 @@ fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
     first.kill();
     std::fs::remove_dir_all(place.data(1)).expect("removed");
     let words = place.refusal(1, &[]);
-    assert!(words.contains("was the disk lost?"), "{words}");
+    assert!(words.contains("If the disk was lost"), "{words}");
 }
 
 /// Node 1 founded the cluster alone. It comes back without data, later it leaves for good, and others go on.
@@ -255,7 +255,7 @@ fn a_member_does_not_begin_a_cluster_of_its_own() {
     nodes.remove(1).kill();
     std::fs::remove_dir_all(place.data(2)).expect("removed");
     let words = place.refusal(2, &[]);
-    assert!(words.contains("was the disk lost?"), "{words}");
+    assert!(words.contains("If the disk was lost"), "{words}");
     let second = place.start(2, &[1, 2, 3]);
     assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
@@ -285,7 +285,7 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
     told(&recover(&place.data(3), &["--accept-loss", "--removed"]));
     let words = place.refusal(3, &[1, 2, 3]);
     assert!(
-        words.contains("the cluster still works on nodes"),
+        words.contains("the cluster is still running on nodes"),
         "{words}"
     );
 }
@@ -301,7 +301,7 @@ fn a_recovery_by_mistake_does_not_harm_the_others() {
     assert!(words.contains("up to entry"), "{words}");
     told(&recover(&place.data(1), &["--accept-loss"]));
     let words = place.refusal(1, &[1]);
-    assert!(words.contains("the cluster still works"), "{words}");
+    assert!(words.contains("the cluster is still running"), "{words}");
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
     for node in nodes {
         node.stop();
@@ -342,7 +342,7 @@ fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
     let newer = std::thread::scope(|scope| {
         let newer = scope.spawn(|| place.start(1, &[1, 2, 3]));
         let words = place.refusal(3, &[1, 2, 3]);
-        assert!(words.contains("nodes [1] were recovered, too"), "{words}");
+        assert!(words.contains("nodes [1] were also recovered"), "{words}");
         newer.join().expect("it starts")
     });
     assert_eq!(newer.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
@@ -368,7 +368,7 @@ fn a_node_whose_folder_is_removed_stops() {
     std::fs::remove_dir_all(place.data(1)).expect("removed");
     let (status, words) = node.wait();
     assert_eq!(status.code(), Some(1), "{words}");
-    assert!(words.contains("is gone"), "{words}");
+    assert!(words.contains("no longer exists"), "{words}");
 }
 
 #[test]
@@ -461,7 +461,7 @@ fn a_leader_whose_disk_hangs_has_an_alarm_and_hands_all_groups_over() {
     other.out(&["kv", "put", "a", "1"]);
     other.out(&["ledger", "open", "2"]);
     wait_for("an alarm", || {
-        hung.out(&["status"]).contains("has been under way")
+        hung.out(&["status"]).contains("has been in flight")
     });
     wait_for("other leaders", || {
         leaders(other)

@@ -76,7 +76,7 @@ fn a_check_changes_nothing_and_finds_what_a_start_would() {
             &["--data", &data, "--set", "peer_tls.cert=a.pem"],
             "peer_tls.ca",
         ),
-        (&["--data", "~/holdfast"], "only a shell knows `~`"),
+        (&["--data", "~/holdfast"], "`~` is expanded only by a shell"),
     ] {
         let (code, words) = run(&[&["serve", "--check"], arguments].concat());
         assert!(code == Some(2) && words.contains(expected), "{words}");
@@ -93,7 +93,7 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
     for (arguments, expected) in [
         (
             &["--data", &data, "--listen", &taken][..],
-            "Another program or node listens there",
+            "Another program or node is using that address",
         ),
         (
             &[
@@ -106,7 +106,7 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
             ],
             "--peer-listen",
         ),
-        (&["--data", &file], "names a file"),
+        (&["--data", &file], "refers to a file"),
         (&["--config", &file], "curly quotes"),
     ] {
         let (_, words) = run(&[&["serve", "--log-format", "json"], arguments].concat());
