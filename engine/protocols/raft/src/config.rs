@@ -1,40 +1,40 @@
 use crate::{Membership, Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// How a replica behaves; equal on all replicas but for `id`.
+/// Settings of a replica. All replicas must use the same values, except for `id`.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// This replica.
+    /// The id of this replica.
     pub id: NodeId,
-    /// The group when log and snapshot say nothing of it.
+    /// The initial membership, used if neither the log nor a snapshot contains one.
     pub membership: Membership,
-    /// Shortest time without a leader before a follower campaigns; the time is drawn from [this, twice this).
+    /// Minimum time without a leader before a follower campaigns. The actual timeout is chosen at random between this
+    /// value (inclusive) and twice this value (exclusive).
     pub election_timeout: Nanos,
-    /// Time between a leader's heartbeats; well below `election_timeout`.
+    /// Interval between a leader's heartbeats. Should be well below `election_timeout`.
     pub heartbeat_interval: Nanos,
-    /// Most unanswered appends to one follower.
+    /// Maximum number of unacknowledged append messages per follower.
     pub max_inflight_messages: usize,
-    /// Most unanswered payload bytes to one follower.
+    /// Maximum unacknowledged payload bytes per follower.
     pub max_inflight_bytes: u64,
-    /// Most payload bytes in one append (one entry always fits).
+    /// Maximum payload bytes in one append message. A single entry is sent even if it is larger.
     pub max_append_bytes: u64,
-    /// Most payload bytes appended by a leader and not yet committed; above it proposals are refused.
+    /// Maximum uncommitted payload bytes in the leader's log. Proposals beyond this limit are rejected.
     pub max_uncommitted_bytes: u64,
-    /// Most payload bytes handed out in one [`Output::Apply`](crate::Output::Apply).
+    /// Maximum payload bytes in one [`Output::Apply`](crate::Output::Apply).
     pub max_apply_bytes: u64,
-    /// Most reads waiting for a quorum's acknowledgement; above it reads are refused.
+    /// Maximum number of reads awaiting confirmation by a quorum. Further reads are rejected.
     pub max_pending_reads: usize,
-    /// Campaign only after a quorum said that it would vote (§9.6).
+    /// Whether a node must win a pre-vote before it starts an election (§9.6).
     pub pre_vote: bool,
-    /// A leader that does not hear from a quorum for an election timeout steps down, and followers that hear from
-    /// a leader ignore candidates (§6.2, §4.2.3).
+    /// Whether a leader steps down after an election timeout without contact with a quorum, and followers with an
+    /// active leader ignore vote requests (§6.2, §4.2.3).
     pub check_quorum: bool,
-    /// Serve reads from the leader's lease where one is held instead of asking a quorum each time. Needs
-    /// `check_quorum`.
+    /// Whether a leader that holds a lease serves reads without contacting a quorum. Requires `check_quorum`.
     pub lease_reads: bool,
-    /// By how much two nodes' monotonic clocks may differ in speed, in parts per million. Leases are shortened by it.
+    /// Maximum drift rate between two nodes' monotonic clocks, in parts per million. Leases are shortened accordingly.
     pub max_clock_drift_ppm: u32,
-    /// A bug to plant; has an effect only where debug assertions are on.
+    /// The planted bug to enable. Has an effect only in builds with debug assertions.
     pub mutant: Option<Mutant>,
 }
 
@@ -49,14 +49,14 @@ impl Config {
         let checks = [
             (
                 ascending(&membership.voters) && ascending(&membership.learners),
-                "voters and learners must be in ascending order, each once",
+                "voters and learners must be in ascending order, without duplicates",
             ),
             (
                 !membership
                     .voters
                     .iter()
                     .any(|id| membership.learners.contains(id)),
-                "a node is a voter or a learner, not both",
+                "a node cannot be both a voter and a learner",
             ),
             (
                 self.heartbeat_interval > 0,
@@ -68,15 +68,15 @@ impl Config {
             ),
             (
                 self.max_inflight_messages > 0,
-                "at least one append must be allowed in flight",
+                "max_inflight_messages must be at least 1",
             ),
             (
                 !self.lease_reads || self.check_quorum,
-                "lease reads need check_quorum: only then do followers keep from voting",
+                "lease reads require check_quorum, which stops followers from voting during a lease",
             ),
             (
                 self.max_clock_drift_ppm < 1_000_000,
-                "clocks that may stand still allow no lease",
+                "max_clock_drift_ppm must be less than 1000000",
             ),
         ];
         match checks.into_iter().find(|(holds, _)| !holds) {
@@ -86,56 +86,57 @@ impl Config {
     }
 }
 
-/// Historical bugs of consensus implementations that the simulator must find (the bug zoo).
+/// Planted bugs, modeled on known bugs in consensus implementations, that the simulator must find (the bug zoo).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
     /// R1: an entry of an older term is committed by counting replicas (Raft §5.4.2, figure 8).
     CommitOldTermByCounting,
-    /// R3: a vote is answered before term and vote are durable.
+    /// R3: a vote is granted before the term and vote are durable.
     VoteBeforeSync,
-    /// R7: a follower truncates at every append, also where nothing conflicts.
+    /// R7: a follower truncates its log on every append, even without a conflict.
     TruncateWithoutConflict,
     /// R8: the follower acknowledges its own last index instead of the last entry that the append covered.
     AcknowledgeLastIndex,
     /// R9: appended entries are acknowledged before they are durable.
     AcknowledgeBeforeSync,
-    /// R11: reads are answered before the leader has committed an entry of its own term.
+    /// R11: reads are served before the leader has committed an entry of its own term.
     ReadBeforeCommitInTerm,
-    /// H1: a leader takes a forwarded proposal again when the network repeats it.
+    /// H1: a leader appends a forwarded proposal twice if the network duplicates it.
     ProposalTakenTwice,
-    /// Akin to R12: the answer to a read of an earlier incarnation passes for one to a read of the same name.
+    /// Similar to R12: the response to a read from before a restart is accepted for a new read with the same id.
     ReadNamesReused,
-    /// R13: a lease lasts a whole election timeout of the leader's clock, whatever clocks may drift.
+    /// R13: a lease lasts a full election timeout on the leader's clock, with no margin for clock drift.
     LeaseWithoutDriftMargin,
-    /// The commit index that is persisted with term and vote goes beyond what is durable.
+    /// The commit index persisted with the term and vote is ahead of the durable log.
     CommitHintAheadOfDisk,
     /// M21: a replica that has lost its disk votes as if it had never voted.
     EmptyDiskVotes,
-    /// M22: a replica that has lost its disk is admitted before the others have all that it had acknowledged.
+    /// M22: a replica that has lost its disk is admitted before the other replicas have every entry that it had
+    /// acknowledged.
     AdmittedAtOnce,
-    /// While the group changes, a majority of the new voters commits alone.
+    /// In a joint configuration, a majority of the new voters commits without a majority of the old ones.
     OldMajorityIgnored,
-    /// M23: a change of the group begins before the one before is applied.
+    /// M23: a membership change starts before the previous one is applied.
     ChangesOverlap,
-    /// M24: a replica that starts again goes by the group as of its snapshot, whatever its log says of later ones.
+    /// M24: a restarted replica uses the configuration in its snapshot and ignores later ones in its log.
     ChangeForgotten,
-    /// R14: a leader keeps its lease after it has ordered another node to campaign.
+    /// R14: a leader keeps its lease after sending `TimeoutNow` to another node.
     LeaseOutlivesOrder,
-    /// R2: a candidate that campaigns again counts the votes of its last term.
+    /// R2: a candidate that starts a new election still counts the votes from its previous term.
     VotesKept,
-    /// R12: heartbeats that were sent before a read began confirm it.
+    /// R12: a read is confirmed by heartbeats that were sent before it began.
     ReadJoinsRound,
-    /// R15: refused proposals count towards the limit of uncommitted bytes.
+    /// R15: rejected proposals count towards the limit of uncommitted bytes.
     RefusedBytesCounted,
 }
 
-/// Why a [`Config`] is refused.
+/// An error from validating a [`Config`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// Zero names nobody.
+    /// Node id 0 is reserved.
     #[error("node id 0 is reserved")]
     ZeroId,
-    /// A limit or a time that cannot work.
+    /// A setting has an invalid value.
     #[error("{0}")]
     Invalid(&'static str),
 }

@@ -1,106 +1,107 @@
-//! The voters and learners of a group, and changes to them: one voter at a time, or through two majorities at once
-//! (joint consensus, Raft §6 and §4.3 of the dissertation).
+//! The voters and learners of a group, and membership changes: either one voter at a time or by joint consensus (Raft
+//! §6, and §4.3 of the dissertation).
 
 use crate::{Entry, Membership, NodeId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The first bytes of an entry that changes the group. The state machine never receives such an entry's payload.
+/// The payload prefix of a membership change entry. Such payloads are never passed to the state machine.
 const MARK: &[u8; 8] = b"\0group\0\x01";
 
-/// A group, perhaps on its way from one set of voters to another. All lists are in ascending order.
+/// The configuration of a group, which may be joint. All lists are in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Configuration {
-    /// A majority of these decides.
+    /// The voters. A quorum requires a majority of them.
     pub voters: Vec<NodeId>,
-    /// While a change is half done, a majority of these, the voters of before, must agree too.
+    /// The old voters in a joint configuration. A quorum also requires a majority of them.
     pub outgoing: Vec<NodeId>,
-    /// They receive the log and do not decide.
+    /// Non-voting members that receive the log.
     pub learners: Vec<NodeId>,
-    /// Voters of before that will be learners when the change is done.
+    /// Old voters that become learners when the group leaves the joint configuration.
     pub learners_next: Vec<NodeId>,
-    /// Whether the leader leaves the joint configuration by itself.
+    /// Whether the leader leaves the joint configuration automatically.
     pub auto_leave: bool,
 }
 
-/// A change to one node.
+/// A membership change for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Change {
-    /// It votes.
+    /// Makes the node a voter.
     Voter(NodeId),
-    /// It receives the log, and does not vote.
+    /// Makes the node a learner, which receives the log but does not vote.
     Learner(NodeId),
-    /// It does not belong to the group.
+    /// Removes the node from the group.
     Remove(NodeId),
 }
 
-/// The way from one set of voters to the next.
+/// The method of moving from one set of voters to the next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Transition {
-    /// At once for a single change, through two majorities for several; the leader ends that by itself.
+    /// Applies a single change directly. Several changes use a joint configuration, which the leader leaves
+    /// automatically.
     #[default]
     Auto,
-    /// Through two majorities, until an empty change ends that.
+    /// Uses a joint configuration, which lasts until an empty change is proposed.
     Explicit,
 }
 
-/// An entry that changes the group.
+/// A membership change entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct GroupChange {
     /// The requested changes. An empty list leaves the joint configuration.
     pub changes: Vec<Change>,
-    /// The group from then on: whole, so that it holds whatever a replica knew before.
+    /// The resulting configuration. It is stored in full, so it does not depend on a replica's previous configuration.
     pub configuration: Configuration,
-    /// Something for the host.
+    /// Opaque data for the host.
     pub context: Bytes,
 }
 
-/// Why a change is refused.
+/// The reason that a membership change was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// Only the leader can begin a change.
-    #[error("this node does not lead")]
+    /// Only the leader can start a membership change.
+    #[error("this node is not the leader")]
     NotLeader,
-    /// One at a time.
-    #[error("another change of the group is under way")]
+    /// Only one membership change can be in progress at a time.
+    #[error("another membership change is in progress")]
     Pending,
-    /// Nobody would be left to decide.
-    #[error("no voter would be left")]
+    /// The change would leave the group without voters.
+    #[error("the change would leave the group without voters")]
     NoVoters,
-    /// More than one voter changes, and the change does not go through two majorities.
-    #[error("more than one voter changes at once")]
+    /// The change affects more than one voter but does not use joint consensus.
+    #[error("cannot change more than one voter without joint consensus")]
     TooManyVoters,
-    /// The change before is half done.
-    #[error("the change before is half done")]
+    /// The configuration is already joint.
+    #[error("the group is already in a joint configuration")]
     Joint,
-    /// There is no change to end.
-    #[error("no change is half done")]
+    /// There is no joint configuration to leave.
+    #[error("the group is not in a joint configuration")]
     NotJoint,
 }
 
 impl Configuration {
-    /// Whether a change is half done.
+    /// Returns whether the configuration is joint.
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Both halves of what must agree; the second has nobody unless a change is half done.
+    /// Returns the incoming and outgoing voters. The second list is empty unless the configuration is joint.
     pub fn halves(&self) -> [&[NodeId]; 2] {
         [&self.voters, &self.outgoing]
     }
 
-    /// Whether the node is the only voter.
+    /// Returns whether the node is the only voter.
     pub fn is_alone(&self, id: NodeId) -> bool {
         self.voters == [id] && !self.is_joint()
     }
 
-    /// Whether the node votes.
+    /// Returns whether the node is an incoming or outgoing voter.
     pub fn is_voter(&self, id: NodeId) -> bool {
         self.voters.contains(&id) || self.outgoing.contains(&id)
     }
 
-    /// Everybody who is sent the log, in ascending order.
+    /// Returns all voters and learners, in ascending order.
     pub fn members(&self) -> Vec<NodeId> {
         let all = [&self.voters, &self.outgoing, &self.learners];
         let mut all: Vec<NodeId> = all.into_iter().flatten().copied().collect();
@@ -126,7 +127,7 @@ impl Configuration {
         }
     }
 
-    /// Begins a change through two majorities.
+    /// Enters a joint configuration.
     ///
     /// # Errors
     /// [`ChangeError`]
@@ -149,7 +150,7 @@ impl Configuration {
         joint.with(changes)
     }
 
-    /// Ends it.
+    /// Leaves the joint configuration.
     ///
     /// # Errors
     /// [`ChangeError::NotJoint`]
@@ -189,7 +190,7 @@ impl Configuration {
         let mut new = self.clone();
         for change in changes {
             match *change {
-                // Nobody has that number.
+                // Node id 0 is reserved.
                 Change::Voter(0) | Change::Learner(0) | Change::Remove(0) => {}
                 Change::Voter(id) => {
                     remove(&mut new.learners, id);
@@ -199,7 +200,7 @@ impl Configuration {
                 Change::Learner(id) if new.learners.contains(&id) => {}
                 Change::Learner(id) => {
                     remove(&mut new.voters, id);
-                    // Until the change is done it votes with the others of before.
+                    // An outgoing voter keeps voting until the group leaves the joint configuration.
                     let list = match new.outgoing.contains(&id) {
                         true => &mut new.learners_next,
                         false => &mut new.learners,
@@ -243,25 +244,25 @@ fn remove(ids: &mut Vec<NodeId>, id: NodeId) {
 }
 
 impl GroupChange {
-    /// The payload of its entry.
+    /// Encodes the change as an entry payload.
     pub fn encode(&self) -> Bytes {
         let payload = postcard::to_extend(self, MARK.to_vec());
         payload.expect("a change encodes").into()
     }
 
-    /// The change that an entry makes to the group, if it makes one.
+    /// Decodes the membership change in an entry, if it contains one.
     pub fn of(entry: &Entry) -> Option<GroupChange> {
         let bytes = entry.payload.strip_prefix(MARK)?;
         postcard::from_bytes(bytes).ok()
     }
 
-    /// Whether a payload is one that only the core may propose.
+    /// Returns whether a payload has the membership change prefix, which only the core may propose.
     pub(crate) fn is_marked(payload: &[u8]) -> bool {
         payload.starts_with(MARK)
     }
 }
 
-/// The half of a configuration that a [`Membership`] has no room for, while a change is half done.
+/// The parts of a joint configuration that a [`Membership`] does not include.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Joint {
     /// As in [`Configuration`].
@@ -273,7 +274,7 @@ pub struct Joint {
 }
 
 impl Configuration {
-    /// As a snapshot has it.
+    /// Splits the configuration into the two parts that a snapshot stores.
     pub fn split(&self) -> (Arc<Membership>, Option<Arc<Joint>>) {
         let membership = Membership {
             voters: self.voters.clone(),
@@ -289,7 +290,7 @@ impl Configuration {
         (Arc::new(membership), joint)
     }
 
-    /// From what a snapshot has.
+    /// Rebuilds a configuration from the two parts that a snapshot stores.
     pub fn join(membership: &Membership, joint: Option<&Joint>) -> Configuration {
         let mut whole = Configuration::from(membership);
         if let Some(joint) = joint {

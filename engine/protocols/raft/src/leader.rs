@@ -1,4 +1,4 @@
-//! What a leader does: replication, heartbeats, reads, handing its office over.
+//! The leader role: log replication, heartbeats, reads and leadership transfer.
 
 use crate::{
     Body, Event, GroupChange, Index, Message, Mutant, Nanos, NodeId, Output, Progress, Raft,
@@ -16,7 +16,7 @@ impl Raft {
                 return;
             }
         }
-        // A transfer that did not happen in an election timeout is off.
+        // Abort a leadership transfer that has not completed within an election timeout.
         if self.transfer_until().is_some_and(|until| now >= until) {
             self.set_transfer(None);
         }
@@ -25,7 +25,7 @@ impl Raft {
         }
     }
 
-    /// Whether a quorum was heard from since the last time this was asked.
+    /// Returns whether a quorum has responded since the previous call.
     fn hears_quorum(&mut self) -> bool {
         let own = self.config.id;
         let progress = &self.progress;
@@ -54,7 +54,7 @@ impl Raft {
 
     pub(crate) fn step_leader(&mut self, now: Nanos, message: Message) {
         let from = message.from;
-        // It would never see the outcome.
+        // A sender that is not a member would never see the result.
         let is_outside = self.at(from).is_none();
         match message.body {
             Body::Propose {
@@ -65,7 +65,7 @@ impl Raft {
                 payloads.retain(|payload| !GroupChange::is_marked(payload));
                 let is_new = self.taken.take(from, incarnation, number)
                     || planted!(self.config.mutant, ProposalTakenTwice);
-                // It counts as taken also when it is refused: no repetition of it will be carried out.
+                // A rejected proposal is also recorded as seen, so that a duplicate of it is never appended.
                 if is_new
                     && !payloads.is_empty()
                     && (is_outside || self.propose_here(now, payloads).is_err())
@@ -120,7 +120,7 @@ impl Raft {
         }
     }
 
-    /// Sends whatever somebody lacks and can be sent.
+    /// Sends missing entries to every follower that can accept more.
     pub(crate) fn send_what_is_new(&mut self) {
         for at in 0..self.progress.len() {
             if self.progress[at].id != self.config.id {
@@ -129,14 +129,15 @@ impl Raft {
         }
     }
 
-    /// Sends what the follower lacks, as much as one message and its window hold; whether anything was sent.
+    /// Sends a follower its missing entries, limited by the message size and the in-flight window. Returns whether a
+    /// message was sent.
     fn send_append(&mut self, at: usize, empty: Empty) -> bool {
         let progress = &mut self.progress[at];
         if progress.is_paused() {
             return false;
         }
         let prev_index = progress.next - 1;
-        // Who the members were before the first entry no entry tells: a snapshot does.
+        // The log does not record the membership before its first entry, so send a snapshot, which does.
         let needs_members = prev_index == 0 && self.has_changed;
         let prev_term = self.log.term_at(prev_index).filter(|_| !needs_members);
         let Some(prev_term) = prev_term else {
@@ -186,7 +187,7 @@ impl Raft {
         }
         assert!(
             meta.index + 1 >= self.log.first_index(),
-            "a snapshot covers what was dropped"
+            "the snapshot must cover all compacted entries"
         );
         progress.become_snapshot(meta.index);
         let (to, index) = (progress.id, meta.index);
@@ -197,7 +198,7 @@ impl Raft {
 
     fn handle_appended(&mut self, now: Nanos, from: NodeId, matched: Index) {
         let Some(at) = self.at(from) else { return };
-        // A follower cannot have more of this leader's log than there is.
+        // A follower cannot match beyond the end of the leader's log.
         if matched > self.log.last_index() {
             return;
         }
@@ -212,7 +213,8 @@ impl Raft {
         match progress.mode {
             Mode::Probe => progress.become_replicate(),
             Mode::Snapshot(_) if progress.matched + 1 >= first => progress.become_replicate(),
-            // It has the snapshot, and what comes behind it was dropped meanwhile: the next probe finds that out.
+            // The follower has the snapshot, but the entries after it have since been compacted. The next probe detects
+            // this.
             Mode::Snapshot(index) if progress.matched >= index => progress.become_probe(),
             Mode::Snapshot(_) => {}
             Mode::Replicate => progress.free_to(matched),
@@ -269,7 +271,7 @@ impl Raft {
         }
     }
 
-    /// This leader's own entries up to `index` are durable.
+    /// Records that the leader's own log is durable up to `index`.
     pub(crate) fn acknowledge_own(&mut self, now: Nanos, index: Index) {
         let own = self.config.id;
         if self.role != Role::Leader {
@@ -282,7 +284,8 @@ impl Raft {
         }
     }
 
-    /// Commits what a quorum has, if the last of it is of this term (§5.4.2); whether the index rose.
+    /// Advances the commit index to the highest index stored on a quorum, if that entry is from the current term
+    /// (§5.4.2). Returns whether it advanced.
     pub(crate) fn advance_commit(&mut self) -> bool {
         let progress = &self.progress;
         let halves = if planted!(self.config.mutant, OldMajorityIgnored) {
@@ -342,7 +345,7 @@ impl Raft {
         self.rest_if_agreed();
     }
 
-    /// The highest round that a quorum has acknowledged.
+    /// Confirms the highest heartbeat round that a quorum has acknowledged, and releases the reads waiting for it.
     fn confirm_rounds(&mut self, now: Nanos) {
         let progress = &self.progress;
         let round = quorum::joint_committed(self.configuration.halves(), |id| {
@@ -362,7 +365,7 @@ impl Raft {
             self.answer_read(read, index);
             return Ok(());
         }
-        // One round of heartbeats at a time asks for all reads that came before it.
+        // Reads are batched: one heartbeat round at a time confirms all reads that arrived before it.
         let idle = self.reads.add(read);
         if planted!(self.config.mutant, ReadJoinsRound) {
             self.reads.join_first_round();
@@ -373,18 +376,20 @@ impl Raft {
         Ok(())
     }
 
-    /// A leader knows what is committed only once an entry of its own term is (§6.4).
+    /// Returns whether the leader has committed an entry in its own term. Until then, its commit index may be stale
+    /// (§6.4).
     fn may_read(&self) -> bool {
         planted!(self.config.mutant, ReadBeforeCommitInTerm)
             || self.log.term_at(self.log.commit) == Some(self.term)
     }
 
-    /// Whether no other node can have been elected yet.
+    /// Returns whether the leader holds a lease, during which no other node can be elected.
     ///
-    /// Every voter that acknowledged a round keeps from voting for an election timeout E of its own clock from then
-    /// on. Clocks that run at most d fast or slow of true time make that at least E / (1 + d) of true time after the
-    /// round was *sent*; this node's clock, at most d fast, must not read more than E * (1 - d) / (1 + d) by then.
-    /// After an order to campaign in this term the lease is void: the order may arrive at any time.
+    /// A voter that acknowledges a heartbeat round does not vote for the next election timeout E, measured on its own
+    /// clock. If clocks drift from real time by at most d, that lasts at least E / (1 + d) of real time after the round
+    /// was *sent*. This node's clock also drifts by at most d, so the lease ends when it has measured E * (1 - d) /
+    /// (1 + d). Sending `TimeoutNow` voids the lease for the rest of the term, because that message may arrive at any
+    /// time.
     pub fn holds_lease(&self, now: Nanos) -> bool {
         if !(self.config.lease_reads && self.config.check_quorum) || self.transferee().is_some() {
             return false;
@@ -440,7 +445,7 @@ impl Raft {
         }
     }
 
-    // ---- Handing over ----
+    // ---- Leadership transfer ----
 
     pub(crate) fn begin_transfer(&mut self, now: Nanos, to: NodeId) {
         let Some(at) = self.at(to) else { return };
@@ -469,7 +474,7 @@ fn find_hint(log: &RaftLog, index: Index, term: u64) -> Index {
     log.find_conflict_by_term(index, term).0
 }
 
-/// Whether an append without entries is worth sending.
+/// Whether to send an append message that has no entries.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Empty {
     Send,

@@ -1,16 +1,17 @@
 //! Raft consensus as a pure state machine.
 //!
-//! This crate is fully deterministic: it contains no networking code, no storage and no threads, it reads no clock
-//! and draws random numbers only from the generator it is given. Use `holdfast-replica` for a replicated state
-//! machine that runs; use this crate to drive the protocol yourself.
+//! This crate is fully deterministic: it has no networking, storage or threads, reads no clock, and uses only the
+//! random number generator that it is given. Use `holdfast-replica` for a complete replicated state machine, or this
+//! crate to drive the protocol yourself.
 //!
-//! The two types that matter are [`Raft`] and [`Output`].
+//! The main types are [`Raft`] and [`Output`].
 //!
 //! These invariants are asserted after every step, in release builds too:
 //! - Term and commit index never decrease, and a vote never changes within its term.
 //! - Only entries that are committed and durable are applied, and only applied ones are compacted.
 //! - A candidate or leader has voted for itself.
-//! - A leader advances the commit index only to an entry of its own term, and counts no replica as ahead of its own log.
+//! - A leader advances the commit index only to an entry of its own term, and no match index exceeds its last log
+//!   index.
 
 mod config;
 mod configuration;

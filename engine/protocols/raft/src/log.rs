@@ -1,7 +1,7 @@
 use crate::{Entry, Index, SnapshotMeta, Term};
 use std::collections::VecDeque;
 
-/// The log in memory: every entry after the last compaction, and where durability and application stand.
+/// The in-memory log: all entries since the last compaction, and the durable, commit and applied indexes.
 ///
 /// ```text
 ///   snapshot.index .. base | entries: base+1 ............................ last
@@ -14,16 +14,16 @@ pub(crate) struct RaftLog {
     entries: VecDeque<Entry>,
     /// Payload bytes of `entries`.
     bytes: u64,
-    /// The newest durable snapshot.
+    /// The latest durable snapshot.
     pub snapshot: SnapshotMeta,
-    /// The snapshot that followers are sent, if that is another one; index 0: there is none.
+    /// The snapshot to send to followers, if it differs from `snapshot`. Index 0 means that none is available.
     pub to_send: Option<SnapshotMeta>,
-    /// The last entry on the platter.
+    /// The index of the last durable entry.
     pub stable: Index,
-    /// The last entry handed to storage.
+    /// The index of the last entry submitted to storage.
     pub handed: Index,
     pub commit: Index,
-    /// The last entry handed out to be applied.
+    /// The index of the last entry passed to the host to be applied.
     pub applying: Index,
     pub applied: Index,
 }
@@ -36,7 +36,7 @@ impl RaftLog {
                 assert_eq!(
                     first.index,
                     snapshot.index + 1,
-                    "no hole after the snapshot"
+                    "the log must continue from the snapshot without a gap"
                 );
                 (snapshot.index, snapshot.term)
             }
@@ -72,12 +72,13 @@ impl RaftLog {
         self.entries.back().map_or(self.base.1, |e| e.term)
     }
 
-    /// Payload bytes of the entries in memory.
+    /// Returns the total payload bytes of the entries in memory.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The earliest index after which the entries up to `to` have at most so many payload bytes; 0 if all of them have no more.
+    /// Returns the lowest index such that the entries after it, up to `to`, total at most `bytes` of payload. Returns 0
+    /// if all entries up to `to` fit.
     pub fn within(&self, to: Index, bytes: u64) -> Index {
         let mut left = bytes;
         let count = self.range(self.first_index(), to).rev();
@@ -92,7 +93,7 @@ impl RaftLog {
         }
     }
 
-    /// The term at `index`; `None` outside `base..=last`.
+    /// Returns the term at `index`, or `None` outside `base..=last`.
     pub fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.base.0 {
             return Some(self.base.1);
@@ -109,7 +110,7 @@ impl RaftLog {
         (term, index) >= (self.last_term(), self.last_index())
     }
 
-    /// Entries `from..=to` that are in memory.
+    /// Returns the entries in `from..=to` that are in memory.
     pub fn range(&self, from: Index, to: Index) -> impl DoubleEndedIterator<Item = &Entry> {
         let first = from.max(self.first_index());
         let start = (first - self.first_index()) as usize;
@@ -117,7 +118,8 @@ impl RaftLog {
         self.entries.range(start.min(end)..end)
     }
 
-    /// Entries from `from` on, up to `max_bytes` of payload; one is always taken.
+    /// Returns entries starting at `from`, up to `max_bytes` of payload. The first entry is included even if it is
+    /// larger.
     pub fn slice(&self, from: Index, to: Index, max_bytes: u64) -> Vec<Entry> {
         let (mut bytes, mut count) = (0, 0);
         for entry in self.range(from, to) {
@@ -138,12 +140,12 @@ impl RaftLog {
         self.entries.push_back(entry);
     }
 
-    /// Replaces everything from the first of `entries` on.
+    /// Truncates the log at the index of the first of `entries` and appends them.
     pub fn replace_from(&mut self, entries: Vec<Entry>) {
         let Some(first) = entries.first() else { return };
-        assert!(first.index > self.commit, "committed entries stay");
+        assert!(first.index > self.commit, "committed entries must not be replaced");
         let keep = (first.index - self.first_index()) as usize;
-        assert!(keep <= self.entries.len(), "no hole");
+        assert!(keep <= self.entries.len(), "the log must not have a gap");
         self.bytes -= bytes_of(self.entries.range(keep..));
         self.bytes += bytes_of(&entries);
         self.entries.truncate(keep);
@@ -152,7 +154,7 @@ impl RaftLog {
         self.entries.extend(entries);
     }
 
-    /// The largest index at or below `index` whose term is at most `term` (etcd's findConflictByTerm).
+    /// Returns the largest index at or below `index` whose term is at most `term` (etcd's findConflictByTerm).
     pub fn find_conflict_by_term(&self, index: Index, term: Term) -> (Index, Term) {
         let mut index = index;
         while index > self.base.0 {

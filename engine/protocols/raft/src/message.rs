@@ -3,33 +3,33 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A replica's number in its group; zero is nobody.
+/// The id of a replica in its group. Zero is reserved.
 pub type NodeId = u64;
-/// A Raft term; zero is before the first election.
+/// A Raft term. It is zero before the first election.
 pub type Term = u64;
-/// A place in the log; the first entry has index 1.
+/// A log index. The first entry has index 1.
 pub type Index = u64;
 /// A reading of the monotonic clock of the node that runs the core, in nanoseconds.
 pub type Nanos = u64;
 
-/// One entry of the log. An empty payload is the no-op with which a leader opens its term.
+/// A log entry. An empty payload is the no-op that a leader appends at the start of its term.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Entry {
     /// The term of the leader that appended it.
     pub term: Term,
-    /// Its place in the log.
+    /// The log index of the entry.
     pub index: Index,
-    /// What the state machine is given.
+    /// The data passed to the state machine.
     pub payload: Bytes,
 }
 
-/// What must be durable before a node acts on it (Raft §5.1, figure 2). `commit` is a hint that saves time at
-/// restart; the rest is safety.
+/// State that must be durable before a node acts on it (Raft §5.1, figure 2). The term and vote are required for
+/// safety; `commit` is only a hint that speeds up restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HardState {
     /// The highest term seen.
     pub term: Term,
-    /// For whom this node voted in `term`.
+    /// The candidate that this node voted for in `term`.
     pub vote: Option<NodeId>,
     /// The highest index known to be committed.
     pub commit: Index,
@@ -38,19 +38,19 @@ pub struct HardState {
 /// The members of the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Membership {
-    /// The replicas whose majority decides, in ascending order.
+    /// The voting members, in ascending order.
     pub voters: Vec<NodeId>,
-    /// Replicas that receive the log and do not decide, in ascending order.
+    /// The non-voting members that receive the log, in ascending order.
     pub learners: Vec<NodeId>,
 }
 
-/// What a snapshot stands for: the state after applying every entry up to `index`.
+/// Metadata of a snapshot, which holds the state after applying every entry up to `index`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "WrittenMeta", into = "WrittenMeta")]
 pub struct SnapshotMeta {
-    /// The last entry in it.
+    /// The index of the last included entry.
     pub index: Index,
-    /// That entry's term.
+    /// The term of the last included entry.
     pub term: Term,
     /// The membership as of `index`.
     pub membership: Arc<Membership>,
@@ -58,9 +58,9 @@ pub struct SnapshotMeta {
     pub joint: Option<Arc<Joint>>,
 }
 
-/// As a [`SnapshotMeta`] is written. Programs that know of no changes read and write the same bytes while none is half
-/// done. Otherwise a zero, which is nobody's number, ends the learners, and behind it stand: 1, or 2 if the leader ends
-/// the change, the number of outgoing voters, these, and the learners to be.
+/// The serialized form of [`SnapshotMeta`]. Unless the configuration is joint, it is byte-compatible with versions that
+/// do not support membership changes. For a joint configuration, `learners` is followed by: a zero (never a valid node
+/// id), 2 if `auto_leave` is set or 1 if not, the number of outgoing voters, the outgoing voters, and `learners_next`.
 #[derive(Clone, Serialize, Deserialize)]
 struct WrittenMeta {
     index: Index,
@@ -120,34 +120,36 @@ pub struct Message {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// The sender's term. A pre-vote request carries the term that the sender would campaign in; a granted pre-vote reply repeats it.
+    /// The sender's term. A pre-vote request carries the term that the sender would campaign in, and a response that
+    /// grants it echoes that term.
     pub term: Term,
-    /// What it says.
+    /// The message body.
     pub body: Body,
 }
 
-/// What a [`Message`] says.
+/// The body of a [`Message`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Body {
-    /// Asks for a vote (RequestVote), or whether one would be given (pre-vote, Ongaro's dissertation §9.6).
+    /// Requests a vote (RequestVote) or a pre-vote (Ongaro's dissertation §9.6).
     Vote {
         /// Index of the candidate's last entry.
         last_index: Index,
         /// Term of the candidate's last entry.
         last_term: Term,
-        /// A pre-vote: changes nothing at the receiver.
+        /// Whether this is a pre-vote, which does not change the receiver's state.
         pre: bool,
-        /// Ordered by the old leader (§3.10): a receiver does not hold its leader's lease against it.
+        /// Whether the election is part of a leadership transfer (§3.10). If so, the receiver ignores the current
+        /// leader's lease.
         transfer: bool,
     },
-    /// Answers [`Body::Vote`].
+    /// The response to [`Body::Vote`].
     VoteReply {
         /// As in the request.
         pre: bool,
-        /// Whether the vote is given.
+        /// Whether the vote is granted.
         granted: bool,
     },
-    /// Replicates entries, or probes for the place where logs agree when there are none (AppendEntries).
+    /// Replicates entries (AppendEntries). Without entries, it probes for the index at which the logs match.
     Append {
         /// Index of the entry before the first of `entries`.
         prev_index: Index,
@@ -158,56 +160,57 @@ pub enum Body {
         /// Consecutive entries from `prev_index + 1`.
         entries: Vec<Entry>,
     },
-    /// The receiver has, durably, the leader's log up to `matched`.
+    /// Acknowledges that the follower has durably stored the leader's log up to `matched`.
     Appended {
-        /// Highest index known to agree with the leader's log.
+        /// The highest index known to match the leader's log.
         matched: Index,
     },
-    /// The receiver has no entry (`prev_index`, `prev_term`) of the append that it answers.
+    /// Rejects an append because the follower has no entry that matches its `prev_index` and `prev_term`.
     AppendRejected {
         /// `prev_index` of the append.
         prev_index: Index,
-        /// The highest index at which the logs may agree.
+        /// The highest index at which the logs may match.
         hint_index: Index,
-        /// The receiver's term at `hint_index`.
+        /// The follower's term at `hint_index`.
         hint_term: Term,
     },
-    /// Keeps followers quiet, spreads the commit index and asks for the acknowledgements on which reads rest.
+    /// Resets the follower's election timer, propagates the commit index, and requests the acknowledgement that
+    /// confirms reads.
     Heartbeat {
-        /// The leader's commit index, not beyond what the receiver is known to have.
+        /// The leader's commit index, capped at the receiver's match index.
         commit: Index,
-        /// The heartbeat round, rising within a term; zero outside rounds that matter to reads.
+        /// The heartbeat round, which increases within a term. Zero if the heartbeat is not used to confirm reads.
         round: u64,
     },
-    /// Answers [`Body::Heartbeat`].
+    /// The response to [`Body::Heartbeat`].
     HeartbeatReply {
         /// As in the request.
         round: u64,
     },
-    /// The receiver lacks entries that the leader has dropped: install this snapshot. The bytes travel outside the
-    /// core; the host tells the receiving core when they are all there and durable
+    /// Requests that the receiver install a snapshot, because the entries that it needs have been compacted. The data
+    /// is transferred outside the core. The host notifies the receiving core once it is complete and durable
     /// ([`handle_snapshot_received`](crate::Raft::handle_snapshot_received)).
     Snapshot {
-        /// Which snapshot.
+        /// The snapshot's metadata.
         meta: SnapshotMeta,
     },
-    /// A follower passes proposals on to the leader. A network may repeat the message; the leader takes it once.
+    /// Forwards proposals from a follower to the leader. The leader ignores duplicates of this message.
     Propose {
-        /// Names the start of the sender that sent it; drawn at random.
+        /// The sender's incarnation: a random id chosen at each start.
         incarnation: u64,
-        /// Rises with every such message of the incarnation, from 1.
+        /// A sequence number within the incarnation, starting at 1.
         number: u64,
-        /// One payload an entry.
+        /// One payload per entry.
         payloads: Vec<Bytes>,
     },
-    /// A follower asks the leader for an index at which a read is linearizable.
+    /// Requests from the leader an index at which a follower's read is linearizable.
     ReadIndex {
-        /// Names the start of the sender that sent it: names of reads begin anew with it.
+        /// The sender's incarnation. Read ids are unique only within an incarnation.
         incarnation: u64,
-        /// The asking node's name for the read.
+        /// The sender's id for the read.
         context: u64,
     },
-    /// Answers [`Body::ReadIndex`].
+    /// The response to [`Body::ReadIndex`].
     ReadIndexReply {
         /// As in the request.
         incarnation: u64,
@@ -216,54 +219,57 @@ pub enum Body {
         /// Once the receiver has applied this index, the read is linearizable.
         index: Index,
     },
-    /// A follower asks the leader to hand its office to `to`.
+    /// Requests that the leader transfer leadership to `to`.
     TransferLeader {
-        /// The node that is to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
-    /// The leader tells its successor to campaign at once (§3.10).
+    /// Instructs the target of a leadership transfer to start an election immediately (§3.10).
     TimeoutNow,
-    /// Answers `Propose`: the leader has no room for it, or is handing over. It will not be carried out.
+    /// Rejects a `Propose` because the leader is overloaded or is transferring leadership. The proposal will never be
+    /// applied.
     ProposalRefused {
         /// As in `Propose`.
         incarnation: u64,
         /// As in `Propose`.
         number: u64,
     },
-    /// Answers `ReadIndex`: too many reads wait already.
+    /// Rejects a `ReadIndex` because too many reads are pending.
     ReadRefused {
         /// As in `ReadIndex`.
         incarnation: u64,
         /// As in `ReadIndex`.
         context: u64,
     },
-    /// The sender has no log: it asks whether anybody has one. With term 0 it knows of no promise either, and is to be
-    /// admitted.
+    /// Sent by a replica with an empty log to find out whether any other replica has a log. Term 0 means that the
+    /// sender has no hard state either and must be admitted.
     Ask {
-        /// Names the start of the sender: answers to an earlier one say nothing.
+        /// The sender's incarnation. Responses to an earlier incarnation are ignored.
         incarnation: u64,
     },
-    /// Answers `Ask`, and candidates that were removed long ago.
+    /// The response to `Ask`, and to a vote request from a candidate that has been removed from the group.
     Answer {
-        /// As in `Ask`; zero for a candidate.
+        /// As in `Ask`, or zero in a response to a candidate.
         incarnation: u64,
         /// Whether the sender has a log.
         has_log: bool,
-        /// Whether it counts the receiver among the members.
+        /// Whether the receiver is a member in the sender's configuration.
         is_member: bool,
-        /// The leader, as far as the sender knows. The receiver may not know that node.
+        /// The leader, if the sender knows one. It may not be in the receiver's configuration.
         leader: Option<NodeId>,
     },
-    /// The leader has made sure that nothing rests on what the receiver may have promised and forgotten.
+    /// Admits a replica with an empty disk. The leader has ensured that safety no longer depends on votes or
+    /// acknowledgements that the receiver may have lost.
     Admit {
         /// As in `Ask`.
         incarnation: u64,
-        /// All that was ever committed is in the log up to here.
+        /// An index at or above every entry committed so far.
         until: Index,
     },
-    /// A heartbeat to a follower that has everything: nothing was asked for lately, and it is to rest until something is.
+    /// A heartbeat to an up-to-date follower of an idle group. It instructs the follower to quiesce until the next
+    /// request.
     Rest {
-        /// The leader's last entry, which is committed.
+        /// The index of the leader's last entry, which is committed.
         last: Index,
         /// That entry's term.
         last_term: Term,

@@ -1,147 +1,147 @@
 use crate::{Entry, HardState, Index, Message, NodeId, Role, SnapshotMeta, Term};
 
-/// What the core wants of its host, in this order.
+/// An action for the host to perform. Outputs must be processed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// May leave at once; may be lost.
+    /// Send this message. It can be sent immediately and may be lost.
     Send(Message),
-    /// Make this durable, after everything asked for before, and say so with
-    /// [`Raft::handle_persisted`](crate::Raft::handle_persisted).
+    /// Make this durable after all earlier writes, then call [`Raft::handle_persisted`](crate::Raft::handle_persisted).
     Persist(Persist),
-    /// Apply these, in order, and say so with [`Raft::handle_applied`](crate::Raft::handle_applied). They are
-    /// committed, and durable here.
+    /// Apply these entries in order, then call [`Raft::handle_applied`](crate::Raft::handle_applied). They are
+    /// committed and locally durable.
     Apply(Vec<Entry>),
-    /// Once `index` is applied, the read named `context` is linearizable.
+    /// The read identified by `context` is linearizable once `index` is applied.
     ReadReady {
         /// As in [`Raft::read`](crate::Raft::read).
         context: u64,
-        /// The index.
+        /// The read index.
         index: Index,
     },
-    /// The leader refused what was passed on to it under this number: it is in no log and will be in none.
+    /// The leader rejected the forwarded proposal with this number. It was not appended to any log and never will be.
     ProposalRefused {
         /// As in [`Proposal::Forwarded`](crate::Proposal::Forwarded).
         number: u64,
     },
-    /// The leader refused the read named `context`.
+    /// The leader rejected the read identified by `context`.
     ReadRefused {
         /// As in [`Raft::read`](crate::Raft::read).
         context: u64,
     },
-    /// Something worth tracing or counting.
+    /// An event for tracing or metrics.
     Event(Event),
 }
 
-/// One write for the storage.
+/// One write to storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Persist {
-    /// Its number: one more than that of the one before.
+    /// The sequence number of the write. It increases by one with each write.
     pub id: u64,
     /// Term, vote and commit index, when term or vote changed.
     pub hard_state: Option<HardState>,
-    /// The snapshot that takes the log's place; its bytes are durable already.
+    /// A snapshot that replaces the log. Its data is already durable.
     pub snapshot: Option<SnapshotMeta>,
-    /// They replace everything from the first one's index on.
+    /// Entries to append. They replace all existing entries from the first one's index onwards.
     pub entries: Vec<Entry>,
-    /// Promises: they may leave when this and every earlier persist is durable, not before.
+    /// Messages that must not be sent until this write and all earlier ones are durable.
     pub after: Vec<Message>,
 }
 
-/// What happened; changes nothing.
+/// An informational event. It does not change any state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The role or the term is another one.
+    /// The role or the term changed.
     Role {
-        /// The role now.
+        /// The new role.
         role: Role,
-        /// The term now.
+        /// The new term.
         term: Term,
     },
-    /// Somebody leads, or nobody is known to.
+    /// The known leader changed.
     Leader {
-        /// Who.
+        /// The leader, or `None` if none is known.
         leader: Option<NodeId>,
-        /// In which term.
+        /// The current term.
         term: Term,
     },
-    /// The commit index rose.
+    /// The commit index advanced.
     Commit {
-        /// To this.
+        /// The new commit index.
         index: Index,
     },
-    /// Entries that conflict with the leader's are replaced.
+    /// Entries that conflicted with the leader's log were replaced.
     Conflict {
-        /// From this index on.
+        /// The index of the first replaced entry.
         index: Index,
     },
     /// A follower needs a snapshot.
     SnapshotNeeded {
-        /// Which follower.
+        /// The follower's id.
         to: NodeId,
         /// The snapshot's index.
         index: Index,
     },
-    /// A read was served by the leader's lease.
+    /// A read was served under the leader's lease.
     LeaseRead,
-    /// A round of heartbeats confirmed this many reads.
+    /// A heartbeat round confirmed pending reads.
     QuorumRead {
-        /// How many.
+        /// The number of reads confirmed.
         reads: usize,
     },
-    /// A read was passed on to the leader.
+    /// A read was forwarded to the leader.
     ReadForwarded,
-    /// Leadership is being handed over.
+    /// A leadership transfer started.
     Transfer {
-        /// To this node.
+        /// The target of the transfer.
         to: NodeId,
     },
-    /// The leader asked this node to campaign at once.
+    /// This node received `TimeoutNow` from the leader.
     CampaignOrdered,
-    /// A leader that heard from no quorum stepped down.
+    /// The leader lost contact with a quorum and stepped down.
     LostQuorum,
-    /// A member has not been heard by the leader for an election timeout.
+    /// A member has not responded to the leader for an election timeout.
     Silent {
-        /// The node's number.
+        /// The member's id.
         node: NodeId,
     },
-    /// A silent member answers again.
+    /// An unresponsive member is responding again.
     Answers {
-        /// The node's number.
+        /// The member's id.
         node: NodeId,
     },
-    /// The others have removed this replica, and gone on without it.
+    /// This replica has been removed from the group.
     Dismissed,
-    /// The leader has another entry where this replica has a committed one. The host must stop the replica for good.
+    /// The leader's log conflicts with an entry that this replica has committed. The host must stop the replica
+    /// permanently.
     Contradiction {
         /// The entry's index.
         index: Index,
     },
-    /// The group is another one: see [`Raft::configuration`](crate::Raft::configuration).
+    /// The configuration changed. See [`Raft::configuration`](crate::Raft::configuration).
     GroupChanged,
-    /// A member has no snapshot to begin with, and there is none to send: the host should take one.
+    /// A member needs a snapshot, but none is available to send. The host should take one.
     SnapshotWanted,
-    /// A member has lost its disk, or is new. It is admitted when the others have all that was committed.
+    /// A member is new or has lost its disk. It is admitted once the other members have all committed entries.
     Newcomer {
-        /// The node's number.
+        /// The member's id.
         node: NodeId,
     },
     /// A follower has lost entries that it had acknowledged.
     Forgot {
-        /// The node's number.
+        /// The follower's id.
         node: NodeId,
-        /// Up to here it had the log.
+        /// The follower's previous match index.
         had: Index,
-        /// Up to here at most it has it.
+        /// An upper bound on the follower's current match index.
         has: Index,
     },
-    /// The replica rests: see [`Raft::rest_after`](crate::Raft::rest_after).
+    /// The replica quiesced. See [`Raft::rest_after`](crate::Raft::rest_after).
     Rests,
-    /// Something was asked of a replica that rested.
+    /// A request woke a quiesced replica.
     Woke,
 }
 
 impl Event {
-    /// A name for counters.
+    /// Returns the event's name for use in counters.
     pub fn name(&self) -> &'static str {
         match self {
             Event::Role { .. } => "role_changes",

@@ -1,26 +1,27 @@
 use crate::{Index, NodeId};
 use std::collections::VecDeque;
 
-/// How a leader sends to a follower.
+/// The leader's replication state for one follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// One append at a time, until the place is found where the logs agree.
+    /// One append is sent at a time until the index at which the logs match is found.
     Probe,
-    /// A pipeline of appends.
+    /// Appends are pipelined.
     Replicate,
-    /// It lacks entries that the leader has dropped: nothing is sent until it has this snapshot.
+    /// The follower needs compacted entries. No appends are sent until it has the snapshot at this index.
     Snapshot(Index),
 }
 
-/// How many appends may always be under way, as far as the configuration allows.
+/// Minimum size of the in-flight window, unless the configured maximum is smaller.
 const LEAST_WINDOW: usize = 8;
 
-/// Appends under way to one follower: the last index and the payload bytes of each.
+/// The appends in flight to one follower, each with its last index and payload size.
 #[derive(Clone, Debug)]
 struct Inflights {
     sent: VecDeque<(Index, u64)>,
     bytes: u64,
-    /// How many may be under way: half as many after a refusal, one more after each that arrives.
+    /// The number of appends allowed in flight. It is halved on a rejection and grows by one with each acknowledged
+    /// append.
     window: usize,
     max_messages: usize,
     max_bytes: u64,
@@ -45,7 +46,7 @@ impl Inflights {
     }
 }
 
-/// What a leader knows of one replica.
+/// The leader's view of one replica's replication progress.
 #[derive(Clone, Debug)]
 pub struct Progress {
     pub(crate) id: NodeId,
@@ -53,30 +54,31 @@ pub struct Progress {
     pub(crate) matched: Index,
     pub(crate) next: Index,
     pub(crate) mode: Mode,
-    /// In `Probe`: one append is out. In `Replicate`: a probe went out although the window is full.
+    /// In `Probe`, whether an append is in flight. In `Replicate`, whether a probe was sent despite a full window.
     pub(crate) paused: bool,
-    /// Heard from since the last quorum check.
+    /// Whether the replica has responded since the last quorum check.
     pub(crate) active: bool,
-    /// Whether a part of a long message has arrived there since the last quorum check.
+    /// Whether the replica has received part of a large message since the last quorum check.
     pub(crate) is_receiving: bool,
-    /// The round and the place in the log that were acknowledged at the last quorum check.
+    /// The acknowledged heartbeat round and match index as of the last quorum check.
     pub(crate) checked: (u64, Index),
-    /// Whether its silence was already reported.
+    /// Whether the replica has already been reported as unresponsive.
     pub(crate) is_silent: bool,
     /// The commit index last sent.
     pub(crate) sent_commit: Index,
     /// The highest heartbeat round acknowledged.
     pub(crate) round: u64,
-    /// The heartbeat round in which the last probe with entries went out.
+    /// The heartbeat round in which the last probe with entries was sent.
     probed_in: u64,
-    /// How often in a row it has refused what it had acknowledged.
+    /// The number of consecutive rejections of an index that the replica had already acknowledged.
     doubts: u32,
-    /// Whether a probe went out since the last doubt.
+    /// Whether a probe was sent since `doubts` was last incremented.
     is_asked: bool,
     inflights: Inflights,
 }
 
-/// So often a follower must refuse what it had acknowledged to be believed: single answers may be old ones.
+/// The number of times a follower must reject an acknowledged index before the leader lowers its match index. A single
+/// rejection may be stale.
 const DOUBTS: u32 = 3;
 
 impl Progress {
@@ -113,57 +115,59 @@ impl Progress {
         }
     }
 
-    /// Which replica.
+    /// Returns the replica's id.
     pub fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The last entry that it is known to have, durably.
+    /// Returns the match index: the last entry known to be durable on the replica.
     pub fn matched(&self) -> Index {
         self.matched
     }
 
-    /// The next entry to send.
+    /// Returns the index of the next entry to send.
     pub fn next(&self) -> Index {
         self.next
     }
 
-    /// How it is sent to.
+    /// Returns the replication state.
     pub fn mode(&self) -> Mode {
         self.mode
     }
 
-    /// Whether it was heard from since the last quorum check.
+    /// Returns whether the replica has responded since the last quorum check.
     pub fn is_active(&self) -> bool {
         self.active
     }
 
-    /// Whether it was heard from since the last quorum check or shortly before that. Right after a check nobody was heard from yet.
+    /// Returns whether the replica has responded since the last quorum check or in the interval before it. That
+    /// interval is included because each check resets `active`.
     pub(crate) fn is_present(&self) -> bool {
         self.active || !self.is_silent
     }
 
-    /// Whether it had been silent for a whole election timeout at the last check.
+    /// Returns whether, at the last quorum check, the replica had not responded for a full election timeout.
     pub fn is_silent(&self) -> bool {
         self.is_silent
     }
 
-    /// The last round of heartbeats that it has answered; of the leader itself the last one that went out.
+    /// Returns the last heartbeat round that the replica acknowledged. For the leader itself, this is the last round
+    /// sent.
     pub fn round(&self) -> u64 {
         self.round
     }
 
-    /// Appends under way.
+    /// Returns the number of appends in flight.
     pub fn inflight(&self) -> usize {
         self.inflights.sent.len()
     }
 
-    /// Whether no more fit.
+    /// Returns whether the in-flight window is full.
     pub fn is_window_full(&self) -> bool {
         self.inflights.is_full()
     }
 
-    /// Whether nothing may be sent for now.
+    /// Returns whether sending appends to the replica is paused.
     pub fn is_paused(&self) -> bool {
         match self.mode {
             Mode::Probe | Mode::Replicate => self.paused,
@@ -171,13 +175,13 @@ impl Progress {
         }
     }
 
-    /// Whether it has acknowledged something since the last quorum check that it had not before. Anything else may have been
-    /// under way for long, and says nothing of whether it hears this leader now.
+    /// Returns whether the replica has acknowledged anything new since the last quorum check. Any other response may
+    /// have been delayed, and does not prove that the replica still receives this leader's messages.
     pub(crate) fn has_news(&self) -> bool {
         self.is_receiving || (self.round, self.matched) != self.checked
     }
 
-    /// It has lost all that it had.
+    /// Resets the progress of a replica that has lost its log.
     pub(crate) fn begin_anew(&mut self, next: Index) {
         self.matched = 0;
         self.next = next;
@@ -215,7 +219,7 @@ impl Progress {
         self.sent_commit = index;
     }
 
-    /// An append with these entries has gone out in this heartbeat round.
+    /// Records that an append with `entries` entries was sent during heartbeat round `round`.
     pub(crate) fn sent(&mut self, entries: usize, bytes: u64, round: u64) {
         match self.mode {
             Mode::Replicate => {
@@ -233,20 +237,20 @@ impl Progress {
                 }
                 self.is_asked = true;
             }
-            Mode::Snapshot(_) => unreachable!("nothing is sent while a snapshot is under way"),
+            Mode::Snapshot(_) => unreachable!("no appends are sent while a snapshot is in flight"),
         }
     }
 
-    /// It has answered the heartbeat of this round: what went out before the heartbeat has arrived or is lost, and more
-    /// may be sent. A probe that went out after it may still be under way. On a slow link, copies of a long one would
-    /// keep everything else from arriving.
+    /// Handles the response to heartbeat round `round`. Appends sent before that heartbeat have arrived or are lost, so
+    /// sending can resume. A probe sent after it may still be in flight and is not resent, because duplicates of a
+    /// large probe would saturate a slow link.
     pub(crate) fn answered(&mut self, round: u64) {
         if self.mode != Mode::Probe || round > self.probed_in {
             self.paused = false;
         }
     }
 
-    /// It has everything up to `index`; whether that was news.
+    /// Records that the replica has all entries up to `index`. Returns whether the match index advanced.
     pub(crate) fn acknowledge(&mut self, index: Index) -> bool {
         if index <= self.matched {
             return false;
@@ -258,14 +262,16 @@ impl Progress {
         true
     }
 
-    /// It refused an append after `rejected`; whether that was not a stale answer. One that refuses again and again, when
-    /// probed, what it had acknowledged has lost it.
+    /// Handles the rejection of an append whose previous index was `rejected`. Returns false if the rejection is stale.
+    /// A replica that repeatedly rejects probes for an index that it had acknowledged is assumed to have lost those
+    /// entries.
     pub(crate) fn refused(&mut self, rejected: Index, hint: Index) -> bool {
         if self.mode == Mode::Replicate {
             if rejected <= self.matched {
                 return false;
             }
-            // All that is under way goes out again. Where appends arrive in any order that would happen for most of them.
+            // Everything in flight is resent. Shrink the window, or a network that reorders messages would cause most
+            // appends to be resent.
             self.inflights.window = (self.inflights.window / 2).max(LEAST_WINDOW);
             self.become_probe();
             return true;
@@ -274,7 +280,7 @@ impl Progress {
             return false;
         }
         if hint < self.matched && rejected == self.matched {
-            // One doubt for each time that it was asked; the next heartbeat lets it be asked once more.
+            // Count at most one rejection per probe. The next heartbeat allows another probe.
             self.doubts += u32::from(std::mem::take(&mut self.is_asked));
             if self.doubts < DOUBTS {
                 return false;

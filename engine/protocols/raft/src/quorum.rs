@@ -1,4 +1,4 @@
-//! Majorities, and joint majorities (Raft §6): the arithmetic alone.
+//! Quorum arithmetic for simple and joint majorities (Raft §6).
 
 use crate::{Index, NodeId};
 
@@ -7,13 +7,13 @@ use crate::{Index, NodeId};
 pub enum VoteResult {
     /// Not decided yet.
     Pending,
-    /// A quorum refused, or none can be had any more.
+    /// Enough voters have rejected that a quorum is no longer possible.
     Lost,
-    /// A quorum agreed.
+    /// A quorum voted yes.
     Won,
 }
 
-/// The highest index that a majority of `voters` has; `Index::MAX` for no voters, which agree to everything.
+/// Returns the highest index acknowledged by a majority of `voters`, or `Index::MAX` if `voters` is empty.
 pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Index>) -> Index {
     let n = voters.len();
     if n == 0 {
@@ -34,7 +34,7 @@ pub fn committed(voters: &[NodeId], mut acked: impl FnMut(NodeId) -> Option<Inde
     indexes[n - (n / 2 + 1)]
 }
 
-/// What the votes of `voters` amount to; no voters have voted yes.
+/// Tallies the votes of `voters`. An empty set of voters counts as won.
 pub fn vote_result(voters: &[NodeId], mut vote: impl FnMut(NodeId) -> Option<bool>) -> VoteResult {
     let quorum = voters.len() / 2 + 1;
     let (mut yes, mut missing) = (0, 0);
@@ -54,7 +54,7 @@ pub fn vote_result(voters: &[NodeId], mut vote: impl FnMut(NodeId) -> Option<boo
     }
 }
 
-/// The highest index that a majority of both halves has.
+/// Returns the highest index acknowledged by a majority of each half of a joint configuration.
 pub fn joint_committed(
     halves: [&[NodeId]; 2],
     mut acked: impl FnMut(NodeId) -> Option<Index>,
@@ -62,7 +62,7 @@ pub fn joint_committed(
     committed(halves[0], &mut acked).min(committed(halves[1], &mut acked))
 }
 
-/// Won when both halves say so, lost when either does.
+/// Tallies a joint vote: it is won if both halves are won, and lost if either is lost.
 pub fn joint_vote_result(
     halves: [&[NodeId]; 2],
     mut vote: impl FnMut(NodeId) -> Option<bool>,

@@ -27,117 +27,117 @@ use rand_chacha::ChaCha8Rng;
 use rest::Rest;
 use std::{collections::VecDeque, sync::Arc};
 
-/// What a replica is in its term.
+/// The role of a replica in its current term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Follows a leader, or waits for one.
     Follower,
-    /// Asks whether it would be elected.
+    /// Is requesting pre-votes.
     PreCandidate,
-    /// Asks to be elected.
+    /// Is requesting votes.
     Candidate,
-    /// Leads.
+    /// Is the leader of the current term.
     Leader,
 }
 
-/// What a replica finds when it starts.
+/// The state that a replica recovers at startup.
 #[derive(Clone, Debug, Default)]
 pub struct Recovered {
-    /// Term and vote, and a lower bound of the commit index.
+    /// The term, the vote, and a lower bound on the commit index.
     pub hard_state: HardState,
-    /// The newest snapshot; index 0: none.
+    /// The latest snapshot. Index 0 means that there is none.
     pub snapshot: SnapshotMeta,
     /// The log after the snapshot.
     pub entries: Vec<Entry>,
-    /// How far the state machine is: at least the snapshot.
+    /// The state machine's applied index. It is at least the snapshot's index.
     pub applied: Index,
 }
 
-/// What became of a proposal.
+/// The result of submitting a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proposal {
-    /// In this leader's log.
+    /// The proposal was appended to this leader's log.
     Appended {
-        /// The term.
+        /// The term of the entries.
         term: Term,
         /// Index of the first entry.
         first_index: Index,
     },
-    /// Passed on; it may get lost.
+    /// The proposal was forwarded to the leader. It may be lost.
     Forwarded {
-        /// To this leader.
+        /// The leader that it was forwarded to.
         leader: NodeId,
-        /// Under this number: [`Output::ProposalRefused`] may name it.
+        /// The sequence number that identifies the proposal in [`Output::ProposalRefused`].
         number: u64,
     },
 }
 
-/// Why a proposal was refused. It is in no log.
+/// The reason that a proposal was rejected. It was not appended to any log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Nobody is known to lead.
+    /// No leader is known.
     #[error("no leader is known")]
     NoLeader,
-    /// Leadership is being handed over.
-    #[error("leadership is being handed over")]
+    /// A leadership transfer is in progress.
+    #[error("a leadership transfer is in progress")]
     Transferring,
     /// [`Config::max_uncommitted_bytes`] is reached.
-    #[error("too much is waiting to be committed")]
+    #[error("the limit on uncommitted bytes is reached")]
     TooMuchUncommitted,
-    /// The payload begins with the mark of an entry that changes the group.
-    #[error("the payload begins as a change of the group does")]
+    /// The payload starts with the prefix reserved for membership changes.
+    #[error("the payload starts with the prefix reserved for membership changes")]
     Reserved,
 }
 
-/// Why a read was refused.
+/// The reason that a read was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// Nobody is known to lead.
+    /// No leader is known.
     #[error("no leader is known")]
     NoLeader,
     /// [`Config::max_pending_reads`] is reached.
-    #[error("too many reads are waiting")]
+    #[error("too many pending reads")]
     TooManyReads,
 }
 
-/// How sending a snapshot ended.
+/// The result of sending a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotStatus {
-    /// The receiver has it.
+    /// The follower received the snapshot.
     Finished,
-    /// It could not be sent.
+    /// The snapshot could not be sent.
     Failed,
 }
 
-/// The protocol. Deterministic and `Clone`; see the crate's page for what it is not.
+/// The Raft state machine. It is deterministic and `Clone`. See the crate documentation for what it leaves to the host.
 ///
-/// Methods come in four kinds. *Inputs* (`handle_*`, `report_*`) tell it what happened; *commands* (`propose`, `read`,
-/// `campaign`, ...) ask something of it; both take the monotonic time, which never falls between calls. After each of
-/// them drain [`poll_output`](Raft::poll_output), in order, and look at [`timeout`](Raft::timeout) for when to call
-/// [`handle_timeout`](Raft::handle_timeout). *Getters* change nothing.
+/// *Inputs* (`handle_*`, `report_*`) report events, and *commands* (`propose`, `read`, `campaign`, ...) request
+/// actions. Both take the monotonic time, which must not decrease between calls. After each such call, drain the
+/// *outputs* in order with [`poll_output`](Raft::poll_output), and check [`timeout`](Raft::timeout) for when to call
+/// [`handle_timeout`](Raft::handle_timeout). *Getters* do not change any state.
 #[derive(Clone, Debug)]
 pub struct Raft {
     pub(crate) config: Config,
     rng: ChaCha8Rng,
-    /// Names this start of the replica among all others.
+    /// A random id that distinguishes this start of the replica from all others.
     incarnation: u64,
-    /// How many proposals were passed on to leaders.
+    /// The number of proposals forwarded to leaders.
     forwarded: u64,
-    /// Which proposals this leader was passed in its term.
+    /// The forwarded proposals that this leader has seen in its term.
     pub(crate) taken: Taken,
-    /// The configuration as of the last applied entry; `membership` is the part of it that outlasts a change.
+    /// The configuration as of the last applied entry. `membership` is its non-joint part.
     pub(crate) configuration: Arc<Configuration>,
     pub(crate) membership: Arc<Membership>,
-    /// Whether it has changed since this node started.
+    /// Whether the configuration has changed since this node started.
     pub(crate) has_changed: bool,
-    /// No change of the group may begin before this index is applied.
+    /// The index that must be applied before another membership change can start.
     pending_change: Index,
-    /// Set while it has no log and has not learned whether anybody has.
+    /// Set while the replica has an empty log and is still bootstrapping or joining the group.
     newcomer: Option<Newcomer>,
-    /// The others have gone on without it: it does not campaign until a leader is heard.
+    /// Whether the replica was notified of its removal. If so, it does not campaign until a leader contacts it.
     is_dismissed: bool,
     admissions: Vec<Admission>,
-    /// Set if the group may rest.
+    /// Quiescence state, if quiescence is enabled.
     rest: Option<Rest>,
     pub(crate) term: Term,
     vote: Option<NodeId>,
@@ -146,21 +146,22 @@ pub struct Raft {
     pub(crate) log: RaftLog,
     pub(crate) progress: Vec<Progress>,
     votes: Vec<(NodeId, bool)>,
-    /// When the election clock was last set back: a leader was heard, a vote given, a campaign begun.
+    /// The time at which the election timer was last reset, by a leader's message, a granted vote or a new campaign.
     pub(crate) contact: Nanos,
-    /// The election timeout drawn for this round.
+    /// The current randomized election timeout.
     patience: Nanos,
     next_heartbeat: Nanos,
-    /// Until then this node keeps from voting, because a leader may hold a lease that counts on it.
+    /// The time until which this node does not vote, because a leader's lease may depend on it.
     promised_until: Nanos,
-    /// To whom leadership is being handed over, and until when that may take.
+    /// The target and the deadline of the leadership transfer in progress.
     transfer: Option<(NodeId, Nanos)>,
     uncommitted_bytes: u64,
     pub(crate) reads: Reads,
     outputs: VecDeque<Output>,
-    /// What the next persist will carry.
+    /// The term and vote most recently submitted to storage.
     persisted_state: (Term, Option<NodeId>),
-    /// The last change of the group that was applied, and the last that storage was told to be committed.
+    /// The index of the last applied membership change. `persisted_change` is the last one that was submitted to
+    /// storage as committed.
     applied_change: Index,
     persisted_change: Index,
     install: Option<SnapshotMeta>,
@@ -170,7 +171,7 @@ pub struct Raft {
     seen: Seen,
 }
 
-/// What a persist in flight stands for. The term tells an acknowledgement of entries that were replaced since.
+/// A record of a write in flight. The term detects acknowledgements of entries that have since been replaced.
 #[derive(Clone, Debug)]
 struct PersistMark {
     id: u64,
@@ -178,7 +179,7 @@ struct PersistMark {
     votes_for_self: Option<(Term, bool)>,
 }
 
-/// What was last told by events.
+/// The state as last reported in events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Seen {
     role: Role,
@@ -188,7 +189,7 @@ struct Seen {
 }
 
 impl Raft {
-    /// A replica that continues from what was recovered; a follower without a leader.
+    /// Creates a replica from recovered state. It starts as a follower with no known leader.
     pub fn new(
         config: Config,
         recovered: Recovered,
@@ -212,7 +213,8 @@ impl Raft {
             commit,
             recovered.applied,
         );
-        // A snapshot may have become durable before the term in which it came: in that term nobody was voted for.
+        // A snapshot can become durable before the term in which it was received. The node has cast no vote in that
+        // term.
         let raised = log.last_term() > term;
         let (term, vote) = match raised {
             true => (log.last_term(), None),
@@ -220,7 +222,7 @@ impl Raft {
         };
         let persisted_state = (recovered.hard_state.term, recovered.hard_state.vote);
         let promised_until = if config.lease_reads {
-            // It may have heard from a leader just before it died.
+            // The node may have acknowledged a leader's heartbeat just before it crashed.
             now.saturating_add(config.election_timeout)
         } else {
             0
@@ -276,7 +278,7 @@ impl Raft {
 
     // ---- Inputs ----
 
-    /// A message arrived. Stale, repeated and malformed ones change nothing.
+    /// Handles a message from a peer. Stale, duplicate and malformed messages are ignored.
     pub fn handle_message(&mut self, now: Nanos, message: Message) {
         if message.to == self.config.id && message.from != self.config.id && is_sound(&message) {
             let (from, term) = (message.from, message.term);
@@ -313,7 +315,7 @@ impl Raft {
         self.finish();
     }
 
-    /// The time of [`timeout`](Raft::timeout) has come; calling early changes nothing.
+    /// Handles the expiry of [`timeout`](Raft::timeout). Calling it early has no effect.
     pub fn handle_timeout(&mut self, now: Nanos) {
         if self.is_resting() {
             return;
@@ -325,22 +327,23 @@ impl Raft {
         } else if now >= self.contact.saturating_add(self.patience) {
             match self.is_promotable() {
                 true => self.start_campaign(now, Campaign::Timeout),
-                // Others will elect the next one. What is asked here until then is refused, and not sent to nobody.
+                // This node cannot campaign. Clear the leader so that requests are rejected, rather than forwarded to a
+                // dead node, until the voters elect a new one.
                 false => self.leader = None,
             }
         }
         self.finish();
     }
 
-    /// The persist of that number is durable, and so are all before it.
+    /// Reports that the write with this id and all earlier writes are durable.
     pub fn handle_persisted(&mut self, now: Nanos, id: u64) {
         let mark = self.inflight_persists.pop_front().expect("was asked for");
         assert_eq!(
             mark.id, id,
-            "persists end in the order in which they were asked for"
+            "writes must complete in the order in which they were submitted"
         );
         if let Some((index, term)) = mark.last {
-            // The same index may have been given away to another term meanwhile (ABA): then this says nothing.
+            // Ignore the acknowledgement if an entry of another term has since replaced the one at this index (ABA).
             if self.log.matches(index, term) && index > self.log.stable {
                 self.log.stable = index;
                 self.acknowledge_own(now, index);
@@ -355,11 +358,12 @@ impl Raft {
         self.finish();
     }
 
-    /// The state machine has applied everything up to `index`. Late news, overtaken by a snapshot, changes nothing.
+    /// Reports that the state machine has applied all entries up to `index`. Has no effect if a snapshot has already
+    /// passed that index.
     pub fn handle_applied(&mut self, now: Nanos, index: Index) {
         assert!(
             index <= self.log.applying,
-            "only entries that were handed out are applied: {index} > {}",
+            "the applied index must not exceed the last entry passed to the host: {index} > {}",
             self.log.applying
         );
         let before = self.log.applied;
@@ -370,7 +374,7 @@ impl Raft {
         self.finish();
     }
 
-    /// A snapshot of this replica's own state is durable.
+    /// Reports that a snapshot of this replica's own state is durable.
     pub fn handle_snapshot_durable(&mut self, meta: SnapshotMeta) {
         assert!(
             meta.index <= self.log.applied,
@@ -383,13 +387,14 @@ impl Raft {
         }
     }
 
-    /// Names the snapshot that followers are sent, where it is not the newest durable one. One of index 0 means that none can
-    /// be sent: Raft then asks with [`Event::SnapshotWanted`] when a follower needs one.
+    /// Sets the snapshot to send to followers instead of the latest durable one. Index 0 means that none is available;
+    /// [`Event::SnapshotWanted`] is then emitted when a follower needs one.
     pub fn send_other_snapshot(&mut self, meta: Option<SnapshotMeta>) {
         self.log.to_send = meta;
     }
 
-    /// The bytes of a snapshot that somebody sent are there and durable. The sender need not lead any more.
+    /// Reports that a snapshot has been received in full and is durable. The sender does not have to be the current
+    /// leader.
     pub fn handle_snapshot_received(&mut self, meta: SnapshotMeta) {
         if self.role != Role::Leader {
             self.restore(meta);
@@ -397,7 +402,7 @@ impl Raft {
         self.finish();
     }
 
-    /// How sending a snapshot to `to` ended.
+    /// Reports the result of sending a snapshot to `to`.
     pub fn report_snapshot(&mut self, now: Nanos, to: NodeId, status: SnapshotStatus) {
         if self.role == Role::Leader
             && let Some(progress) = self.progress.iter_mut().find(|p| p.id == to)
@@ -407,14 +412,14 @@ impl Raft {
                 progress.mode = Mode::Probe;
             }
             progress.become_probe();
-            // An answer of the follower, or the next heartbeat's, lets the probe go out.
+            // The probe is sent after the follower's next append or heartbeat response.
             progress.paused = true;
         }
         let _ = now;
         self.finish();
     }
 
-    /// Messages to `to` are not getting through: the pipeline stops until a probe does.
+    /// Reports that `to` is unreachable. Pipelining stops until a probe succeeds.
     pub fn report_unreachable(&mut self, _now: Nanos, to: NodeId) {
         if self.role == Role::Leader
             && let Some(progress) = self.progress.iter_mut().find(|p| p.id == to)
@@ -425,8 +430,9 @@ impl Raft {
         self.finish();
     }
 
-    /// A part of a long message has come from `peer`, or has arrived there. On a slow link nothing else gets through for
-    /// longer than an election timeout: a follower keeps its leader meanwhile, and a leader its quorum.
+    /// Reports that part of a large message was received from or delivered to `peer`. On a slow link, such a message
+    /// can block all others for longer than an election timeout. Partial progress counts as contact, so a follower does
+    /// not campaign and a leader does not step down.
     pub fn report_partial(&mut self, now: Nanos, peer: NodeId) {
         if self.role == Role::Follower && self.leader == Some(peer) {
             self.heard_leader(now, peer);
@@ -438,7 +444,7 @@ impl Raft {
 
     // ---- Commands ----
 
-    /// Appends payloads as consecutive entries, or passes them on to the leader.
+    /// Appends payloads as consecutive entries, or forwards them to the leader.
     pub fn propose(&mut self, now: Nanos, payloads: Vec<Bytes>) -> Result<Proposal, ProposeError> {
         self.wake(now);
         let result = self.take_proposal(now, payloads);
@@ -446,7 +452,7 @@ impl Raft {
         result
     }
 
-    /// Asks for an index at which a read is linearizable; [`Output::ReadReady`] may follow.
+    /// Requests an index at which a read is linearizable. On success, [`Output::ReadReady`] follows.
     pub fn read(&mut self, now: Nanos, context: u64) -> Result<(), ReadError> {
         self.wake(now);
         let result = match (self.role, self.leader) {
@@ -479,7 +485,7 @@ impl Raft {
         result
     }
 
-    /// Hands leadership to `to`, or asks the leader to.
+    /// Transfers leadership to `to`. A follower forwards the request to the leader.
     pub fn transfer_leader(&mut self, now: Nanos, to: NodeId) {
         self.wake(now);
         match (self.role, self.leader) {
@@ -490,7 +496,7 @@ impl Raft {
         self.finish();
     }
 
-    /// Campaigns now, unless another node may hold a lease that counts on this one.
+    /// Campaigns immediately, unless another node may hold a lease that depends on this one.
     pub fn campaign(&mut self, now: Nanos) {
         self.wake(now);
         let is_alone = self.configuration.is_alone(self.config.id);
@@ -501,13 +507,14 @@ impl Raft {
         self.finish();
     }
 
-    /// Lets the replica campaign at its next [`timeout`](Raft::timeout), which is due now.
+    /// Expires the election timer, so that [`timeout`](Raft::timeout) is due immediately and the replica campaigns when
+    /// it is handled.
     pub fn campaign_soon(&mut self, now: Nanos) {
         self.contact = now;
         self.patience = 0;
     }
 
-    /// A follower stops to believe in its leader, so that it may vote for another.
+    /// Makes a follower forget its current leader, so that it can vote for another node.
     pub fn forget_leader(&mut self, _now: Nanos) {
         if self.role == Role::Follower && !self.config.lease_reads {
             self.leader = None;
@@ -515,19 +522,19 @@ impl Raft {
         self.finish();
     }
 
-    /// Drops entries up to `index` from memory, as far as a durable snapshot covers them.
+    /// Removes entries up to `index` from memory, but only those covered by a durable snapshot.
     pub fn compact(&mut self, index: Index) {
         self.log.compact(index);
     }
 
     // ---- Outputs ----
 
-    /// The next thing to do, until there is none.
+    /// Returns the next output, or `None` if there are no more.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When to call [`handle_timeout`](Raft::handle_timeout); `None`: nothing is due.
+    /// Returns when to call [`handle_timeout`](Raft::handle_timeout), or `None` if no timer is running.
     pub fn timeout(&self) -> Option<Nanos> {
         if self.is_resting() {
             return None;
@@ -558,7 +565,7 @@ impl Raft {
     }
 
     fn reset(&mut self, now: Nanos, term: Term) {
-        assert!(term >= self.term, "terms never fall");
+        assert!(term >= self.term, "the term must not decrease");
         if term != self.term {
             self.term = term;
             self.vote = None;
@@ -588,7 +595,7 @@ impl Raft {
         self.leader = Some(self.config.id);
         self.taken = Taken::default();
         let (last, stable) = (self.log.last_index(), self.log.stable);
-        // A change of an earlier leader may be in the log.
+        // The log may contain an unapplied membership change from a previous leader.
         self.pending_change = last;
         let configuration = self.configuration.clone();
         for id in configuration.members() {
@@ -661,14 +668,15 @@ impl Raft {
 
     fn answer_stale(&mut self, message: &Message) {
         match message.body {
-            // A leader of an old term that still sends is told the new one; else a node that campaigned without
-            // success, or one that cannot campaign and has voted for such a node, could never be heard.
+            // Send the current term to a stale leader. Otherwise a node whose term rose in a failed election, or a node
+            // that cannot campaign but voted in that election, could never rejoin.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::Rest { .. }
                 if self.config.check_quorum || self.config.pre_vote || !self.is_promotable() =>
             {
                 self.promise_at(message.from, self.term, Body::Appended { matched: 0 });
             }
-            // Also a candidate that belongs to another group than this node knows: it hears of newer terms from nobody else.
+            // Also respond to a candidate whose configuration differs from this node's, because it may have no other
+            // way to learn of newer terms.
             Body::Vote { pre, .. } => {
                 let body = Body::VoteReply {
                     pre,
@@ -691,7 +699,7 @@ impl Raft {
         }));
     }
 
-    /// Sends once everything that the message says is durable.
+    /// Sends a message once the state that it reports is durable.
     fn promise(&mut self, to: NodeId, body: Body) {
         self.promise_at(to, self.term, body);
     }
@@ -726,9 +734,9 @@ impl Raft {
     }
 }
 
-/// Whether a message can have come from a correct peer.
+/// Returns whether a message is well formed, so that a correct peer could have sent it.
 fn is_sound(message: &Message) -> bool {
-    // Before its first election a node has no term.
+    // A node's term is zero before its first election.
     let has_term =
         message.term > 0 || matches!(message.body, Body::Ask { .. } | Body::Answer { .. });
     if message.from == 0 || !has_term {

@@ -1,10 +1,10 @@
 use crate::{Nanos, NodeId};
 use std::collections::VecDeque;
 
-/// Most heartbeat rounds whose sending time is remembered; older ones that nobody acknowledged confirm nothing.
+/// Maximum number of heartbeat rounds whose send time is kept. Older unacknowledged rounds cannot renew the lease.
 const MAX_ROUNDS: usize = 64;
 
-/// A read that waits: who asks, and under which name.
+/// A pending read, identified by the requesting node and its read id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Read {
     pub from: NodeId,
@@ -12,19 +12,19 @@ pub(crate) struct Read {
     pub context: u64,
 }
 
-/// Reads that wait for a quorum to confirm that this leader still leads (ReadIndex, Ongaro's dissertation §6.4), and
-/// the lease that confirmed rounds of heartbeats are worth.
+/// Reads waiting for a quorum to confirm this node's leadership (ReadIndex, Ongaro's dissertation §6.4), and the lease
+/// derived from confirmed heartbeat rounds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reads {
     /// The last round that was sent.
     round: u64,
     /// The last round that a quorum acknowledged.
     confirmed: u64,
-    /// When rounds were sent.
+    /// The send time of each unconfirmed round.
     sent: VecDeque<(u64, Nanos)>,
     lease_start: Option<Nanos>,
     lease_void: bool,
-    /// Each with the round that has to be confirmed.
+    /// The pending reads, each with the round that must confirm it.
     waiting: VecDeque<(u64, Read)>,
 }
 
@@ -46,15 +46,15 @@ impl Reads {
         self.round
     }
 
-    /// Adds a read; whether a round should be begun for it, because none is under way.
+    /// Adds a read. Returns whether a new round should be started, which is the case if no other read is pending.
     pub fn add(&mut self, read: Read) -> bool {
         let idle = self.waiting.is_empty();
-        // A round that is under way was sent before the read began: only the next one speaks for it.
+        // A round in flight was sent before this read began, so only the next round can confirm it.
         self.waiting.push_back((self.round + 1, read));
         idle
     }
 
-    /// Lets all reads wait for the round of the first one. Only a planted bug does so.
+    /// Makes all reads wait for the first read's round. Used only by a planted bug.
     pub fn join_first_round(&mut self) {
         let first = self.waiting.front().map_or(0, |(round, _)| *round);
         self.waiting
@@ -62,14 +62,14 @@ impl Reads {
             .for_each(|(round, _)| *round = first);
     }
 
-    /// Whether reads wait for a round that has not been begun while none is under way for others.
+    /// Returns whether the oldest pending read is waiting for a round that has not been started.
     pub fn wants_round(&self) -> bool {
         self.waiting
             .front()
             .is_some_and(|(round, _)| *round > self.round)
     }
 
-    /// A quorum has acknowledged `round`.
+    /// Records that a quorum has acknowledged `round`.
     pub fn confirm(&mut self, round: u64) {
         let round = round.min(self.round);
         if round <= self.confirmed {
@@ -98,7 +98,7 @@ impl Reads {
         self.lease_start.filter(|_| !self.lease_void)
     }
 
-    /// No more lease in this term.
+    /// Voids the lease for the rest of this term.
     pub fn void_lease(&mut self) {
         self.lease_void = true;
     }

@@ -1,13 +1,14 @@
 use crate::NodeId;
 use std::collections::BTreeMap;
 
-/// How far behind the highest number a late one may be and still be told from a repeated one.
+/// Size of the deduplication window: how far a sequence number can lag the highest one and still be distinguished from
+/// a duplicate.
 const WINDOW: u64 = 128;
-/// Most incarnations of peers that are remembered in one term; proposals of further ones are not taken.
+/// Maximum number of peer incarnations tracked in one term. Proposals from further incarnations are dropped.
 const MAX_INCARNATIONS: usize = 1024;
 
-/// The proposals that a leader was passed in its term, so that each is taken once however often it arrives: a sliding
-/// window for each incarnation of a peer (as in RFC 4303, section 3.4.3). Proposals of other terms never get here.
+/// Deduplicates the proposals forwarded to a leader in its term, using one sliding window per peer incarnation (as in
+/// RFC 4303, section 3.4.3). Proposals from other terms never reach it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Taken {
     windows: BTreeMap<(NodeId, u64), Window>,
@@ -16,12 +17,13 @@ pub(crate) struct Taken {
 #[derive(Clone, Debug, Default)]
 struct Window {
     highest: u64,
-    /// Bit `n`: `highest - n` was taken.
+    /// Bit `n` is set if sequence number `highest - n` has been seen.
     bits: u128,
 }
 
 impl Taken {
-    /// Whether the proposal is new; from now on it is not. One that is too late to tell counts as taken.
+    /// Marks a proposal as seen and returns whether it was new. A proposal older than the window is treated as a
+    /// duplicate.
     pub fn take(&mut self, from: NodeId, incarnation: u64, number: u64) -> bool {
         let key = (from, incarnation);
         if !self.windows.contains_key(&key) && self.windows.len() == MAX_INCARNATIONS {

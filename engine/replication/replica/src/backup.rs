@@ -1,4 +1,4 @@
-//! The state of a group for a backup, and a new group that begins with such a state.
+//! Capturing a group's state for a backup, and bootstrapping a new group from such a state.
 
 use crate::{
     DiskAccess, DiskMachineError, Founding, HeldFile, State, StateMachine, Store, StoreCommand,
@@ -8,14 +8,14 @@ use holdfast_host::Disk;
 use holdfast_raft::{HardState, Index, Term};
 use std::{collections::BTreeMap, path::Path};
 
-/// Everything that a replica had after one entry.
+/// The complete state of a replica as of one log index.
 #[derive(Debug)]
 pub struct Captured<S> {
     /// The state in memory.
     pub state: State<S>,
-    /// The last entry that was for the disk machine.
+    /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
-    /// The disk machine's data.
+    /// The disk state machine's data.
     pub file: HeldFile,
 }
 
@@ -33,31 +33,31 @@ impl<S> Captured<S> {
     }
 }
 
-/// The data with which a group of one member begins.
+/// The data from which a single-member group is bootstrapped.
 #[derive(Debug)]
 pub struct Restored<S> {
     /// The state machine in memory.
     pub machine: S,
-    /// The last entry that the data hold. The log goes on after it.
+    /// The index of the last entry included in the data. The log continues after it.
     pub index: Index,
     /// That entry's term.
     pub term: Term,
-    /// The time of the last command, nanoseconds since the epoch.
+    /// The timestamp of the last command, in nanoseconds since the epoch.
     pub time: u64,
-    /// The last entry that was for the disk machine.
+    /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
-    /// A new [birth mark](crate::Members::birth), which keeps out the members of the cluster that the data come from.
+    /// A new [cluster id](crate::Members::birth), which keeps members of the source cluster from connecting.
     pub birth: u64,
-    /// The groups beside this one, if it is the first.
+    /// The additional groups, if this is the first group.
     pub groups: BTreeMap<String, Founding>,
 }
 
 impl<S: StateMachine> Restored<S> {
-    /// Writes the files of a replica into `directory`, which has none yet. `file` is the disk machine's, synced, in that directory.
-    /// The machine takes it over at the first start.
+    /// Writes a replica's files into `directory`, which must not contain any yet. `file` is the disk state machine's
+    /// data file, already synced and in that directory. The state machine adopts it at the first start.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if a disk operation fails.
     pub fn write(
         self,
         disk: &mut dyn Disk,

@@ -17,36 +17,36 @@ use crate::RequestId;
 /// One committed command for the [`DiskMachine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskCommand {
-    /// Its place in the log.
+    /// The command's log index.
     pub index: Index,
-    /// The leader's wall clock when it was proposed, nanoseconds since the epoch; never less than that of an earlier
-    /// command.
+    /// The leader's wall-clock time at proposal, in nanoseconds since the epoch. It never decreases from one command to
+    /// the next.
     pub time: u64,
-    /// What the service's client encoded.
+    /// The command as encoded by the service's client.
     pub payload: Bytes,
 }
 
-/// What became of a [`DiskCommand`].
+/// The result of applying a [`DiskCommand`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskApplied {
-    /// The command's place in the log.
+    /// The command's log index.
     pub index: Index,
-    /// Who asked for it.
+    /// The request that proposed the command.
     pub request: RequestId,
-    /// Bytes of its payload.
+    /// The payload size in bytes.
     pub bytes: usize,
-    /// What its proposer is told; `None` when it had been applied before a restart.
+    /// The response for the proposer, or `None` if the command was already applied before a restart.
     pub outcome: Option<Bytes>,
 }
 
-/// The disk machine cannot go on: its storage failed, or what is there cannot be used.
+/// A fatal error in the disk state machine: its storage failed or its data is unusable.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct DiskMachineError(pub String);
 
-/// A file with everything that a disk machine had at one moment. It stays as it is until the machine takes it back.
+/// A point-in-time image of a disk state machine's data. It stays unchanged until the state machine revokes it.
 ///
-/// The file need not exist: its parts can lie in several files.
+/// The file may be virtual, with its parts stored in several files.
 #[derive(Clone)]
 pub struct HeldFile {
     parts: Arc<[HeldPart]>,
@@ -54,7 +54,7 @@ pub struct HeldFile {
     check: Option<Check>,
 }
 
-/// Reads a file of a machine. Returns false if it is damaged.
+/// A check that reads a state machine's file and returns false if it is corrupt.
 type Check = Arc<dyn Fn(&mut dyn Disk) -> bool + Send + Sync>;
 
 impl Debug for HeldFile {
@@ -66,19 +66,19 @@ impl Debug for HeldFile {
 /// A part of a [`HeldFile`].
 #[derive(Clone, Debug)]
 pub enum HeldPart {
-    /// These bytes.
+    /// Bytes in memory.
     Bytes(Vec<u8>),
-    /// A whole file.
+    /// An entire file.
     File(PathBuf),
 }
 
 impl HeldFile {
-    /// Names a file that does not change from now on.
+    /// Creates a held file from a file that will not be modified.
     pub fn new(path: &Path) -> Self {
         HeldFile::joined(vec![HeldPart::File(path.to_path_buf())])
     }
 
-    /// Names the parts that make up the file, in their order. None of them changes from now on.
+    /// Creates a held file from the concatenation of `parts`. None of them may be modified afterwards.
     pub fn joined(parts: Vec<HeldPart>) -> Self {
         HeldFile {
             parts: parts.into(),
@@ -87,7 +87,7 @@ impl HeldFile {
         }
     }
 
-    /// Returns this file with a check that it is not damaged. It runs once, before the file is sent, and may read all of it.
+    /// Attaches an integrity check. It runs once before the file is sent, and may read the whole file.
     pub fn checked(
         mut self,
         check: impl Fn(&mut dyn Disk) -> bool + Send + Sync + 'static,
@@ -96,58 +96,63 @@ impl HeldFile {
         self
     }
 
-    /// Returns false if the file is damaged. The machine knows that from then on.
+    /// Runs the integrity check. Returns false if the file is corrupt, which the state machine also records.
     pub fn is_whole(&self, disk: &mut dyn Disk) -> bool {
         self.check.as_ref().is_none_or(|check| check(disk))
     }
 
-    /// Returns the parts of the file, in their order.
+    /// Returns the parts of the file, in order.
     pub fn parts(&self) -> &[HeldPart] {
         &self.parts
     }
 
-    /// Takes the file back. The machine calls this before it changes the file.
+    /// Revokes the file. The state machine calls this before it modifies the file.
     pub fn take_back(&self) {
         self.is_held.store(false, Ordering::SeqCst);
     }
 
-    /// Returns true if everything that was read of the file until now is good.
+    /// Returns true if the file has not been revoked, so all data read from it so far is valid.
     pub fn is_held(&self) -> bool {
         self.is_held.load(Ordering::SeqCst)
     }
 }
 
-/// The files of a disk machine that never change, such as those of a log-structured store. Members give them to each other.
+/// The immutable files of a disk state machine, such as those of a log-structured store. Members can fetch them from
+/// each other.
 pub trait SharedFiles: Debug + Send + Sync {
-    /// Returns the path of a file that another member asks for by its name. Files with the same name have the same content on all
-    /// members.
+    /// Returns the path of a file that another member requests by name. Files with the same name have the same content
+    /// on all members.
     fn path(&self, name: &str) -> Option<PathBuf>;
 
-    /// Finds the parts of another member's [`HeldFile`] that are files here, too. `begin` is the beginning of that file.
+    /// Finds the parts of another member's [`HeldFile`] that also exist as local files. `begin` is a prefix of that
+    /// file.
     fn parts_of(&self, begin: &[u8]) -> KnownParts;
 }
 
-/// The answer of [`SharedFiles::parts_of`].
+/// The result of [`SharedFiles::parts_of`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KnownParts {
-    /// It takes so many bytes from the beginning to tell.
+    /// A prefix of this many bytes is needed to determine the parts.
     Wanted(usize),
-    /// These parts may be in these files.
+    /// Byte ranges, each with the local file that may contain it.
     Found(Vec<(Range<u64>, PathBuf)>),
 }
 
-/// A state machine whose state is on the disk, beside the one in memory and fed by the same log.
+/// A state machine that keeps its state on disk. It runs alongside the in-memory state machine and is fed by the same
+/// log.
 ///
-/// It applies behind the core, many commands at once, and is durable by itself: a start replays only what it lacks. A machine whose
-/// commands are not durable at once says so in [`persist`](DiskMachine::persist).
-/// `apply` is a pure function of (state, command), as it is of a [`StateMachine`](crate::StateMachine). A replica's own
-/// snapshots leave it out; those for other replicas hold a file with everything that it has.
+/// It applies commands in batches, asynchronously to the core, and is responsible for its own durability, so a restart
+/// replays only the commands that it lacks. If commands are not durable immediately, it must implement
+/// [`persist`](DiskMachine::persist). As in a [`StateMachine`](crate::StateMachine), `apply` is a pure function of
+/// (state, command). A replica's local snapshots omit its data; snapshots sent to other replicas include all of it as
+/// one file.
 pub trait DiskMachine: Any + Send {
-    /// The last index that it has applied; 0 before the first. After a start, everything up to there is durable.
+    /// Returns the last applied index, or 0 if there is none. After a restart, everything up to this index is durable.
     fn applied(&self) -> Index;
 
-    /// Applies commands, all later than the last applied and in order, and returns what their proposers are told. They become
-    /// durable together with the index of the last of them: on return, or by the end of the next [`persist`](DiskMachine::persist).
+    /// Applies commands and returns the responses for their proposers. The commands are in log order and follow the
+    /// last applied index. They must become durable atomically with the last command's index, either on return or by
+    /// the end of the next [`persist`](DiskMachine::persist).
     fn apply(
         &mut self,
         disk: &mut dyn Disk,
@@ -155,14 +160,14 @@ pub trait DiskMachine: Any + Send {
         commands: &[DiskCommand],
     ) -> Result<Vec<Bytes>, DiskMachineError>;
 
-    /// Makes everything durable that was applied. The log is kept until then. Does nothing unless a machine says otherwise.
+    /// Makes all applied commands durable. The log is retained until then. The default implementation does nothing.
     fn persist(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError> {
         let _ = (disk, now);
         Ok(())
     }
 
-    /// Writes a consistent, durable copy of everything into a new file. A machine that [holds](DiskMachine::hold) files of its own
-    /// need not do it.
+    /// Writes a consistent, durable copy of all data to a new file. Not required if the state machine
+    /// [holds](DiskMachine::hold) its own files.
     fn copy_to(
         &mut self,
         disk: &mut dyn Disk,
@@ -170,11 +175,12 @@ pub trait DiskMachine: Any + Send {
         target: &Path,
     ) -> Result<(), DiskMachineError> {
         let _ = (disk, now, target);
-        Err(DiskMachineError("this machine makes no copies".into()))
+        Err(DiskMachineError("this state machine does not support copying".into()))
     }
 
-    /// Persists, and keeps a file with everything that the machine has now, while it goes on applying commands. The machine may take
-    /// the file back when it must. Unless a machine knows better, the file is a copy at `spare`, which does not exist yet.
+    /// Persists the state and returns a point-in-time image that stays valid while further commands are applied. The
+    /// state machine may revoke it if necessary. The default implementation writes a copy to `spare`, which does not
+    /// exist yet.
     fn hold(
         &mut self,
         disk: &mut dyn Disk,
@@ -185,8 +191,8 @@ pub trait DiskMachine: Any + Send {
         Ok(HeldFile::new(spare))
     }
 
-    /// Like [`hold`](DiskMachine::hold), for a backup: the file stays until it is dropped, whatever is held for other replicas
-    /// meanwhile. Whoever asks removes `spare`.
+    /// Like [`hold`](DiskMachine::hold), but for a backup: the file stays valid until it is dropped, independently of
+    /// files held for other replicas. The caller removes `spare`.
     fn pin(
         &mut self,
         disk: &mut dyn Disk,
@@ -197,14 +203,14 @@ pub trait DiskMachine: Any + Send {
         Ok(HeldFile::new(spare))
     }
 
-    /// Tells the machine that nobody needs the file of [`hold`](DiskMachine::hold) any more.
+    /// Releases the file returned by [`hold`](DiskMachine::hold), which is no longer needed.
     fn release(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError> {
         let _ = (disk, now);
         Ok(())
     }
 
-    /// Gives up what it has for the copy in the file, which is durable and is gone afterwards. A crash in between
-    /// leaves one or the other.
+    /// Replaces all data with the durable copy in `source`, and removes that file. A crash leaves either the old or the
+    /// new data.
     fn replace(
         &mut self,
         disk: &mut dyn Disk,
@@ -212,21 +218,22 @@ pub trait DiskMachine: Any + Send {
         source: &Path,
     ) -> Result<(), DiskMachineError>;
 
-    /// Returns the files that other members may have, and that it need not be sent itself. None unless a machine says otherwise.
+    /// Returns the immutable files that other members may also have, and that a snapshot transfer can skip. The default
+    /// is `None`.
     fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
         None
     }
 
-    /// Returns the reason if the machine has found damage that the next start mends. Then the replica ends, and
-    /// [starts again](crate::ReplicaHandle::starts_again).
+    /// Returns the reason if the state machine has found corruption that a restart can repair. The replica then stops
+    /// and [restarts](crate::ReplicaHandle::starts_again).
     fn damage(&self) -> Option<String> {
         None
     }
 
-    /// A hash over the whole content; replicas that applied the same commands have the same. O(content).
+    /// Returns a hash of all content, equal on replicas that applied the same commands. O(content).
     fn content_hash(&mut self, disk: &mut dyn Disk, now: UnixTime)
     -> Result<u64, DiskMachineError>;
 
-    /// Closes its files in order.
+    /// Closes the state machine's files cleanly.
     fn close(self: Box<Self>, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError>;
 }

@@ -16,44 +16,46 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Most pieces of work that the disk machine does in one go: commands among them share a sync.
+/// Maximum number of work items that the disk state machine handles in one batch. The commands in a batch share one
+/// fsync.
 const BATCH: usize = 512;
-/// The name of the copy that is held for other replicas if the machine has no better way.
+/// The file name of the copy held for other replicas, used if the state machine cannot share its own files.
 const COPY_NAME: &str = "disk-machine.copy";
 
-/// What a replica is in its group; see [`DiskHandle::standing`].
+/// A replica's role status in its group. See [`DiskHandle::standing`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// This replica.
+    /// The id of this replica.
     pub id: NodeId,
-    /// Its term.
+    /// The current term.
     pub term: Term,
-    /// Whether it leads in that term, and has applied everything that earlier leaders had committed.
+    /// Whether this replica is the leader of that term and has applied all entries committed by earlier leaders.
     pub leads: bool,
-    /// Who leads, when that is known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Whether all members are known to run a version after 1, which ignores commands that came later.
+    /// Whether all members are known to run a version later than 1. Version 1 ignores command types that were added
+    /// later.
     pub is_upgraded: bool,
-    /// True if it is the only member.
+    /// Whether this replica is the only member.
     pub is_alone: bool,
-    /// The [birth mark](crate::Members::birth) of the data, zero while it is not known.
+    /// The [cluster id](crate::Members::birth), or zero while it is unknown.
     pub birth: u64,
 }
 
-/// The disk machine and where it may be reached, or why not.
+/// A callback that receives either access to the disk state machine or the error that prevented it.
 pub(crate) type CallWork = Box<dyn FnOnce(Result<DiskAccess<'_>, RequestError>) + Send + 'static>;
 
-/// The disk machine with the world it lives in, for the length of a call.
+/// Access to the disk state machine and its environment for the duration of a call.
 pub struct DiskAccess<'a> {
-    /// The machine.
+    /// The state machine.
     pub machine: &'a mut dyn DiskMachine,
-    /// The disk that it is on.
+    /// The disk that holds its data.
     pub disk: &'a mut dyn Disk,
-    /// The wall clock.
+    /// The current wall-clock time.
     pub now: UnixTime,
 }
 
-/// What clients of the disk machine ask of the driver.
+/// A request to the driver from a client of the disk state machine.
 pub(crate) enum DiskRequest {
     Propose {
         payload: Bytes,
@@ -65,29 +67,29 @@ pub(crate) enum DiskRequest {
     },
 }
 
-/// Reaches the [`DiskMachine`] of a running replica; clones reach the same one.
+/// A handle to the [`DiskMachine`] of a running replica. Clones refer to the same state machine.
 #[derive(Clone)]
 pub struct DiskHandle {
     pub(crate) requests: mpsc::Sender<DiskRequest>,
     pub(crate) standing: watch::Receiver<Standing>,
-    /// True if the panic of a call continues in its caller, and not in the machine's task.
+    /// Whether a panic in a call resumes in the caller instead of in the state machine's task.
     pub(crate) contains_panics: bool,
     pub(crate) tasks: crate::tasks::Registry,
 }
 
 impl DiskHandle {
-    /// Replicates a command and waits until this replica's machine has applied it: its index in the log, and what
-    /// became of it. A command whose outcome is not learned may have been applied; the machine must recognise a retry.
+    /// Replicates a command, waits until the local state machine has applied it, and returns its log index and result.
+    /// If no result is received, the command may still have been applied, so the state machine must detect retries.
     pub async fn propose(&self, payload: Bytes) -> Result<(Index, Bytes), RequestError> {
         let (reply, outcome) = oneshot::channel();
         self.request(DiskRequest::Propose { payload, reply })?;
         match outcome.await.unwrap_or(Err(RequestError::Stopped))? {
             (index, crate::Outcome::Applied(outcome)) => Ok((index, outcome)),
-            (_, other) => unreachable!("only the machine in memory answers {other:?}"),
+            (_, other) => unreachable!("only the in-memory state machine returns {other:?}"),
         }
     }
 
-    /// Calls into the machine once it is as far as `consistency` asks; it does nothing else meanwhile.
+    /// Runs `call` with exclusive access to the state machine, once its state satisfies `consistency`.
     pub async fn call<T: Send + 'static>(
         &self,
         consistency: Consistency,
@@ -110,7 +112,7 @@ impl DiskHandle {
         }
     }
 
-    /// What this replica is in its group, as it changes.
+    /// Returns a watch on this replica's role status.
     pub fn standing(&self) -> watch::Receiver<Standing> {
         self.standing.clone()
     }
@@ -120,40 +122,40 @@ impl DiskHandle {
     }
 }
 
-/// What the disk machine's task is asked for, in order.
+/// A work item for the disk state machine's task. Items are processed in order.
 pub(crate) enum Work<S> {
     Apply {
         command: DiskCommand,
         request: RequestId,
     },
-    /// Reports when everything is applied that a snapshot covers.
+    /// Reports when all commands covered by a snapshot are applied.
     Snapshot(Due<S>),
-    /// Does the same, and holds a file with the machine's data for other replicas.
+    /// Like `Snapshot`, and also holds a file with the state machine's data for other replicas.
     Hold(Due<S>),
-    /// Releases that file.
+    /// Releases the held file.
     Release,
     Install(SnapshotFile),
     Call(CallWork),
     Close,
 }
 
-/// A snapshot that is to be written.
+/// A snapshot waiting to be written.
 pub(crate) struct Due<S> {
     pub meta: SnapshotMeta,
     pub state: Box<State<S>>,
 }
 
-/// The disk machine's part of a snapshot.
+/// The disk state machine's part of a snapshot.
 #[derive(Default)]
 pub(crate) struct OnDisk {
-    /// The last index that the machine has applied, durably; 0 without one.
+    /// The state machine's last durably applied index, or 0 if there is no disk state machine.
     pub applied: Index,
-    /// The file with everything up to there, if the snapshot is to be sent.
+    /// The file with all data up to that index, if the snapshot will be sent.
     pub held: Option<HeldFile>,
 }
 
 impl OnDisk {
-    /// The part of a snapshot that is to be sent, in a replica without a disk machine.
+    /// Returns the empty part used to send a snapshot from a replica without a disk state machine.
     pub fn held_without_machine() -> Self {
         OnDisk {
             applied: 0,
@@ -162,23 +164,24 @@ impl OnDisk {
     }
 }
 
-/// Has the disk machine, and does with it what it is asked for.
+/// The task that owns the disk state machine and runs its work items.
 pub(crate) struct DiskTask<S> {
     pub host: Host,
     pub machine: Box<dyn DiskMachine>,
-    /// The name of the group, unless it is the first.
+    /// The group's name, or `None` for the first group.
     pub group: Option<String>,
     pub directory: PathBuf,
-    /// Set before it fails if a new start mends the machine.
+    /// Set before the task fails, if a restart can repair the state machine.
     pub starts_again: Arc<AtomicBool>,
-    /// Bounded by what Raft hands out to be applied; calls by the requests that may wait.
+    /// The work queue. Commands are bounded by Raft's limit on unapplied entries, and calls by the limit on pending
+    /// requests.
     pub queue: mpsc::UnboundedReceiver<Work<S>>,
     pub done: mpsc::UnboundedSender<Done<S>>,
 }
 
 impl<S: StateMachine> DiskTask<S> {
-    /// Runs the machine. A panic ends the replica of a group beside the first, and stops the service of that name. The command stays
-    /// in the log, and the next start applies it again.
+    /// Runs the state machine. In an additional group, a panic stops the replica and the service of the same name. The
+    /// command stays in the log and is applied again at the next start.
     pub async fn run(self) {
         let host = self.host.clone();
         let (Some(group), Some(supervisor)) = (self.group.clone(), host.supervisor()) else {
@@ -193,7 +196,7 @@ impl<S: StateMachine> DiskTask<S> {
         }
     }
 
-    /// Works until it is told to close, something fails, or nobody asks any more.
+    /// Processes work until it receives `Close`, an error occurs, or the queue is closed.
     async fn serve(mut self) {
         let mut waiting = Vec::new();
         while self.queue.recv_many(&mut waiting, BATCH).await > 0 {
@@ -212,7 +215,7 @@ impl<S: StateMachine> DiskTask<S> {
                     let (machine, now) = (self.machine, self.host.unix_time());
                     let closed = host.blocking(move |disk| machine.close(disk, now)).await;
                     if let Err(error) = closed {
-                        tracing::warn!(%error, "the disk machine did not close in order");
+                        tracing::warn!(%error, "failed to close the disk state machine cleanly");
                     }
                     return;
                 }
@@ -224,7 +227,7 @@ impl<S: StateMachine> DiskTask<S> {
         }
     }
 
-    /// Does the work; whether it was told to close.
+    /// Processes a batch of work. Returns whether the batch included `Close`.
     fn work(mut self, disk: &mut dyn Disk, work: Vec<Work<S>>) -> (Self, Result<bool, StoreError>) {
         let mut commands = Vec::new();
         let mut closes = false;
@@ -236,7 +239,7 @@ impl<S: StateMachine> DiskTask<S> {
                 }
                 self.apply(disk, std::mem::take(&mut commands))?;
                 match work {
-                    Work::Apply { .. } => unreachable!("gathered above"),
+                    Work::Apply { .. } => unreachable!("collected above"),
                     Work::Snapshot(due) => {
                         self.machine.persist(disk, self.host.unix_time())?;
                         let applied = self.machine.applied();
@@ -281,7 +284,7 @@ impl<S: StateMachine> DiskTask<S> {
             [] => Vec::new(),
             new => self.machine.apply(disk, now, new)?,
         };
-        assert_eq!(outcomes.len(), commands.len() - known, "an outcome each");
+        assert_eq!(outcomes.len(), commands.len() - known, "each command must have one outcome");
         let outcomes = std::iter::repeat_n(None, known).chain(outcomes.into_iter().map(Some));
         let done = commands.iter().zip(requests).zip(outcomes);
         let done = done.map(|((command, request), outcome)| DiskApplied {
@@ -325,12 +328,12 @@ impl<S: StateMachine> DiskTask<S> {
     }
 }
 
-/// Returns the number of leading commands that a machine has applied already, as it has after a restart.
+/// Returns the number of leading commands that the state machine has already applied, which happens after a restart.
 fn count_applied(commands: &[DiskCommand], applied: Index) -> usize {
     for pair in commands.windows(2) {
         assert!(
             pair[0].index < pair[1].index,
-            "commands reach the disk machine in log order, each once: {} after {}",
+            "commands reach the disk state machine in log order, each once: {} after {}",
             pair[1].index,
             pair[0].index
         );
@@ -338,10 +341,10 @@ fn count_applied(commands: &[DiskCommand], applied: Index) -> usize {
     commands.partition_point(|command| command.index <= applied)
 }
 
-/// Gives the machine the file that came with a snapshot, if that is newer than what the machine has.
+/// Installs the file received with a snapshot, if it is newer than the state machine's data.
 ///
 /// # Errors
-/// If the machine has less than the snapshot relies on, and there is no such file.
+/// Returns an error if the state machine's data is older than the snapshot requires and there is no such file.
 pub(crate) fn install(
     machine: &mut dyn DiskMachine,
     disk: &mut dyn Disk,
@@ -360,13 +363,13 @@ pub(crate) fn install(
             match found == expected {
                 true => Ok(()),
                 false => Err(DiskMachineError(format!(
-                    "a snapshot's data should end with entry {expected}, and ends with {found}"
+                    "snapshot data ends at entry {found}, expected entry {expected}"
                 ))),
             }
         }
         MachineFile::Missing => Err(DiskMachineError(format!(
-            "its data is missing or older than the snapshot of entry {}, so entries after {applied} are lost here. Other \
-             members have them: keep this folder, and start the node with an empty one",
+            "its data is missing or older than the snapshot at entry {}, so entries after {applied} are lost on this \
+             node. Other members have them: move this data directory aside and start the node with an empty one",
             file.meta.index
         ))),
     }

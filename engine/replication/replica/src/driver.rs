@@ -45,15 +45,17 @@ use std::{
 use stop::Stopping;
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Most messages and connection reports that wait for the core; peers' connections are read no further above it.
+/// Maximum number of messages and connection events queued for the core. When the queue is full, reading from peers
+/// pauses.
 const ARRIVALS: usize = 1024;
-/// Most requests of local clients that wait for the core; above it they are refused.
+/// Maximum number of local client requests queued for the core. Further requests are rejected.
 const REQUESTS: usize = 4096;
-/// Most inputs that are handled before their outputs are carried out: one log sync and one append serve them all.
+/// Maximum number of inputs handled before their outputs are processed. A batch shares one log fsync and one append
+/// message.
 const BATCH: usize = 512;
-/// After this long without a message, connections of a group beside the first are closed.
+/// Idle timeout for the connections of an additional group.
 const IDLE: Duration = Duration::from_secs(10);
-/// The time after a start in which a replica stops if a peer has a newer recovery.
+/// The period after startup during which a replica stops if a peer has a newer recovery id.
 const SETTLING: Duration = Duration::from_secs(60);
 
 enum Request<S> {
@@ -87,7 +89,7 @@ enum Request<S> {
 }
 
 enum Waiter<S> {
-    /// A command, and when it was proposed.
+    /// A command and the time at which it was proposed.
     Command(
         oneshot::Sender<Result<(Index, Outcome), RequestError>>,
         Moment,
@@ -97,20 +99,20 @@ enum Waiter<S> {
     Capture(Capture<S>),
 }
 
-/// Takes the state in memory, and returns the call that captures the disk machine at the same entry.
+/// Captures the in-memory state, and returns a call that captures the disk state machine at the same index.
 type Capture<S> = Box<dyn FnOnce(&crate::State<S>) -> CallWork + Send>;
 
-/// A running replica; clones reach the same one. Dropping all of them does not stop it: [`shutdown`](Self::shutdown)
-/// does.
+/// A handle to a running replica. Clones refer to the same replica. Dropping all handles does not stop it; use
+/// [`shutdown`](Self::shutdown).
 pub struct ReplicaHandle<S> {
     pub(crate) host: Host,
-    /// The group's identity, without recovery.
+    /// The group's identity, excluding the recovery id.
     pub(crate) identity: u64,
     pub(crate) port: PeerPort,
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
-    /// Held while a digest is made: one at a time, whatever is asked for.
+    /// Held while a digest is computed, so that only one runs at a time.
     digesting: Arc<tokio::sync::Mutex<()>>,
-    /// Held while another group starts: many at once would take a thread each.
+    /// Held while an additional group starts, because concurrent starts would each occupy a thread.
     pub(crate) starting: Arc<tokio::sync::Mutex<()>>,
     requests: mpsc::Sender<Request<S>>,
     pub(crate) disk: DiskHandle,
@@ -120,7 +122,7 @@ pub struct ReplicaHandle<S> {
     gossip: Gossip,
     pub(crate) hints: PeerHints,
     pub(crate) writes: Writes,
-    /// Where the configuration says that peers are.
+    /// The configured peer addresses.
     pub(crate) configured: Arc<BTreeMap<NodeId, String>>,
 }
 
@@ -147,12 +149,12 @@ impl<S> Clone for ReplicaHandle<S> {
 }
 
 impl<S: StateMachine> ReplicaHandle<S> {
-    /// Recovers what is on the disk and joins the group.
+    /// Recovers the state on disk and joins the group.
     pub async fn start(host: Host, config: ReplicaConfig, machine: S) -> Result<Self, StartError> {
         Self::start_with(host, config, machine, Extras::default()).await
     }
 
-    /// The same with what a replica may have beside.
+    /// Like `start`, with optional components and settings.
     pub async fn start_with(
         host: Host,
         config: ReplicaConfig,
@@ -162,7 +164,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         Self::begin(host, config, machine, extras, None).await
     }
 
-    /// Starts a replica of the first group, or of one beside it.
+    /// Starts a replica of the first group or of an additional group.
     pub(crate) async fn begin(
         host: Host,
         config: ReplicaConfig,
@@ -215,7 +217,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 match (opened, disk_machine) {
                     (Ok((store, recovered)), machine) => Ok((store, recovered, machine)),
                     (Err(error), machine) => {
-                        // What was opened is left as it was found; why it was, matters more than how it closes.
+                        // Close the state machine cleanly, but report the original error rather than any error from
+                        // closing.
                         if let Some(machine) = machine {
                             let _ = machine.close(disk, wall);
                         }
@@ -240,7 +243,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let is_new = recovered.entries.is_empty() && recovered.snapshot.is_none();
         let starts_again = Arc::new(AtomicBool::new(false));
         if let Some(repaired) = &recovered.repaired {
-            tracing::info!(%repaired, "cut a torn tail off the log");
+            tracing::info!(%repaired, "truncated a torn write at the end of the log");
         }
         let listener = match &beside {
             Some(_) => None,
@@ -310,7 +313,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             link.folders.set(replica.state().members().folders());
             replica.handle_folder(link.id, folder);
         }
-        // To its peers a node is the same in all groups.
+        // A node presents the same identity to its peers in all groups.
         let link = match &beside {
             None => link,
             Some(beside) => Link {
@@ -331,7 +334,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let own_address = config.peers.get(&config.settings.raft.id);
         let own_address = own_address.cloned().unwrap_or_default();
         let callable = Callable::default();
-        // A member may call before this node knows where it is.
+        // A member may connect before this node knows its address.
         let known = replica.raft().configuration().members();
         known.into_iter().for_each(|member| callable.add(member));
         let gossip = match &beside {
@@ -340,7 +343,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
         };
         let mut outboxes = Outboxes::start(&link, &config.peers, &hints, &callable, &gossip);
         let configured = Arc::new(config.peers.clone());
-        // Without them this replica cannot answer the leader, and so would never apply what tells them again.
+        // Without these addresses the replica could not respond to the leader, and so would never apply the entries
+        // that contain them.
         if !planted!(config.settings.mutant, AddressesNotRead) {
             for (peer, address) in replica.state().members().addresses() {
                 outboxes.note(peer, address);
@@ -465,7 +469,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     }
 }
 
-/// Puts a request before the driver, if there is room.
+/// Queues a request for the driver, or fails if the queue is full or closed.
 pub(crate) fn try_send<T>(requests: &mpsc::Sender<T>, request: T) -> Result<(), RequestError> {
     requests.try_send(request).map_err(|error| match error {
         mpsc::error::TrySendError::Full(_) => Rejection::Overloaded.into(),
@@ -482,60 +486,60 @@ struct Driver<S> {
     waiters: BTreeMap<u64, Waiter<S>>,
     requests: mpsc::Receiver<Request<S>>,
     disk_requests: mpsc::Receiver<DiskRequest>,
-    /// The machine on the disk: what it is to do, and its task.
+    /// The disk state machine's work queue and task.
     disk_task: Option<(mpsc::UnboundedSender<Work<S>>, TaskHandle)>,
-    /// The snapshot that is kept for followers, if the machine on the disk is a part of it.
+    /// The full snapshot kept for followers, if it includes the disk state machine's data.
     whole: Option<Arc<WholeSnapshot>>,
     files: FileWork<S>,
     standing: watch::Sender<Standing>,
     arrivals: mpsc::Receiver<Arrival>,
-    /// Not bounded by itself: one message for each batch of commands, and those are bounded by what Raft lets be in
-    /// flight.
+    /// Completions. The channel is unbounded, but there is only one message per batch of commands, and Raft limits the
+    /// commands in flight.
     done: mpsc::UnboundedReceiver<Done<S>>,
     done_sender: mpsc::UnboundedSender<Done<S>>,
     outboxes: Outboxes,
     store: mpsc::UnboundedSender<Stored<S>>,
     storage: Option<TaskHandle>,
-    /// Accepts peers' connections for all groups; only the first group has it.
+    /// The task that accepts peer connections for all groups. Only the first group has one.
     acceptor: Option<TaskHandle>,
     port: PeerPort,
-    /// The number of this group among those of the cluster; the first has 0.
+    /// This group's number in the cluster. The first group is 0.
     number: u64,
-    /// The way to tell the other groups about the cluster.
+    /// Publishes the cluster state to the other groups.
     cluster: watch::Sender<Arc<Cluster>>,
-    /// The group and the members that they were told last.
+    /// The configuration and members that were last published.
     told_cluster: Option<(Arc<Configuration>, Members)>,
-    /// The cluster that this group follows, if it is not the first.
+    /// The cluster state that this group follows, if it is not the first group.
     followed: Option<Followed>,
     applied: watch::Sender<Index>,
     failed: watch::Sender<Option<String>>,
     timer: Option<(Moment, Sleep)>,
     stats: StorageStatus,
     timings: Arc<Timings>,
-    /// The time of the last warning about a slow sync.
+    /// The time of the last warning about a slow fsync.
     told_slow_at: Option<Moment>,
-    /// The leader that the log named last, and its term.
+    /// The last leader that was logged, and its term.
     told_leader: Option<(NodeId, u64)>,
     counters: BTreeMap<&'static str, u64>,
     observer: Option<Arc<dyn Observer<S>>>,
     stopping: Option<Stopping>,
-    /// Where its peers find this replica, as far as it was told.
+    /// This replica's configured peer address, if any.
     own_address: String,
-    /// When it is to be told next why this replica does not take part yet.
+    /// The next time to log why this replica is not participating.
     tell_waiting_at: Option<Moment>,
-    /// A peer does not count this replica among the members.
+    /// Whether a peer has rejected this replica as a non-member.
     is_refused: bool,
     started_at: Moment,
     /// The end of [`SETTLING`].
     settled_at: Moment,
     last: Arc<Last>,
-    /// The birth mark of the data, zero while it is not known.
+    /// The cluster id, or zero while it is unknown.
     birth: Arc<AtomicU64>,
-    /// An entry that was committed here, and in whose place the leader has another one.
+    /// The index of a locally committed entry that conflicts with the leader's log.
     contradicted: Option<Index>,
-    /// True if there were no data when this replica started.
+    /// Whether the replica started without any data.
     is_new: bool,
-    /// Set when it fails only because it has to start again.
+    /// Set when the replica fails only because it needs a restart.
     starts_again: Arc<AtomicBool>,
 }
 
@@ -576,8 +580,8 @@ impl<S: StateMachine> Driver<S> {
         }
     }
 
-    /// Waits for something to happen. What is done comes before what is new, and the clock comes last, so that a late
-    /// timer does not see silence where messages are waiting.
+    /// Waits for the next input. Completions have priority over new work. The timer is checked last, so that it does
+    /// not cause a timeout while messages are queued.
     async fn next_input(&mut self) -> Input<S> {
         let mut deadline = self.replica.timeout().map(Moment::from_nanos);
         if let Some(stopping) = &self.stopping {
@@ -585,7 +589,7 @@ impl<S: StateMachine> Driver<S> {
                 .min(Some(stopping.deadline))
                 .or(Some(stopping.deadline));
         }
-        // A timer that fires too early costs one look; making a new one for every heartbeat costs more.
+        // Keep a timer that fires too early: one spurious wakeup is cheaper than a new timer for every heartbeat.
         if let Some(deadline) = deadline
             && self.timer.as_ref().is_none_or(|(at, _)| *at > deadline)
         {
@@ -615,7 +619,8 @@ impl<S: StateMachine> Driver<S> {
         .await
     }
 
-    /// Handles one input and whatever else waits, up to [`BATCH`]; proposals among them are replicated together.
+    /// Handles one input and any others that are queued, up to [`BATCH`]. Proposals in the batch are replicated
+    /// together.
     fn handle_batch(&mut self, first: Input<S>) -> Result<(), StoreError> {
         let mut proposals = Vec::new();
         self.handle(first, &mut proposals)?;
@@ -672,7 +677,7 @@ impl<S: StateMachine> Driver<S> {
             Input::Arrival(Arrival::Called(..)) => {}
             Input::Arrival(Arrival::Refused) => self.is_refused = true,
             Input::Arrival(Arrival::GiveWay) => self.give_way(now),
-            // The end of a batch looks at it.
+            // The change is handled at the end of the batch.
             Input::Arrival(Arrival::ClusterChanged) => {}
             Input::Arrival(Arrival::Claimed(peer)) => self.refuse_other_beginning(peer)?,
             Input::Arrival(Arrival::Stranger(peer)) => self.refuse_second_beginning(peer)?,
@@ -713,7 +718,7 @@ impl<S: StateMachine> Driver<S> {
                 payload,
                 reply,
             } => {
-                // Its client has gone: nothing was promised.
+                // Skip the proposal if the client has disconnected. It has not been acknowledged.
                 if !reply.is_closed() {
                     proposals.push((session.into(), payload, reply));
                 }

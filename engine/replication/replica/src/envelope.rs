@@ -1,4 +1,4 @@
-//! What the log carries: a client's payload in a fixed header.
+//! The format of a log entry's payload: a fixed header followed by the client's payload.
 //!
 //! ```text
 //! byte  0        version (1)
@@ -21,44 +21,45 @@ const OF_GROUP: u8 = 4;
 const SHORT: usize = 26;
 const LONG: usize = 50;
 
-/// Most bytes that an envelope adds to a payload.
+/// Maximum number of bytes that an envelope adds to a payload.
 pub const ENVELOPE_BYTES: usize = LONG;
 
-/// A client's exactly-once ticket (Ongaro's dissertation, §6.3): a command with the same session and sequence is
-/// applied once, however often it is proposed. A client has one command of a session under way at a time.
+/// A session id and sequence number for exactly-once semantics (Ongaro's dissertation, §6.3). A command with the same
+/// session and sequence number is applied once, however often it is proposed. A client has at most one command in
+/// flight per session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Session {
-    /// The client. The high half says where the session opens: an index of the log that the client knew before it
-    /// proposed anything in the session, 0 when it knew none. The low half is drawn at random, once.
+    /// The session id. The high half is the session's start index: a log index that the client observed before its
+    /// first proposal in the session, or 0 if it knew none. The low half is random and chosen once.
     pub client: u128,
-    /// The command's number within the session: 1, 2, 3, ...
+    /// The command's sequence number within the session: 1, 2, 3, ...
     pub sequence: u64,
 }
 
 impl Session {
-    /// The index of the log at which the session opens: all of its commands come after it.
+    /// Returns the session's start index. All of its commands have higher log indexes.
     pub fn opens_at(&self) -> u64 {
         (self.client >> 64) as u64
     }
 }
 
-/// A request's name, unique over all replicas and incarnations: who took it, and its number there.
+/// A request id that is unique across all replicas and incarnations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The incarnation of the replica that took it: drawn at random when that replica started.
+    /// The incarnation of the replica that accepted the request: a random id chosen when that replica started.
     pub origin: u64,
-    /// Its number there.
+    /// The request's number within that incarnation.
     pub number: u64,
 }
 
-/// Which of a replica's two state machines a command is for.
+/// The component of a replica that applies a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {
-    /// The [`StateMachine`](crate::StateMachine) in memory, perhaps with a client's ticket.
+    /// The in-memory [`StateMachine`](crate::StateMachine), with an optional client session.
     Memory(Option<Session>),
-    /// The [`DiskMachine`](crate::DiskMachine), which keeps its own memory of what was asked twice.
+    /// The [`DiskMachine`](crate::DiskMachine), which does its own deduplication.
     Disk,
-    /// Nobody's: it is a [`GroupCommand`](crate::GroupCommand).
+    /// The group itself: the payload is a [`GroupCommand`](crate::GroupCommand).
     Group,
 }
 
@@ -71,18 +72,18 @@ impl From<Option<Session>> for Target {
 /// A decoded envelope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// The leader's wall clock at proposal, nanoseconds since the epoch.
+    /// The leader's wall-clock time at proposal, in nanoseconds since the epoch.
     pub time: u64,
-    /// Who waits for the outcome.
+    /// The request that is waiting for the outcome.
     pub request: RequestId,
-    /// For whom it is.
+    /// The component that applies the command.
     pub target: Target,
-    /// What the state machine is given.
+    /// The data passed to the state machine.
     pub payload: Bytes,
 }
 
 impl Envelope {
-    /// The bytes of a log entry.
+    /// Encodes the envelope as a log entry payload.
     pub fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(LONG + self.payload.len());
         out.put_u8(VERSION);
@@ -103,7 +104,7 @@ impl Envelope {
         out.freeze()
     }
 
-    /// Reads a log entry; `None` when it is no envelope of this version.
+    /// Decodes a log entry payload. Returns `None` if it is not a valid envelope of this version.
     pub fn decode(bytes: &Bytes) -> Option<Envelope> {
         if bytes.len() < SHORT || bytes[0] != VERSION {
             return None;
@@ -132,7 +133,8 @@ impl Envelope {
         })
     }
 
-    /// `bytes` with its time replaced: the leader stamps what a follower passed on. `None` when it is no envelope.
+    /// Returns `bytes` with the timestamp replaced, or `None` if it is not an envelope. The leader uses this to
+    /// timestamp forwarded proposals.
     pub fn stamp(bytes: &Bytes, time: u64) -> Option<Bytes> {
         if bytes.len() < SHORT || bytes[0] != VERSION {
             return None;

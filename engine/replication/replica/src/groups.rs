@@ -1,5 +1,5 @@
-//! Groups beside the first. A node runs a replica of each, with a log and snapshots of its own, over the same port for peers.
-//! The first group knows which groups there are, and its members are the members of all.
+//! Additional Raft groups. A node runs one replica of each, with its own log and snapshots, over the shared peer port.
+//! The first group records which groups exist, and all groups have the same members as the first.
 
 use crate::{
     Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
@@ -12,27 +12,28 @@ use holdfast_raft::{Configuration, Membership, NodeId};
 use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
-/// The prefix of an empty file's name in a group's folder. The [`RecoveryId`] of the group's data follows it.
+/// The name prefix of an empty marker file in a group's directory. It is followed by the [`RecoveryId`] of the group's
+/// data.
 const RECOVERY: &str = "recovery-";
 
-/// The configuration of a replica of a group beside the first.
+/// The configuration of a replica of an additional group.
 #[derive(Clone, Debug)]
 pub struct GroupConfig {
-    /// The group's name, the same at all nodes.
+    /// The group's name, which is the same on all nodes.
     pub name: String,
-    /// The folder of its log, hard state and snapshots; made when missing.
+    /// The directory for the log, hard state and snapshots. It is created if missing.
     pub directory: PathBuf,
-    /// Bytes after which the log begins a new segment.
+    /// The size in bytes at which the log starts a new segment.
     pub segment_bytes: u64,
-    /// Bytes in which snapshots are sent.
+    /// The chunk size in bytes for snapshot transfers.
     pub snapshot_chunk_bytes: usize,
-    /// Timing and limits. Who the members are is filled in.
+    /// Timeouts and limits. The membership is filled in automatically.
     pub settings: Settings,
-    /// After this long without a request the group rests: it costs nothing until the next one.
+    /// The idle time after which the group quiesces until the next request.
     pub rest_after: Duration,
 }
 
-/// The place of a group in its node.
+/// An additional group's identity and the resources that it shares with the first group.
 pub(crate) struct Beside {
     pub name: String,
     pub port: PeerPort,
@@ -44,13 +45,13 @@ pub(crate) struct Beside {
 }
 
 impl<S: StateMachine> ReplicaHandle<S> {
-    /// Tells whether the cluster has a group of this name, as a linearizable read would.
+    /// Returns whether the cluster has a group with this name. The check is linearizable.
     pub async fn has_group(&self, name: &str) -> Result<bool, RequestError> {
         self.confirm_current().await?;
         Ok(self.cluster.borrow().groups.contains_key(name))
     }
 
-    /// Confirms with a quorum that this replica is current, even if a panic has halted its state machine.
+    /// Confirms with a quorum that this replica is up to date, even if a panic has halted its state machine.
     pub async fn confirm_current(&self) -> Result<(), RequestError> {
         match self.read(Consistency::Linearizable).await {
             Err(RequestError::Stopped) => self.disk.call(Consistency::Linearizable, |_| ()).await,
@@ -58,16 +59,18 @@ impl<S: StateMachine> ReplicaHandle<S> {
         }
     }
 
-    /// The members and the groups of the cluster, as this group knows them. It must be the first.
+    /// Returns a watch on the cluster's members and groups. This replica must belong to the first group.
     pub fn cluster(&self) -> watch::Receiver<Arc<Cluster>> {
         self.cluster.clone()
     }
 
-    /// Starts a replica of another group. If the cluster has no group of this name, it is founded as soon as there is a leader,
-    /// by the members that answer then. It begins when all of these have answered once, like a new cluster.
+    /// Starts a replica of an additional group. If no group with this name exists, it is created as soon as there is a
+    /// leader, with the members that are responsive at that time. Like a new cluster, it bootstraps once all of them
+    /// have responded.
     ///
     /// # Errors
-    /// [`StartError`]; also if the first group ends before it has founded this one.
+    /// Returns a [`StartError`] if the replica cannot start, or if the first group stops before it has created this
+    /// one.
     pub async fn start_group<T: StateMachine>(
         &self,
         config: GroupConfig,
@@ -91,7 +94,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             voters: founding.founders.clone(),
             learners: Vec::new(),
         };
-        // Files of another group never validate.
+        // The identity is unique per group, so files of another group fail validation.
         let identity = founding.identity(self.identity);
         let options = StoreOptions {
             segment_bytes: config.segment_bytes,
@@ -107,7 +110,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
             recover_too(disk, &directory, recovery, options, template, &founders)
         });
         recovered.await.map_err(failed)?;
-        // Where the log says that members are is known as a hint. Where all have moved, only the configuration is right.
+        // Addresses from the log are already known as hints. Prefer the configured ones, which are the only correct
+        // ones if all members have moved.
         let mut peers = self.cluster.borrow().members.clone();
         for (peer, address) in &mut peers {
             if let Some(configured) = self.configured.get(peer) {
@@ -139,7 +143,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
         ReplicaHandle::begin(self.host.clone(), replica, machine, extras, Some(beside)).await
     }
 
-    /// Waits until the cluster has the group, and founds it if this node leads. `None`: the first group has ended.
+    /// Waits until the group exists in the cluster, and creates it if this node is the leader. Returns `None` if the
+    /// first group has stopped.
     async fn founding(&self, config: &GroupConfig) -> Option<Founding> {
         let mut cluster = self.cluster.clone();
         let pause = Duration::from_nanos(2 * config.settings.raft.election_timeout);
@@ -152,7 +157,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             if known.is_some() {
                 return known;
             }
-            // A new leader knows only after a while who answers.
+            // A new leader needs some time to learn which members are responsive.
             match self.host.timeout(pause, cluster.changed()).await {
                 Ok(Ok(())) => continue,
                 Ok(Err(_)) => return None,
@@ -165,7 +170,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 });
                 let founders: Vec<NodeId> = answering.map(|member| member.id).collect();
                 let name = config.name.clone();
-                // Refused or lost, it is proposed again.
+                // If the proposal is rejected or lost, it is retried.
                 let _ = self
                     .change_group(GroupCommand::Found { name, founders })
                     .await;
@@ -175,17 +180,17 @@ impl<S: StateMachine> ReplicaHandle<S> {
 }
 
 impl Founding {
-    /// The group's identity in a cluster whose first group has the identity `first`.
+    /// Returns the group's identity in a cluster whose first group has the identity `first`.
     pub fn identity(&self, first: u64) -> u64 {
         first ^ self.number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 }
 
-/// The names of groups, each with how far its log goes.
+/// Group names, each with the extent of the group's log.
 pub type GroupReaches = Vec<(String, Result<Reach, StoreError>)>;
 
-/// Tells how far the logs of the groups in `folder` go, by their names. The other arguments are those of the first group. The state of
-/// each group must be that of a disk machine.
+/// Returns the extent of the log of each group in `folder`, by name. The other arguments describe the first group. Each
+/// additional group must keep all its state in a disk state machine.
 pub fn reach_of_groups<S: StateMachine>(
     disk: &mut dyn Disk,
     first: &Path,
@@ -221,7 +226,7 @@ pub fn reach_of_groups<S: StateMachine>(
             let reach = match there.contains(name) {
                 true => reach(disk, &folder.join(name), options, (), &founding.founders),
                 false => Err(StoreError::Inconsistent(
-                    "this node has no data of it".to_owned(),
+                    "this node has no data for this group".to_owned(),
                 )),
             };
             (name.clone(), reach)
@@ -229,7 +234,8 @@ pub fn reach_of_groups<S: StateMachine>(
     Ok(groups.collect())
 }
 
-/// Has the group go on alone if the first one did after this group's data were written.
+/// Recovers an additional group as a single-member group if the first group was recovered after this group's data was
+/// written.
 fn recover_too<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,

@@ -1,4 +1,4 @@
-//! Where peers may be, as somebody said who may be wrong.
+//! Unverified hints about peer addresses.
 
 use crate::driver::ReplicaHandle;
 use holdfast_raft::NodeId;
@@ -7,8 +7,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// Where peers may be beside where the configuration says. Whoever says so may be wrong: an address of these is tried
-/// in turns with the configured one, and whoever is met there must be the peer that was called.
+/// Alternative peer addresses, which may be wrong. A hint is tried alternately with the configured address, and the
+/// node that responds must be the intended peer.
 #[derive(Clone, Default)]
 pub(crate) struct PeerHints(Arc<Mutex<BTreeMap<NodeId, String>>>);
 
@@ -25,9 +25,8 @@ impl PeerHints {
 }
 
 impl<S> ReplicaHandle<S> {
-    /// Says where a peer may be, `host:port`, beside where the configuration says it is. A hint that is wrong does no
-    /// harm: both are tried in turns, whichever led to the peer last is tried first, and who the members are stays as
-    /// it is.
+    /// Adds an alternative address (`host:port`) for a peer. A wrong hint is harmless: it is tried alternately with the
+    /// configured address, starting with the one that last worked, and it does not affect membership.
     pub fn hint(&self, peer: NodeId, address: String) {
         self.hints.set(peer, address);
     }

@@ -1,13 +1,13 @@
 //! A replicated state machine: Raft, log, snapshots and client sessions around a pure core.
 //!
-//! [`Replica`] is that core: deterministic, `Clone`, without I/O; what it wants done comes out as [`Output`]s, and
-//! [`Store`] carries out the part of them that concerns a disk. The simulator's fast lane drives both directly.
-//! [`ReplicaHandle`] is the same for a [`Host`](holdfast_host::Host): tasks, connections to peers and group commit
-//! around the core. Use the handle to build a service; use the core to simulate one.
+//! [`Replica`] is that core: it is deterministic and `Clone`, and performs no I/O. It emits [`Output`]s, and [`Store`]
+//! executes those that involve the disk. The simulator's fast lane drives both directly. [`ReplicaHandle`] runs the
+//! core on a [`Host`](holdfast_host::Host), adding tasks, peer connections and group commit. Use the handle to build a
+//! service, and the core to simulate one.
 //!
 //! These invariants are asserted, in release builds too:
-//! - The stored term never decreases, the stored vote never changes within its term, and the stored log has no hole.
-//! - Entries are applied in log order and each once, in memory and on the disk.
+//! - The stored term never decreases, the stored vote never changes within its term, and the stored log has no gaps.
+//! - Entries are applied exactly once and in log order, both in memory and on disk.
 //! - An installed snapshot holds the state at its index, and only advances the applied index.
 
 mod backup;

@@ -1,102 +1,103 @@
-//! The wanted members of a group and their addresses, as part of the replicated state. Each leader changes the group
-//! step by step until it matches, so a request survives the leader that accepted it.
+//! The desired members of a group and their addresses, stored in the replicated state. Each leader changes the
+//! configuration in steps until it matches, so a request survives a leader change.
 
 use holdfast_raft::{Change, Configuration, Index, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Longest address of a node.
+/// Maximum length of a node address.
 const MAX_ADDRESS: usize = 255;
-/// Most nodes that a group has.
+/// Maximum number of nodes in a group.
 const MAX_MEMBERS: usize = 64;
-/// Most groups beside the first, and the longest name of one.
+/// Maximum number of additional groups.
 const MAX_GROUPS: usize = 1_000;
 const MAX_GROUP_NAME: usize = 64;
 
-/// A request to change the members.
+/// A command that changes the membership or other cluster metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupCommand {
-    /// A new node, or a member's new address. A new node first receives the data, then votes.
+    /// Adds a node, or updates a member's address. A new node catches up as a learner before it becomes a voter.
     Add {
-        /// The node's number.
+        /// The node id.
         node: NodeId,
-        /// Where it listens for its peers, `host:port`.
+        /// The node's peer address, as `host:port`.
         address: String,
     },
-    /// A node does not belong to the group any more.
+    /// Removes a node from the group.
     Remove {
-        /// The node's number.
+        /// The node id.
         node: NodeId,
     },
-    /// A new node takes a member's place, as soon as it has the data.
+    /// Replaces a member with a new node, once the new node has caught up.
     Replace {
-        /// The member that leaves.
+        /// The member to remove.
         old: NodeId,
-        /// The node that takes its place.
+        /// The node that replaces it.
         new: NodeId,
-        /// Where it listens for its peers.
+        /// The new node's peer address.
         address: String,
     },
-    /// The leader has met every member, and all know changes of the group.
+    /// Records that the leader has verified that every member supports membership changes.
     AllAble,
-    /// The data get a birth mark, unless they have one.
+    /// Sets the cluster id, unless one is already set.
     Mark {
-        /// A random number above zero.
+        /// A random nonzero id.
         birth: u64,
     },
-    /// A member has this data folder. Zero: it begins with an empty one, whose id is told later.
+    /// Records a member's data directory id. Zero means that the member starts with an empty directory, whose id is
+    /// recorded later.
     Know {
-        /// The member's number.
+        /// The member's node id.
         node: NodeId,
-        /// The folder's id.
+        /// The data directory id.
         folder: u64,
     },
-    /// The cluster gets another group, unless it has one of this name.
+    /// Creates an additional group, unless one with this name exists.
     Found {
         /// The group's name.
         name: String,
-        /// The nodes that begin it, which vote here: those that answer.
+        /// The initial members: the voters of the first group that are currently responsive.
         founders: Vec<NodeId>,
     },
-    /// A group beside the first gets the members that the cluster has.
+    /// Sets an additional group's members to those of the cluster.
     Follow {
-        /// Since which entry of the first group's log it has them.
+        /// The index in the first group's log at which these members were set.
         since: Index,
-        /// They, and where each listens for its peers.
+        /// The members and their peer addresses.
         members: BTreeMap<NodeId, String>,
     },
 }
 
-/// A group beside the first, as the first knows it.
+/// The first group's record of an additional group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Founding {
-    /// The group's number: the place in the first group's log of the entry that founded it.
+    /// The group's number: the index of the entry in the first group's log that created it.
     pub number: u64,
-    /// The nodes that begin it, in ascending order.
+    /// The initial members, in ascending order.
     pub founders: Vec<NodeId>,
 }
 
-/// Why a request to change the members is refused.
+/// The reason that a membership change was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum GroupRefusal {
-    /// Zero is nobody, and an address has a port.
-    #[error("a member has a number above zero and an address, host:port")]
+    /// The node id is zero, or the address is not a valid `host:port`.
+    #[error("invalid member: expected a node id above zero and an address of the form host:port")]
     Invalid,
-    /// A member that is already there.
-    #[error("the node is a member already; `engine cluster add` with another address moves it")]
+    /// The node is already a member.
+    #[error("the node is already a member; to change its address, run `engine cluster add` with the new one")]
     IsMember,
-    /// A node that nobody has added.
-    #[error("the node is no member")]
+    /// The node is not a member.
+    #[error("the node is not a member")]
     NotMember,
-    /// Nobody would be left.
-    #[error("it is the last member that votes")]
+    /// The change would remove the last voter.
+    #[error("cannot remove the last voting member")]
     LastVoter,
     /// The group is full.
-    #[error("the group has as many members as it may have")]
+    #[error("the group has reached the maximum number of members")]
     Full,
-    /// A member that runs a version which knows no changes would go on with the old group.
+    /// A member may be running a version without membership changes, which would keep using the old configuration.
     #[error(
-        "not every member has been seen with a version that knows changes of the group: start or upgrade all once"
+        "not all members are known to support membership changes: upgrade every member and start each at least once"
     )]
     NotAble,
 }
@@ -104,29 +105,30 @@ pub enum GroupRefusal {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Wish {
     address: String,
-    /// The member that it replaces.
+    /// The member that this node replaces.
     replaces: Option<NodeId>,
     is_leaving: bool,
 }
 
-/// The wishes, and what is known of nodes that were not there from the beginning.
+/// The desired membership, and the addresses of nodes that were added after bootstrap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Members {
     wishes: BTreeMap<NodeId, Wish>,
     is_able: bool,
-    /// The birth mark. In snapshots, this and the next fields follow the others, where version 1 does not read.
+    /// The cluster id. In snapshots, this and the following fields are appended after the others, where version 1
+    /// ignores them.
     #[serde(skip)]
     birth: u64,
-    /// The groups beside the first, by name.
+    /// The additional groups, by name.
     #[serde(skip)]
     groups: BTreeMap<String, Founding>,
-    /// The ids of the members' data folders, as far as they are known.
+    /// The known data directory ids of the members.
     #[serde(skip)]
     folders: BTreeMap<NodeId, u64>,
-    /// The last entry that changed the members, the wishes or the groups.
+    /// The index of the last entry that changed the actual or desired membership, or the groups.
     #[serde(skip)]
     changed: Index,
-    /// Up to which such entry of the first group a group beside it has followed.
+    /// In an additional group, the first group's `changed` index that this group has caught up to.
     #[serde(skip)]
     followed: Index,
 }
@@ -135,12 +137,12 @@ pub struct Members {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Change(Vec<Change>),
-    /// The leader itself is to leave, so it hands over first.
+    /// The leader is being removed, so it first transfers leadership.
     HandOver,
 }
 
 impl Members {
-    /// The members of a group that begins with restored data at entry `index`.
+    /// Creates the members of a group that is bootstrapped from restored data at entry `index`.
     pub(crate) fn restored(birth: u64, groups: BTreeMap<String, Founding>, index: Index) -> Self {
         Members {
             is_able: true,
@@ -151,39 +153,41 @@ impl Members {
         }
     }
 
-    /// Forgets the wishes, because this node goes on alone.
+    /// Discards the desired membership, because this node is recovered as the only member.
     pub(crate) fn go_on_alone(&mut self) {
         self.wishes.clear();
         self.is_able = true;
     }
 
-    /// The birth mark: a random number that the first leader gives to the data of a cluster, zero before that. It tells
-    /// two clusters apart that have the same name and the same founders.
+    /// Returns the cluster id: a random number assigned by the first leader, or zero before then. It distinguishes two
+    /// clusters with the same name and initial members.
     pub fn birth(&self) -> u64 {
         self.birth
     }
 
-    /// The other groups of the cluster, by name.
+    /// Returns the cluster's additional groups, by name.
     pub fn groups(&self) -> &BTreeMap<String, Founding> {
         &self.groups
     }
 
-    /// The ids of the members' data folders, as far as they are known. Another folder of the same number has been replaced.
+    /// Returns the known data directory ids of the members. Any other directory with the same node id has been
+    /// replaced.
     pub fn folders(&self) -> &BTreeMap<NodeId, u64> {
         &self.folders
     }
 
-    /// The last entry that changed what is told here.
+    /// Returns the index of the last entry that changed this state.
     pub(crate) fn changed(&self) -> Index {
         self.changed
     }
 
-    /// Notes that the entry at `index` has changed what is told here.
+    /// Records that the entry at `index` changed this state.
     pub(crate) fn change_at(&mut self, index: Index) {
         self.changed = index;
     }
 
-    /// Up to which change of the first group this one has the cluster's members; zero in the first group.
+    /// Returns the index of the first group's last membership change that this group has adopted. It is zero in the
+    /// first group.
     pub(crate) fn followed(&self) -> Index {
         self.followed
     }
@@ -211,7 +215,7 @@ impl Members {
         Ok(members)
     }
 
-    /// The addresses of members that were added or have moved.
+    /// Returns the addresses of members that were added or have changed address.
     pub fn addresses(&self) -> impl Iterator<Item = (NodeId, &str)> {
         let known = self.wishes.iter().filter(|(_, wish)| !wish.is_leaving);
         known
@@ -219,18 +223,18 @@ impl Members {
             .map(|(node, wish)| (*node, &wish.address[..]))
     }
 
-    /// Whether the node is to leave.
+    /// Returns whether the node is to be removed or replaced.
     pub fn is_leaving(&self, node: NodeId) -> bool {
         let replaced = self.wishes.values().any(|w| w.replaces == Some(node));
         replaced || self.wishes.get(&node).is_some_and(|wish| wish.is_leaving)
     }
 
-    /// Whether the programs of all members support changes of the group.
+    /// Returns whether all members run a version that supports membership changes.
     pub fn is_able(&self) -> bool {
         self.is_able
     }
 
-    /// Whether the group differs from the wanted one.
+    /// Returns whether the configuration differs from the desired membership.
     pub fn has_work(&self, group: &Configuration) -> bool {
         group.is_joint() || self.next_step(group, 0, |_| true).is_some()
     }
@@ -268,7 +272,7 @@ impl Members {
         if !self.is_able && group.members().len() > 1 {
             return Err(GroupRefusal::NotAble);
         }
-        // Alone it knows of itself.
+        // A single member is known to support membership changes.
         self.is_able = true;
         match command {
             GroupCommand::Add { node, address } if self.is_coming(node, &address, None, group) => {
@@ -290,7 +294,7 @@ impl Members {
                 self.add(new, address, Some(old), group)
             }
             GroupCommand::Remove { node } => self.remove(node, group),
-            _ => unreachable!("they are handled above"),
+            _ => unreachable!("handled above"),
         }
     }
 
@@ -320,7 +324,7 @@ impl Members {
         Ok(())
     }
 
-    /// Wishes for the members that the cluster has. A leader that knows an older state of the cluster is refused.
+    /// Sets the desired membership to the cluster's members. A request based on an older cluster state is rejected.
     fn follow(
         &mut self,
         since: Index,
@@ -330,20 +334,20 @@ impl Members {
         if since < self.followed {
             return Err(GroupRefusal::Invalid);
         }
-        // The first group knows changes, and so do all its members.
+        // The first group supports membership changes, so all its members do.
         self.is_able = true;
         let known: Vec<NodeId> = self.wishes.keys().copied().chain(group.members()).collect();
         for (node, address) in &members {
             let is_member = self.belongs(*node, group);
             match self.add(*node, address.clone(), None, group) {
-                // A member stays one, also when it is not known where it is.
+                // An existing member is kept even if its address is unknown.
                 Err(refusal) if !is_member => return Err(refusal),
                 _ => {}
             }
         }
         for node in known {
             if !members.contains_key(&node) && self.belongs(node, group) {
-                // The last one that votes stays until another one does. Then this is asked again.
+                // The last voter stays until there is another one. The request is then retried.
                 self.remove(node, group)?;
             }
         }
@@ -351,7 +355,7 @@ impl Members {
         Ok(())
     }
 
-    /// Whether the same change was requested before and is under way. Repeated requests are accepted.
+    /// Returns whether the same change is already in progress. Repeated requests are accepted.
     fn is_coming(
         &self,
         node: NodeId,
@@ -428,12 +432,12 @@ impl Members {
         Ok(())
     }
 
-    /// The group has changed: wishes that have come true are forgotten, but for the addresses.
+    /// Clears the requests that a configuration change has completed. Addresses are kept.
     pub(crate) fn note(&mut self, group: &Configuration) {
         let members = group.members();
         let replaced = self.wishes.values().filter_map(|wish| wish.replaces);
         let replaced: Vec<_> = replaced.filter(|old| !members.contains(old)).collect();
-        // One that was added itself must not come again.
+        // Also drop the request that added a replaced node, or it would be added again.
         self.wishes.retain(|node, wish| {
             let is_over = wish.is_leaving || replaced.contains(node);
             !is_over || members.contains(node)
@@ -444,7 +448,7 @@ impl Members {
         }
     }
 
-    /// What `own`, which leads, does next; `is_ready` tells of a learner whether it has the data.
+    /// Returns the next step for the leader `own`. `is_ready` returns whether a learner has caught up.
     pub(crate) fn next_step(
         &self,
         group: &Configuration,
@@ -468,22 +472,23 @@ impl Members {
             } else if wish.replaces == Some(own)
                 && group.voters.iter().any(|id| !self.is_leaving(*id))
             {
-                // The new node was perhaps told only of the members that stay: one of them must lead to fill it. If nobody stays,
-                // those that leave would only hand the office to each other.
+                // The new node may know only the remaining members, so one of them must become leader and replicate to
+                // it. If no member remains, do not transfer: the leaving members would only pass leadership among
+                // themselves.
                 return Some(Step::HandOver);
             }
         }
         let leaving = self.wishes.iter().filter(|(_, wish)| wish.is_leaving);
         let leaving = leaving.filter(|(node, _)| members.contains(node));
         changes.extend(leaving.map(|(node, _)| Change::Remove(*node)));
-        // Two nodes may take one member's place.
+        // Two nodes may replace the same member, so remove duplicates.
         let mut seen = Vec::new();
         changes.retain(|change| {
             let is_new = !seen.contains(change);
             seen.push(*change);
             is_new
         });
-        // Its own end is the last thing that it sees to, and leaves that to one of those that stay.
+        // The leader is removed last, by its successor among the remaining members.
         let is_leaving = changes.contains(&Change::Remove(own));
         changes.retain(|change| *change != Change::Remove(own));
         if is_leaving && changes.is_empty() {

@@ -3,43 +3,43 @@ use bytes::Bytes;
 use holdfast_raft::{NodeId, SnapshotMeta};
 use serde::{Deserialize, Serialize};
 
-/// What replicas of one group say to each other: Raft, and the bytes of snapshots.
+/// A message between replicas of one group: a Raft message or part of a snapshot transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// Between the Raft cores.
+    /// A message between the Raft cores.
     Raft(holdfast_raft::Message),
-    /// A piece of a snapshot, from the leader.
+    /// A snapshot chunk from the leader.
     SnapshotChunk {
         /// The leader.
         from: NodeId,
         /// The leader's term.
         term: u64,
-        /// Which snapshot.
+        /// The snapshot's metadata.
         meta: SnapshotMeta,
-        /// Length of the whole.
+        /// The length of the whole snapshot.
         total: u64,
-        /// Checksum of the whole.
+        /// The checksum of the whole snapshot.
         checksum: u32,
-        /// Where the piece begins.
+        /// The chunk's offset in the snapshot.
         offset: u64,
-        /// The piece.
+        /// The chunk's data.
         bytes: Bytes,
     },
-    /// How much of a snapshot is there; the leader goes on from `received`.
+    /// Acknowledges part of a snapshot. The leader continues from `received`.
     SnapshotReceived {
         /// The receiver.
         from: NodeId,
         /// The snapshot's index.
         index: u64,
-        /// The next byte wanted.
+        /// The offset of the next expected byte.
         received: u64,
-        /// All of it is there and verified.
+        /// Whether the snapshot is complete and verified.
         complete: bool,
     },
 }
 
 impl Message {
-    /// Who sent it.
+    /// Returns the sender.
     pub fn from(&self) -> NodeId {
         match self {
             Message::Raft(message) => message.from,
@@ -47,7 +47,7 @@ impl Message {
         }
     }
 
-    /// Whether programs that know no changes of the group would not understand it.
+    /// Returns whether only versions that support membership changes understand this message.
     pub fn is_about_group(&self) -> bool {
         use holdfast_raft::Body;
         match self {
@@ -59,7 +59,7 @@ impl Message {
         }
     }
 
-    /// Roughly how many bytes it takes on the wire.
+    /// Returns the approximate encoded size in bytes.
     pub fn wire_bytes(&self) -> usize {
         use holdfast_raft::Body;
         match self {

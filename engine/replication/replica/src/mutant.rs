@@ -1,59 +1,60 @@
 use serde::{Deserialize, Serialize};
 
-/// A bug of the zoo, planted in the replica or in one of the crates below it. Has an effect only where debug
-/// assertions are on.
+/// A planted bug in the replica or one of the crates below it. Has an effect only in builds with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
-    /// In the Raft core.
+    /// A bug in the Raft core.
     Raft(holdfast_raft::Mutant),
-    /// In the log or the hard state's register.
+    /// A bug in the log or the hard state register.
     Log(holdfast_log::Mutant),
-    /// R17: the applied index is saved apart from the data, so that an entry is applied again after a crash.
+    /// R17: the applied index is saved separately from the data, so an entry is applied again after a crash.
     AppliedIndexBehindState,
     /// R18: the session table is missing from snapshots, so that a retry is applied again.
     SessionsNotInSnapshot,
-    /// M5: a snapshot names the founders of the group, whoever belongs to it by now.
+    /// M5: a snapshot lists the group's initial members instead of the current ones.
     FoundersInSnapshot,
-    /// M6: a replica whose term and vote are missing beside its log starts as if it had never voted.
+    /// M6: a replica that has a log but has lost its term and vote starts as if it had never voted.
     LostVoteForgiven,
-    /// M7: a replica whose log is missing beside its term and vote starts as if it had never acknowledged anything.
+    /// M7: a replica that has its term and vote but has lost its log starts as if it had never acknowledged any entry.
     LostLogForgiven,
-    /// M8: a recovered replica accepts peers that have the data from before the recovery.
+    /// M8: a recovered replica accepts peers whose data predates the recovery.
     RecoveryNotTold,
-    /// M9: a recovered node takes part without waiting for members that still work.
+    /// M9: a recovered node participates without checking for members that are still running.
     RecoveryUnconfirmed,
-    /// M10: the machine's monotonic clock stands still while it is suspended, so that a lease outlives its time. Planted
-    /// in the simulated machine.
+    /// M10: the monotonic clock stops while the machine is suspended, so a lease lasts too long. Planted in the
+    /// simulated machine.
     SuspendedTimeNotCounted,
-    /// M11: a leader takes members that it has not met for ones that support changes of the group.
+    /// M11: a leader assumes that members it has never contacted support membership changes.
     AbleUnasked,
-    /// M12: a replica tells its peers no birth mark, so that it takes the data of another cluster with the same name and
-    /// founders for its own.
+    /// M12: a replica sends no cluster id, so it accepts data from another cluster with the same name and initial
+    /// members.
     BirthNotTold,
-    /// M13: a replica tells its peers no id of its data folder, so that an old folder can come back.
+    /// M13: a replica sends no data directory id, so a replaced directory can rejoin.
     FolderNotTold,
-    /// M14: a replica that was left behind by a recovery forgets that when it starts again.
+    /// M14: a replica that was excluded by a recovery does not remember this after a restart.
     RefusalForgotten,
-    /// M15: a member that was removed and added again is not asked for its data folder, and so never votes.
+    /// M15: the data directory id of a member that was removed and added again is not requested, so it never becomes a
+    /// voter.
     FolderNotAsked,
-    /// M16: a start does not read the members' addresses in the snapshot.
+    /// M16: the member addresses in the snapshot are not read at startup.
     AddressesNotRead,
-    /// M18: a new leader believes what it heard of a member's folder before that member lost its disk.
+    /// M18: a new leader uses a directory id that it learned before the member lost its disk.
     FoldersFromHearsay,
-    /// M17: a node with an empty folder and without a list of members begins a cluster at once. Planted in the node.
+    /// M17: a node with an empty directory and no list of members bootstraps a cluster immediately. Planted in the
+    /// node.
     BegunAtOnce,
-    /// M19: a member that is asked again for its data folder loses what it is saying.
+    /// M19: a member's in-flight messages are lost when its data directory id is requested again.
     MessagesCutOff,
-    /// R19: a command whose outcome is too large to keep is not remembered at all, so that a retry is applied again.
+    /// R19: a command whose outcome is too large to cache is not recorded at all, so a retry is applied again.
     LargeOutcomeForgotten,
-    /// G8: a peer's connection is taken for the group that was started first, whichever it names.
+    /// G8: a peer's connection is routed to the group that started first, regardless of the group that it specifies.
     GroupUnnamed,
-    /// No bug, but the program of version 1: it ignores commands that change the group.
+    /// Not a bug: emulates version 1, which ignores membership commands.
     VersionOne,
 }
 
 impl Mutant {
-    /// The part that the Raft core plants.
+    /// Returns the bug to plant in the Raft core, if any.
     pub fn raft(self) -> Option<holdfast_raft::Mutant> {
         match self {
             Mutant::Raft(mutant) => Some(mutant),
@@ -61,7 +62,7 @@ impl Mutant {
         }
     }
 
-    /// The part that the log plants.
+    /// Returns the bug to plant in the log, if any.
     pub fn log(self) -> Option<holdfast_log::Mutant> {
         match self {
             Mutant::Log(mutant) => Some(mutant),

@@ -1,15 +1,16 @@
 use crate::{Output, Replica};
 
-/// Looks on while a replica works, and changes nothing: how a simulator checks Raft inside a node that runs.
+/// A read-only hook into a running replica. The simulator uses it to check Raft inside a complete node.
 ///
-/// Called from the replica's own task, so that what is seen is what the core did, in the order in which it did it.
+/// Its methods are called from the replica's own task, so they observe the core's actions in their exact order.
 pub trait Observer<S>: Send + Sync {
-    /// The replica has recovered and is about to join; `repaired` tells whether a torn tail was cut off its log.
+    /// Called after recovery, before the replica joins its group. `repaired` is whether a torn write was truncated from
+    /// the log.
     fn started(&self, replica: &Replica<S>, repaired: bool);
 
-    /// `output` is about to be carried out. The core may have taken further inputs since it put it out.
+    /// Called before `output` is processed. The core may have handled further inputs since it emitted the output.
     fn output(&self, replica: &Replica<S>, output: &Output<S>);
 
-    /// Every output so far is carried out, and no further input taken.
+    /// Called when all outputs have been processed, before the next input.
     fn settled(&self, replica: &Replica<S>);
 }

@@ -1,4 +1,4 @@
-//! The way out when a majority of a group is lost for good.
+//! Disaster recovery after the permanent loss of a majority of a group.
 
 use crate::{Recovered, StateMachine, Store, StoreCommand, StoreError, StoreOptions, refusal};
 use bytes::Bytes;
@@ -19,53 +19,55 @@ impl RecoveryId {
         RecoveryId(count << 48 | random >> 16)
     }
 
-    /// Whether the data were never recovered.
+    /// Returns whether the data has never been recovered.
     pub fn is_none(self) -> bool {
         self == RecoveryId::default()
     }
 
-    /// Takes `id`, which was computed from the identity of another group, for a recovery of this data. Returns `None` if it
-    /// counts many more recoveries: then the other group belongs to another cluster.
+    /// Interprets `id`, which was derived from another group's identity, as a recovery id of this data. Returns `None`
+    /// if its recovery count is implausibly high, which means that the other group belongs to a different cluster.
     pub(crate) fn beside(self, id: u64) -> Option<RecoveryId> {
         let most = (self.0 >> 48) + 8;
         (id == 0 || (1..=most).contains(&(id >> 48))).then_some(RecoveryId(id))
     }
 
-    /// Whether `other` counts more recoveries.
+    /// Returns whether `other` has a higher recovery count.
     pub fn is_before(self, other: RecoveryId) -> bool {
         self.0 >> 48 < other.0 >> 48
     }
 }
 
-/// Tells an operator that these members have a newer recovery than this node.
+/// Returns the error message for a node whose peers `others` have a newer recovery id.
 pub fn left_behind(others: &[NodeId]) -> String {
     format!(
-        "nodes {others:?} went on without this folder's data after `engine cluster recover`. To join them, move this data folder \
-         away, start with an empty one, and say `engine cluster add` there. Where the recovery was a mistake, stop those nodes, \
-         keep their folders, and say `engine cluster recover` here"
+        "nodes {others:?} were recovered with `engine cluster recover`, without this directory's data. To join them, \
+         move this data directory aside, start with an empty one, and run `engine cluster add` on one of them. If the \
+         recovery was a mistake, stop those nodes, keep their directories, and run `engine cluster recover` on this \
+         node"
     )
 }
 
-/// The context of such an entry: nobody's wishes for the group hold any more.
+/// The context of a recovery entry, which cancels all requested membership changes.
 pub(crate) const ALONE: &[u8] = b"alone";
 
-/// How far the data of a replica go.
+/// The extent of a replica's log, and its last known members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// The index of the last entry; zero if there are no data.
+    /// The index of the last entry, or zero if there is no data.
     pub last_index: Index,
     /// The term of that entry.
     pub last_term: Term,
-    /// The term and index of the last entry that no recovery has added.
+    /// The term and index of the last entry that was not added by a recovery.
     pub written: (Term, Index),
-    /// The members, as far as this replica knows.
+    /// The last members known to this replica.
     pub members: Vec<NodeId>,
 }
 
-/// Looks at the data of a replica that does not run. `founders` are the members if neither log nor snapshot names them.
+/// Inspects the data of a stopped replica. `founders` is used as the membership if neither the log nor a snapshot has
+/// one.
 ///
 /// # Errors
-/// If the data cannot be used.
+/// Returns an error if the data is unusable.
 pub fn reach<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -102,13 +104,13 @@ fn reach_of<S>(recovered: &Recovered<S>, founders: &[NodeId]) -> Reach {
     }
 }
 
-/// Makes a replica that does not run the only member of its group, by an entry at the end of its log: all that is before it
-/// counts from then on, whether it was committed or not. `founders` are the members where neither log nor snapshot tells
-/// them. Returns that entry's index, and who the members were.
+/// Makes a stopped replica the only member of its group by appending a membership change to its log. All earlier
+/// entries become committed, whether or not they were before. `founders` is used as the membership if neither the log
+/// nor a snapshot has one. Returns the new entry's index and the previous members.
 ///
 /// # Errors
-/// When there is nothing, or nothing that can be used, or the replica had been removed and `may_be_removed` does not allow
-/// that; then nothing has changed.
+/// Returns an error, without changing anything, if there is no usable data, or if the replica was removed and
+/// `may_be_removed` is false.
 pub fn go_on_alone<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -126,22 +128,22 @@ pub fn go_on_alone<S: StateMachine>(
         ..
     } = reach_of(&recovered, founders);
     if index == 0 {
-        let message = "there is no data to go on with".to_owned();
+        let message = "there is no data to recover from".to_owned();
         return Err(StoreError::Inconsistent(message));
     }
     if !may_be_removed && !before.contains(&own) {
         return Err(StoreError::Inconsistent(format!(
-            "this node was removed from the cluster, which went on without it: recover one of the members {before:?}. Say \
-             --removed if none of them is left"
+            "this node was removed from the cluster: recover one of the members {before:?} instead. Pass --removed if \
+             none of them is left"
         )));
     }
-    // The other members' copies are about to be given up.
+    // Verify the files first, because the other members' copies are about to be abandoned.
     if let Some(Err(error)) = recovered.state.files().map(|files| files.verify()) {
         return Err(StoreError::Inconsistent(format!(
             "{error}. Recover another member, or restore a backup"
         )));
     }
-    // As if it had been elected in a term of its own, and had committed the change.
+    // Write the entry as if this node had been elected in a new term and had committed the change.
     let term = recovered.hard_state.term.max(last_term) + 1;
     let change = GroupChange {
         changes: Vec::new(),

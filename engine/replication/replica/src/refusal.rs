@@ -1,16 +1,17 @@
-//! A mark on data that must not be used any more, because the cluster went on without them.
+//! A marker for data that must no longer be used because the cluster has continued without it.
 
 use holdfast_host::{Disk, OpenMode, read_file, write_all_at};
 use std::{io, path::Path};
 
-/// The file with the reason, in the replica's folder.
+/// The marker file in the replica's directory. It contains the reason.
 const FILE: &str = "refused";
 const MAX_BYTES: u64 = 64 << 10;
 
-/// Marks the data of a replica. It does not start with them until [`go_on_alone`](crate::go_on_alone) says that they count.
+/// Marks a replica's data as unusable. The replica does not start until [`go_on_alone`](crate::go_on_alone) clears the
+/// marker.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns an error if a disk operation fails.
 pub fn refuse(disk: &mut dyn Disk, directory: &Path, why: &str) -> io::Result<()> {
     let file = disk.open(&directory.join(FILE), OpenMode::Create)?;
     let written = disk
@@ -22,7 +23,7 @@ pub fn refuse(disk: &mut dyn Disk, directory: &Path, why: &str) -> io::Result<()
     disk.sync_dir(directory)
 }
 
-/// Returns the reason why the data must not be used, if they are marked.
+/// Returns the reason if the data is marked as unusable.
 pub(crate) fn refused(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
     match read_file(disk, &directory.join(FILE), MAX_BYTES) {
         Ok(why) => Ok(Some(String::from_utf8_lossy(&why).into_owned())),
@@ -31,7 +32,7 @@ pub(crate) fn refused(disk: &mut dyn Disk, directory: &Path) -> io::Result<Optio
     }
 }
 
-/// Takes the mark away.
+/// Removes the marker.
 pub(crate) fn readmit(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
     match disk.remove(&directory.join(FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

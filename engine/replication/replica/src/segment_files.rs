@@ -1,6 +1,6 @@
-//! Sends, receives and watches the files of a disk machine that keeps its state in segments.
+//! Transfer and corruption tracking for the files of a segment-based disk state machine.
 //!
-//! A held file is the length of a manifest (8 bytes), the manifest, and the files of its segments.
+//! A held file consists of the manifest length (8 bytes), the manifest, and the segment files.
 
 use crate::{DiskMachineError, HeldFile, HeldPart, KnownParts, SharedFiles};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
@@ -12,36 +12,38 @@ use std::{
 
 const MAX_MANIFEST_BYTES: u64 = 64 << 20;
 
-/// The segments of a disk machine, as its replica and other members see them. Clones share the damage that was found.
+/// The segment files of a disk state machine, as exposed to its replica and to other members. Clones share the record
+/// of detected corruption.
 #[derive(Clone, Debug)]
 pub struct SegmentFiles {
-    /// The machine's name in messages.
+    /// The state machine's name in error messages.
     pub owner: &'static str,
-    /// The folder of the segments.
+    /// The directory that holds the segments.
     pub directory: PathBuf,
     /// The identity of the store.
     pub identity: u64,
-    /// True if damaged files are noted, so that the next start fetches them.
+    /// Whether corrupt files are recorded, so that the next start fetches them from other members.
     pub mends: bool,
-    /// The first damage that was noted.
+    /// The first corruption that was recorded.
     pub damage: Arc<OnceLock<String>>,
 }
 
 impl SegmentFiles {
-    /// Turns an error into the machine's, and notes a damaged file if the next start can mend it.
+    /// Converts an error to a state machine error, and records a corrupt file if the next start can repair it.
     pub fn fail(&self, disk: &mut dyn Disk, error: &SegmentsError) -> DiskMachineError {
         let told = format!("{}: {error}", self.owner);
         if let SegmentsError::Damaged { file, .. } = error
             && self.mends
             && note_damage(disk, &self.directory, file).unwrap_or(false)
         {
-            let why = format!("{told}. The next start asks the other members for it");
+            let why = format!("{told}. The file will be fetched from another member at the next start");
             let _ = self.damage.set(why);
         }
         DiskMachineError(told)
     }
 
-    /// Returns a file with everything in a version. The machine must keep the version until the file is released.
+    /// Returns a held file with all data of a version. The state machine must keep the version until the file is
+    /// released.
     pub fn hold(&self, version: &Manifest) -> HeldFile {
         let manifest = version.encode(self.identity);
         let mut parts = vec![
@@ -51,7 +53,7 @@ impl SegmentFiles {
         let (segments, files) = (version.segments.clone(), self.clone());
         let path = |segment: &Segment| self.directory.join(segment.file_name());
         parts.extend(segments.iter().map(path).map(HeldPart::File));
-        // Another member would take damaged files for good ones.
+        // Verify the files first, because the receiving member would accept corrupt ones as valid.
         HeldFile::joined(parts).checked(move |disk| {
             let mut all = segments.iter();
             let checked = all.try_for_each(|segment| verify(disk, &files.directory, *segment));
@@ -59,7 +61,7 @@ impl SegmentFiles {
         })
     }
 
-    /// Returns such a file, which keeps the version by itself until it is dropped.
+    /// Returns a held file that keeps its version alive until it is dropped.
     pub fn pin(&self, version: Version) -> HeldFile {
         let held = self.hold(&version);
         HeldFile::joined(held.parts().to_vec()).checked(move |disk| {
@@ -68,7 +70,7 @@ impl SegmentFiles {
         })
     }
 
-    /// Makes a held file of the store `from` one of the store `to`.
+    /// Changes the store identity in a held file from `from` to `to`.
     pub fn reassign(
         disk: &mut dyn Disk,
         file: FileId,
@@ -107,14 +109,14 @@ impl SegmentFiles {
     }
 }
 
-/// Reads the manifest of a held file. Returns it, and where the segments begin.
+/// Reads the manifest of a held file. Returns it with the offset of the first segment.
 fn read_manifest(
     disk: &mut dyn Disk,
     file: FileId,
     identity: u64,
 ) -> Result<(Manifest, u64), SegmentsError> {
     let damaged = |why| SegmentsError::Damaged {
-        file: "of another replica".into(),
+        file: "received from another replica".into(),
         why,
     };
     let mut length = [0; 8];
@@ -122,7 +124,7 @@ fn read_manifest(
     let length = u64::from_le_bytes(length);
     let at = length.saturating_add(8);
     if at > disk.len(file)? {
-        return Err(damaged("it is cut short"));
+        return Err(damaged("it is truncated"));
     }
     let mut manifest = vec![0; length as usize];
     read_exact_at(disk, file, 8, &mut manifest)?;
@@ -135,7 +137,7 @@ impl SharedFiles for SegmentFiles {
         Segment::of_file(name, 0).map(|segment| self.directory.join(segment.file_name()))
     }
 
-    /// Reads the beginning of what [`hold`](super::Archive::hold) returns.
+    /// Parses a prefix of the file that [`hold`](super::Archive::hold) returns.
     fn parts_of(&self, begin: &[u8]) -> KnownParts {
         let Some((length, rest)) = begin.split_first_chunk::<8>() else {
             return KnownParts::Wanted(8);
@@ -145,7 +147,7 @@ impl SharedFiles for SegmentFiles {
             return KnownParts::Wanted(8 + length as usize);
         };
         let mut at = 8 + length;
-        // A damaged list is noticed by whoever uses the whole.
+        // A corrupt manifest is detected later, when the complete file is used.
         let manifest = Manifest::decode(self.identity, manifest).unwrap_or_default();
         let parts = manifest.segments.iter().map(|segment| {
             let range = at..at + segment.file_bytes();

@@ -1,4 +1,4 @@
-//! The part that all disk machines on immutable segments share.
+//! The common implementation of disk state machines built on immutable segments.
 
 use crate::{DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles};
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use std::{any::Any, path::Path, sync::Arc};
 
 /// A [`DiskMachine`] whose state is a set of segments. Snapshots and backups share its files instead of copying them.
 pub trait SegmentMachine: Any + Send {
-    /// Describes the files to the replica.
+    /// Returns the state machine's segment files.
     fn files(&self) -> &SegmentFiles;
 
     /// Returns the segments, and the slot that keeps a version alive while it is sent to another member.
@@ -26,10 +26,10 @@ pub trait SegmentMachine: Any + Send {
         commands: &[DiskCommand],
     ) -> Result<Vec<Bytes>, DiskMachineError>;
 
-    /// Commits a version with everything that was applied.
+    /// Commits a version that includes all applied commands.
     fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError>;
 
-    /// Replaces the state with a file that another member has held, and removes that file.
+    /// Replaces the state with a held file received from another member, and removes that file.
     fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError>;
 
     /// See [`DiskMachine::content_hash`].

@@ -3,32 +3,34 @@ use bytes::Bytes;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-/// Most client sessions that are remembered; beyond it the one unused for longest is forgotten.
+/// Maximum number of client sessions. Beyond this limit, the least recently used session is evicted.
 pub const MAX_SESSIONS: usize = 65_536;
 
-/// Most bytes that remembered sessions take, about; beyond it the one unused for longest is forgotten.
+/// Approximate maximum total size of the sessions, in bytes. Beyond this limit, the least recently used session is
+/// evicted.
 pub const MAX_SESSION_BYTES: u64 = 64 << 20;
 
-/// Largest outcome that is kept for a retry. A larger one is applied once all the same; its retry is answered with
-/// [`Verdict::OutcomeNotKept`].
+/// Maximum size of an outcome that is cached for retries. A command with a larger outcome is still applied only once,
+/// but a retry gets [`Verdict::OutcomeNotKept`].
 pub const MAX_KEPT_OUTCOME: usize = 16 * 1024;
 
-/// What a session takes beside its outcome, about.
+/// Approximate size of a session in bytes, excluding its outcome.
 const SESSION_BYTES: u64 = 128;
 
-/// The table that makes retries harmless: part of the replicated state, changed by applied commands alone.
+/// The session table, which makes retries idempotent. It is part of the replicated state and is changed only by applied
+/// commands.
 ///
-/// It is bounded, so it forgets; what was forgotten must not be taken for new. A session's name says where it opens:
-/// after that index of the log, all of its commands. One that opens at or after the last use of every session that was
-/// ever forgotten cannot be among those, and may begin. Any other may have been forgotten, and is refused.
+/// The table is bounded, and an evicted session must not be mistaken for a new one. Each session id therefore contains
+/// a start index that precedes all of the session's commands. An unknown session is accepted as new only if its start
+/// index is at or after the last use of every evicted session. Any other may have been evicted, and is rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sessions {
     clients: OrdMap<u128, Remembered>,
-    /// Last use (log index) to client: the order in which sessions are forgotten.
+    /// Session ids by the log index of their last use, which is the eviction order.
     by_use: OrdMap<u64, u128>,
-    /// What all of them take, about.
+    /// The approximate total size of all sessions, in bytes.
     bytes: u64,
-    /// The latest last use among sessions that were forgotten; 0 before any was.
+    /// The highest last-use index of any evicted session, or 0 if none was evicted.
     forgotten: u64,
 }
 
@@ -40,7 +42,8 @@ struct Remembered {
     outcome: Option<Bytes>,
 }
 
-/// Tells a retry from another command that was given the same ticket by mistake: length and checksum.
+/// A command's length and checksum. It distinguishes a retry from a different command that reuses the sequence number
+/// by mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Fingerprint(u32, u32);
 
@@ -50,25 +53,25 @@ impl Fingerprint {
     }
 }
 
-/// What the table says of a command.
+/// The result of checking a command against the session table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Not applied before: apply it and [`record`](Sessions::record) the outcome.
+    /// The command is new. Apply it and [`record`](Sessions::record) the outcome.
     New,
-    /// Applied before, with this outcome.
+    /// The command was already applied, with this outcome.
     Duplicate(Bytes),
-    /// Applied before; the outcome was too large to keep.
+    /// The command was already applied, but its outcome was too large to cache.
     OutcomeNotKept,
-    /// The client has gone on to a later command.
+    /// The session has already advanced to a later sequence number.
     Stale,
-    /// The client used the sequence for another command.
+    /// The sequence number was already used for a different command.
     Reused,
-    /// The session was forgotten, or may have been, or never began (a session begins with sequence 1).
+    /// The session may have been evicted, or was never started (a session starts with sequence number 1).
     Unknown,
 }
 
 impl Sessions {
-    /// Judges the command at log index `index` before it is applied.
+    /// Checks the command at log index `index` before it is applied.
     pub fn judge(&self, session: Session, command: &[u8], index: u64) -> Verdict {
         let Some(known) = self.clients.get(&session.client) else {
             let may_begin = session.sequence == 1 && self.opens_after_forgotten(session, index);
@@ -91,9 +94,10 @@ impl Sessions {
         }
     }
 
-    /// Whether none of the session's commands can be one of a session that was forgotten.
+    /// Returns whether the session starts late enough that it cannot be an evicted session.
     fn opens_after_forgotten(&self, session: Session, index: u64) -> bool {
-        // Nobody can know an index that the log has not come to: a name that was drawn without a place says nothing.
+        // A client cannot have observed an index that the log has not reached. Treat such an id as having no start
+        // index.
         let opens_at = match session.opens_at() {
             known if known < index => known,
             _ => 0,
@@ -101,7 +105,7 @@ impl Sessions {
         opens_at >= self.forgotten
     }
 
-    /// Remembers what the command at log index `index` led to.
+    /// Records the outcome of the command at log index `index`.
     pub fn record(&mut self, session: Session, command: &[u8], index: u64, outcome: &Bytes) {
         let kept = (outcome.len() <= MAX_KEPT_OUTCOME).then(|| outcome.clone());
         let remembered = Remembered {
@@ -131,7 +135,7 @@ impl Sessions {
         let (used_at, client) = oldest.expect("as many uses as clients");
         assert!(
             used_at > self.forgotten,
-            "sessions are forgotten in the order of their last use"
+            "sessions must be evicted in order of last use"
         );
         self.forgotten = used_at;
         self.by_use.remove(&used_at);
@@ -139,12 +143,12 @@ impl Sessions {
         self.bytes -= remembered.expect("every use is a client's").bytes();
     }
 
-    /// How many sessions are remembered.
+    /// Returns the number of sessions in the table.
     pub fn len(&self) -> usize {
         self.clients.len()
     }
 
-    /// Whether none is.
+    /// Returns whether the table is empty.
     pub fn is_empty(&self) -> bool {
         self.clients.is_empty()
     }

@@ -1,70 +1,71 @@
 use crate::Mutant;
 use holdfast_raft::{Config, Nanos};
 
-/// How a replica behaves above Raft.
+/// The settings of a replica.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The Raft core's part.
+    /// The settings of the Raft core.
     pub raft: Config,
-    /// Largest payload of one command, bytes.
+    /// Maximum payload size of one command, in bytes.
     pub max_command_bytes: usize,
-    /// Most requests that wait for their outcome; above it new ones are refused.
+    /// Maximum number of pending requests. Further requests are rejected.
     pub max_pending: usize,
-    /// How long a request may wait for its outcome before it is answered with [`Rejection::TimedOut`].
+    /// The time after which a pending request fails with [`Rejection::TimedOut`].
     pub request_timeout: Nanos,
-    /// A snapshot is taken at every multiple of so many entries; above zero.
+    /// The snapshot interval in entries: a snapshot is taken at every multiple of this value. Must be above zero.
     pub snapshot_entries: u64,
-    /// Payload bytes after which a snapshot is taken.
+    /// The number of applied payload bytes that triggers a snapshot.
     pub snapshot_bytes: u64,
-    /// Entries that stay in the log behind a snapshot, for followers that are a little late.
+    /// The number of entries retained in the log after a snapshot, for slightly lagging followers.
     pub keep_entries: u64,
-    /// Payload bytes of log in memory up to which a leader keeps what a follower that it hears from still lacks, so that
-    /// no follower needs one snapshot after another; above it the log ends where `keep_entries` says.
+    /// The in-memory log size, in payload bytes, up to which a leader retains entries that a responsive follower still
+    /// needs. This avoids sending a follower one snapshot after another. Above this size, only `keep_entries` applies.
     pub hold_bytes: u64,
-    /// Time after which an unanswered piece of a snapshot is sent again.
+    /// The timeout after which an unacknowledged snapshot chunk is resent.
     pub snapshot_retry: Nanos,
-    /// Most bytes of a snapshot under way to one follower, to within a piece; at least one piece always is.
+    /// Maximum snapshot bytes in flight to one follower, rounded up to a whole chunk. At least one chunk is always
+    /// allowed.
     pub snapshot_window: u64,
-    /// A bug to plant.
+    /// The planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
-/// How much a read asks for.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Consistency {
-    /// Sees every write that was acknowledged, by any replica, before the read began.
+    /// The read sees every write that any replica acknowledged before the read began.
     Linearizable,
-    /// Sees some earlier state of this replica.
+    /// The read sees this replica's local state, which may be out of date.
     Stale,
 }
 
-/// Why a request was not carried out, or may not have been.
+/// The reason that a request failed or has an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Rejection {
-    /// No leader is known; certainly not carried out.
+    /// No leader is known. The request was not executed.
     #[error(
-        "the members are choosing a leader, or fewer than a majority of them answer; `engine cluster status` says more"
+        "no leader: an election is in progress or no quorum is reachable; see `engine cluster status`"
     )]
     NoLeader,
-    /// This replica is no member of the cluster any more; certainly not carried out.
-    #[error("this node is no member of the cluster any more: ask another one")]
+    /// This replica is no longer a member of the cluster. The request was not executed.
+    #[error("this node is no longer a member of the cluster: send the request to another node")]
     NotMember,
-    /// Another leader came before the one that was asked had taken it; certainly not carried out.
-    #[error("the leader changed before the request was taken")]
+    /// The leader changed before the request was committed. The request was not executed.
+    #[error("the leader changed before the request was committed")]
     LeaderChanged,
-    /// A limit is reached; certainly not carried out.
-    #[error("too many requests are waiting")]
+    /// A limit was reached. The request was not executed.
+    #[error("too many pending requests")]
     Overloaded,
-    /// Larger than [`Settings::max_command_bytes`]; certainly not carried out.
+    /// The command is larger than [`Settings::max_command_bytes`]. It was not executed.
     #[error("the command is too large")]
     TooLarge,
-    /// The outcome did not arrive in time: carried out, or to be carried out, or not.
-    #[error("no outcome arrived in time; the command may have been carried out")]
+    /// The request timed out. It may have been executed, or may be executed later.
+    #[error("the request timed out; the command may have been applied")]
     TimedOut,
 }
 
 impl Rejection {
-    /// Whether the request certainly was not, and will not be, carried out.
+    /// Returns whether it is certain that the request was not executed and never will be.
     pub fn is_definite(self) -> bool {
         self != Rejection::TimedOut
     }

@@ -12,14 +12,16 @@
 //!      last 4     CRC-32C of everything before
 //! ```
 //!
-//! A replica's own snapshots leave the disk machine's file out, because the machine is durable by itself. A snapshot that is
-//! sent holds it ([`WholeSnapshot`]); the receiver stores it as a file of its own ([`Incoming`]). Likewise, own snapshots only name the
-//! [files of a state machine](crate::StateFiles), and one that is sent holds all of its state.
+//! A replica's local snapshots omit the disk state machine's file, because that state machine is durable on its own. A
+//! snapshot that is sent includes it ([`WholeSnapshot`]), and the receiver stores it as a separate file ([`Incoming`]).
+//! Likewise, local snapshots only reference the [files of a state machine](crate::StateFiles), while a snapshot that is
+//! sent contains the full state.
 //!
-//! A file is written under a name ending in `.tmp` (its own snapshot) or in its length, its checksum and `.part` (one
-//! that the leader sends), synced, renamed to `snapshot-<index>-<term>` in 16 hexadecimal digits each, and the directory
-//! synced. A file with the final name is therefore whole; one whose checksum fails was damaged afterwards. A received file of
-//! the disk machine is named `machine-<index>-<term>` before its snapshot has a final name.
+//! A snapshot is first written under a temporary name, which ends in `.tmp` for a local snapshot, or in its length,
+//! checksum and `.part` for one from the leader. The file is then synced and renamed to `snapshot-<index>-<term>` (16
+//! hexadecimal digits each), and the directory is synced. A file with a final name is therefore complete, and a
+//! checksum failure means that it was corrupted later. A received disk state machine file is renamed to
+//! `machine-<index>-<term>` before its snapshot gets its final name.
 
 mod head;
 mod incoming;
@@ -44,18 +46,18 @@ use std::{
     path::Path,
 };
 
-/// Largest snapshot that is read back or received.
+/// Maximum size of a snapshot that is read or received.
 pub const MAX_SNAPSHOT_BYTES: u64 = 1 << 40;
 const BUFFER_BYTES: usize = 256 * 1024;
 /// Length of a snapshot's final name.
 const NAME_BYTES: usize = "snapshot-".len() + 16 + "-".len() + 16;
 
-/// The final name of a snapshot.
+/// Returns the final file name of a snapshot.
 pub fn file_name(meta: &SnapshotMeta) -> String {
     format!("snapshot-{:016x}-{:016x}", meta.index, meta.term)
 }
 
-/// Index and term in the name of a snapshot, or of a disk machine's file that came with one.
+/// Parses the index and term from the name of a snapshot, or of a disk state machine file received with one.
 fn parse_name(name: &str) -> Option<(u64, u64)> {
     let numbers = name
         .strip_prefix("snapshot-")
@@ -70,16 +72,17 @@ fn parse_name(name: &str) -> Option<(u64, u64)> {
     ))
 }
 
-/// A whole snapshot file on disk.
+/// A complete snapshot file on disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotFile {
-    /// What it stands for.
+    /// The snapshot's metadata.
     pub meta: SnapshotMeta,
-    /// Its length in bytes.
+    /// The file's length in bytes.
     pub bytes: u64,
-    /// Its checksum.
+    /// The file's checksum.
     pub checksum: u32,
-    /// True if it can be sent: then it holds all of the state, with the disk machine's file if there is such a machine.
+    /// Whether the snapshot can be sent because it contains the full state, including the disk state machine's file if
+    /// there is one.
     pub is_whole: bool,
 }
 
@@ -109,8 +112,8 @@ impl Write for Sink<'_> {
     }
 }
 
-/// Writes `state` as the snapshot `meta`; it is durable under its final name when this returns. The disk machine has applied
-/// everything up to `on_disk`, durably.
+/// Writes `state` as the snapshot `meta`. On return, it is durable under its final name. The disk state machine must
+/// have durably applied all entries up to `on_disk`.
 pub fn write<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -160,7 +163,7 @@ pub fn write<S: StateMachine>(
     })();
     disk.close(file);
     if result.is_err() {
-        // On a full disk, the next start needs that room before it would remove the file.
+        // If the disk is full, the next start needs this space before it gets to remove the file.
         let _ = disk.remove(&temporary);
     }
     let written = result?;
@@ -168,23 +171,23 @@ pub fn write<S: StateMachine>(
     Ok(written)
 }
 
-/// The file in a snapshot that a disk machine has to take over.
+/// The status of the disk state machine's file for a snapshot.
 pub enum MachineFile {
-    /// The machine has applied as much already.
+    /// The file is not needed, because the state machine has already applied these entries.
     Known,
-    /// The file is there, durable, and has everything up to this index.
+    /// The file exists, is durable, and contains all data up to this index.
     There(Index),
-    /// The snapshot was taken beside a machine that had applied more than this one, and the file is not there.
+    /// The snapshot requires entries that the state machine has not applied, and the file is missing.
     Missing,
 }
 
-/// The name of the disk machine's file that came with a snapshot.
+/// Returns the name of the disk state machine file received with a snapshot.
 pub fn machine_name(meta: &SnapshotMeta) -> String {
     format!("machine-{:016x}-{:016x}", meta.index, meta.term)
 }
 
-/// Finds the disk machine's file of a verified snapshot, for a machine that has applied everything up to `applied`. In
-/// snapshots of earlier versions the file is a part of them, and is copied to its place.
+/// Finds the disk state machine's file for a verified snapshot, given that the state machine has applied all entries up
+/// to `applied`. Snapshots from earlier versions embed the file, in which case it is extracted.
 pub fn find_machine_file(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -220,7 +223,8 @@ pub fn find_machine_file(
     result.map_err(|error: ReadError| error.of(&name))
 }
 
-/// Returns true if a snapshot relies on data of the disk machine that are neither in it nor in a file beside it.
+/// Returns true if a snapshot depends on disk state machine data that is neither in the snapshot nor in a file next to
+/// it.
 pub fn needs_machine(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -233,7 +237,7 @@ pub fn needs_machine(
     };
     let name = file_name(&meta);
     let file = match disk.open(&directory.join(&name), OpenMode::Read) {
-        // A replica that runs has replaced it.
+        // A running replica has replaced the snapshot.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         opened => opened?,
     };
@@ -254,7 +258,7 @@ fn copy_range(disk: &mut dyn Disk, from: FileId, to: FileId, range: Range<u64>) 
     disk.sync(to)
 }
 
-/// Gives a synced file its final name.
+/// Renames a synced file to its final name.
 fn publish(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -265,8 +269,8 @@ fn publish(
     disk.sync_dir(directory)
 }
 
-/// Clears `directory` up: leftovers of interrupted writes are removed. What has come of a snapshot that was being received stays:
-/// [`Incoming`] goes on from there. Returns true if the state machine has a folder there.
+/// Removes files left in `directory` by interrupted writes. A partially received snapshot is kept, so that [`Incoming`]
+/// can resume it. Returns true if the state machine has a subdirectory there.
 pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
     let names = disk.list(directory)?;
     for name in names.iter().filter(|name| name.ends_with(".tmp")) {
@@ -275,7 +279,7 @@ pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
     Ok(names.iter().any(|name| name == FOLDER))
 }
 
-/// The snapshots in `directory` by (index, term), oldest first.
+/// Lists the snapshots in `directory` as (index, term), oldest first.
 pub fn list_names(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(u64, u64)>> {
     let names = disk.list(directory)?;
     let snapshots = names.iter().filter(|name| name.starts_with("snapshot-"));
@@ -284,7 +288,7 @@ pub fn list_names(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(u64,
     Ok(found)
 }
 
-/// Removes every snapshot older than `index`, and what has come of one.
+/// Removes all snapshots older than `index`, including partially received ones.
 pub fn remove_before(disk: &mut dyn Disk, directory: &Path, index: u64) -> io::Result<()> {
     for name in disk.list(directory)? {
         let whole = name.strip_suffix(".part").and_then(|n| n.get(..NAME_BYTES));
@@ -296,7 +300,7 @@ pub fn remove_before(disk: &mut dyn Disk, directory: &Path, index: u64) -> io::R
     disk.sync_dir(directory)
 }
 
-/// Reads a snapshot under its final name.
+/// Loads the snapshot with the given index and term.
 pub fn load<S: StateMachine>(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -312,7 +316,7 @@ pub fn load<S: StateMachine>(
             return Ok(());
         }
         Err(CorruptSnapshot(format!(
-            "its name does not fit its content, index {} of term {}",
+            "the file name does not match the content, which has index {} and term {}",
             meta.index, meta.term
         )))
     });
@@ -336,7 +340,7 @@ impl ReadError {
     }
 }
 
-/// Checks a snapshot, then reads its state: two passes over the file, neither of which holds it in memory.
+/// Verifies a snapshot and then reads its state, in two streaming passes over the file.
 fn read<S: StateMachine>(
     disk: &mut dyn Disk,
     file: FileId,
@@ -362,7 +366,7 @@ fn read_state<S: StateMachine>(
     source.failed.map_or(state, |error| Err(error.into()))
 }
 
-/// Checks magic, identity and checksum; the file's facts and where its body is.
+/// Verifies the magic, identity and checksum. Returns the file's metadata and the byte range of its body.
 fn verify(
     disk: &mut dyn Disk,
     file: FileId,
@@ -373,7 +377,7 @@ fn verify(
         return Err(ReadError::corrupt("shorter than its header"));
     }
     if bytes > MAX_SNAPSHOT_BYTES {
-        return Err(ReadError::corrupt("larger than any snapshot"));
+        return Err(ReadError::corrupt("exceeds the maximum snapshot size"));
     }
     let content = bytes - 4;
     let mut begin = [0; 8];
@@ -390,7 +394,7 @@ fn verify(
         return Err(ReadError::corrupt("belongs to another cluster"));
     }
     if head.file.end > content {
-        return Err(ReadError::corrupt("the disk machine's file is too long"));
+        return Err(ReadError::corrupt("the disk state machine's file is too long"));
     }
     let found = SnapshotFile {
         is_whole: head.is_whole(),
@@ -410,14 +414,14 @@ fn checksum_of(disk: &mut dyn Disk, file: FileId, len: u64) -> io::Result<u32> {
     Ok(checksum)
 }
 
-/// A part of a file, read from its beginning to its end.
+/// A sequential reader over a byte range of a file.
 struct Source<'a> {
     disk: &'a mut dyn Disk,
     file: FileId,
     left: Range<u64>,
     buffer: Vec<u8>,
     used: usize,
-    /// Whoever parses what is read takes an error of the disk for one of the content; here it is kept apart.
+    /// The disk error, if any. It is kept separately because a parser would report it as corrupt content.
     failed: Option<io::Error>,
 }
 
@@ -433,7 +437,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Hands on all that is left, piece by piece.
+    /// Passes all remaining bytes to `take`, one chunk at a time.
     fn pass_on(
         mut self,
         mut take: impl FnMut(&mut dyn Disk, &[u8]) -> io::Result<()>,
@@ -484,7 +488,8 @@ impl Read for Source<'_> {
     }
 }
 
-/// Reads at most `len` bytes of a snapshot from `offset`, for sending. Returns none if another snapshot has taken its name.
+/// Reads at most `len` bytes of a snapshot at `offset`, for sending. Returns no bytes if another snapshot has replaced
+/// the file.
 pub fn read_chunk(
     disk: &mut dyn Disk,
     directory: &Path,

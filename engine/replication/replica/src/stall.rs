@@ -1,4 +1,4 @@
-//! Writes to the logs that are under way, and a leader that gives way when its disk hangs.
+//! Tracking of in-flight log writes, and leadership transfer when the leader's disk stalls.
 
 use crate::{ReplicaHandle, transport::Arrival};
 use holdfast_host::Moment;
@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-/// The beginning of each write to a log that is under way, by the number of its group. All groups of a node share it.
+/// The start time of each in-flight log write, by group number. It is shared by all groups of a node.
 #[derive(Clone, Default)]
 pub(crate) struct Writes(Arc<Mutex<BTreeMap<u64, Moment>>>);
 
@@ -27,17 +27,17 @@ impl Writes {
 }
 
 impl<S> ReplicaHandle<S> {
-    /// Returns the age of the oldest write to a log that is still under way, in any group of this node; zero if there is none.
+    /// Returns the age of the oldest in-flight log write in any group of this node, or zero if there is none.
     pub fn writing_for(&self) -> Duration {
         let oldest = self.writes.lock().values().min().copied();
         oldest.map_or(Duration::ZERO, |began| self.host.now().since(began))
     }
 
-    /// Hands over each group that this node leads, if the other members have committed entries that its disk lacks. Where they
-    /// have not, they may be unable to elect anybody without this disk.
+    /// Transfers leadership of each group that this node leads, if the other members have committed entries that are
+    /// not on its disk. Otherwise they may be unable to elect a leader without this node's disk.
     pub fn give_way(&self) {
         for link in self.port.links() {
-            // A replica that is too busy is asked again by the caller.
+            // If a replica's queue is full, the caller retries later.
             let _ = link.arrivals.try_send(Arrival::GiveWay);
         }
     }

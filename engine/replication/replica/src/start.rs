@@ -1,77 +1,78 @@
-//! What a replica is started with, and why it may not start.
+//! Startup configuration and errors of a replica.
 
 use crate::{DiskMachine, Met, Observer, RecoveryId, Settings, StoreError};
 use holdfast_raft::{ConfigError, NodeId};
 use std::{collections::BTreeMap, io, net::SocketAddr, path::PathBuf, sync::Arc};
 
-/// What it takes to run a replica.
+/// The configuration of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
-    /// The cluster's identity: nodes of other clusters are turned away, their files never validate.
+    /// The cluster's identity. Nodes of other clusters are rejected, and their files fail validation.
     pub cluster: u64,
-    /// Where peers' connections are accepted.
+    /// The address on which to accept peer connections.
     pub listen: SocketAddr,
-    /// The members of the group and where they listen, `host:port`; this replica's own entry included.
+    /// The members of the group, including this replica, and their peer addresses as `host:port`.
     pub peers: BTreeMap<NodeId, String>,
-    /// The folder of log, hard state and snapshots; made when missing.
+    /// The directory for the log, hard state and snapshots. It is created if missing.
     pub directory: PathBuf,
-    /// Bytes after which the log begins a new segment.
+    /// The size in bytes at which the log starts a new segment.
     pub segment_bytes: u64,
-    /// Bytes in which snapshots are sent; [`SNAPSHOT_CHUNK_BYTES`](crate::SNAPSHOT_CHUNK_BYTES) where nothing else is
-    /// wanted.
+    /// The chunk size in bytes for snapshot transfers, normally [`SNAPSHOT_CHUNK_BYTES`](crate::SNAPSHOT_CHUNK_BYTES).
     pub snapshot_chunk_bytes: usize,
-    /// Timing and limits.
+    /// Timeouts and limits.
     pub settings: Settings,
 }
 
-/// Why a replica did not start.
+/// An error from starting a replica.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The configuration cannot work.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// What is on the disk cannot be used.
+    /// The data on disk is unusable.
     #[error("{directory}: {error}")]
     Store {
-        /// The folder.
+        /// The replica's directory.
         directory: String,
-        /// What is wrong.
+        /// The underlying error.
         error: StoreError,
     },
-    /// The peers' address cannot be listened on.
+    /// Listening on the peer address failed.
     #[error("cannot listen for peers on {address}: {error}")]
     Listen {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         error: io::Error,
     },
 }
 
-/// Returns true if a group belongs to this node's cluster.
+/// A predicate that returns true if a group belongs to this node's cluster.
 pub type Kin = Arc<dyn Fn(&Met) -> bool + Send + Sync>;
 
-/// What a replica may be started with beside its configuration and its state machine.
+/// Optional components and settings for starting a replica.
 pub struct Extras<S> {
-    /// A second state machine, on the disk, fed by the same log. All replicas of a group have one, or none.
+    /// A second state machine, stored on disk and fed by the same log. Either all replicas of a group have one, or none
+    /// does.
     pub disk_machine: Option<Box<dyn DiskMachine>>,
-    /// Somebody who looks on.
+    /// A hook that observes the replica.
     pub observer: Option<Arc<dyn Observer<S>>>,
-    /// The last recovery of the data. Peers with a different one are turned away, because their logs differ.
+    /// The id of the data's last recovery. Peers with a different id are rejected, because their logs have diverged.
     pub recovery: RecoveryId,
-    /// The [birth mark](crate::Members::birth) of the data, as it was kept after the last start; zero if it was not. The log
-    /// tells it too, but perhaps only after the replica has met its peers.
+    /// The [cluster id](crate::Members::birth) saved by a previous run, or zero if none was saved. The log also
+    /// contains it, but it may not be applied until after the replica has connected to its peers.
     pub birth: u64,
-    /// The random id of the node's data folder, zero if it has none. Once the cluster knows it, another folder of the same node is
-    /// turned away.
+    /// The random id of the node's data directory, or zero if it has none. Once the cluster has recorded it, any other
+    /// directory with the same node id is rejected.
     pub folder: u64,
-    /// Whether members that have the same data, and have worked for a while, were met before this start. Then the replica
-    /// goes on even if a peer has a newer recovery.
+    /// Whether members with the same data that have been running for a while were contacted before this start. If so,
+    /// the replica continues even if a peer has a newer recovery id.
     pub is_settled: bool,
-    /// Whether other nodes were met that belong to this group already. Then a replica without data does not begin it again.
+    /// Whether other nodes were found that already belong to this group. If so, a replica without data does not
+    /// bootstrap it again.
     pub has_begun: bool,
-    /// Tells groups of this node's cluster from others. With it, a replica without data that meets such a group
-    /// [starts again](crate::ReplicaHandle::starts_again), so that the node can join it.
+    /// Checks whether a group belongs to this node's cluster. If set, a replica without data that finds such a group
+    /// [restarts](crate::ReplicaHandle::starts_again) so that the node can join it.
     pub kin: Option<Kin>,
 }
 

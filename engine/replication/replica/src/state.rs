@@ -17,39 +17,39 @@ use std::{
     sync::Arc,
 };
 
-/// Largest encoded session table that a snapshot may claim; above it the snapshot is corrupt.
+/// Maximum encoded size of the session table in a snapshot. A larger length means that the snapshot is corrupt.
 const MAX_PRELUDE_BYTES: u32 = 2 << 30;
 
-/// What a proposer is told once its command is committed.
+/// The result returned to a proposer once its command is committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Applied now, with this result of the state machine.
+    /// The command was applied, with this result from the state machine.
     Applied(Bytes),
-    /// Applied by an earlier proposal of the same session and sequence, with this result.
+    /// The command was already applied under the same session and sequence number, with this result.
     Duplicate(Bytes),
-    /// Applied by an earlier proposal; its result was too large to keep.
+    /// The command was already applied, but its result was too large to cache.
     NotKept,
-    /// Refused: the session has gone on to a later sequence.
+    /// Rejected: the session has advanced to a later sequence number.
     StaleSequence,
-    /// Refused: the session used the sequence for another command.
+    /// Rejected: the session already used this sequence number for a different command.
     SequenceReused,
-    /// Refused: the session was forgotten, or began with a sequence other than 1.
+    /// Rejected: the session was evicted, or started with a sequence number other than 1.
     UnknownSession,
 }
 
-/// What an entry was.
+/// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// A leader's no-op, or nothing that this program knows.
+    /// A leader's no-op, or an entry that this version does not recognize.
     Nothing,
-    /// A command that is applied: who asked for it, and what to tell.
+    /// An applied command, with its request id and outcome.
     Here(RequestId, Outcome),
-    /// A command for the machine on the disk, and who asked for it.
+    /// A command for the disk state machine, with its request id.
     OnDisk(RequestId, DiskCommand),
 }
 
-/// The replicated state: a state machine, the sessions of its clients, who is to belong to the group, and how far the log
-/// is applied. All travel in one snapshot, so that none can be ahead of another.
+/// The replicated state: the state machine, client sessions, desired membership and applied index. They are stored in
+/// one snapshot, so they are always consistent with each other.
 #[derive(Clone, Debug)]
 pub struct State<S> {
     machine: S,
@@ -67,17 +67,18 @@ pub struct State<S> {
 /// The effect of a panic in the state machine.
 #[derive(Clone, Debug, Default)]
 enum Panics {
-    /// It continues in the caller.
+    /// The panic propagates to the caller.
     #[default]
     Propagate,
-    /// It halts the machine.
+    /// The panic halts the state machine.
     Halt,
-    /// One has halted the machine, for this reason. The machine may be half changed, so it is neither read nor written to a
-    /// snapshot. The log therefore keeps its commands, and the next start applies them again.
+    /// A panic has halted the state machine, with this reason. The state may be partially modified, so it is neither
+    /// read nor snapshotted. The log therefore retains its commands, and they are applied again at the next start.
     Halted(Arc<str>),
 }
 
-/// Behind it, unless they say nothing, stand the [`Members`]: programs that do not know these read as far as they do.
+/// The first part of a serialized state. It is followed by the [`Members`], unless they are empty; older versions
+/// ignore those trailing bytes.
 #[derive(Serialize, Deserialize)]
 struct Prelude {
     applied: Index,
@@ -87,7 +88,7 @@ struct Prelude {
 }
 
 impl<S: StateMachine> State<S> {
-    /// The state before the first entry.
+    /// Creates the initial state, before the first entry.
     pub fn new(machine: S) -> Self {
         State {
             machine,
@@ -102,7 +103,8 @@ impl<S: StateMachine> State<S> {
         }
     }
 
-    /// From now on a panic halts the state machine, while members and the disk machine continue.
+    /// Makes future panics halt only the state machine. Membership changes and the disk state machine continue to be
+    /// applied.
     pub(crate) fn contain_panics(&mut self) {
         self.panics = Panics::Halt;
     }
@@ -130,7 +132,7 @@ impl<S: StateMachine> State<S> {
         *self = snapshot;
     }
 
-    /// Applies a command to the state machine. Returns `None` if that halts it.
+    /// Applies a command to the state machine. Returns `None` if a panic halts it.
     fn apply_to_machine(&mut self, command: Command<'_>) -> Option<Bytes> {
         if matches!(self.panics, Panics::Propagate) {
             return Some(self.machine.apply(command));
@@ -144,12 +146,12 @@ impl<S: StateMachine> State<S> {
         outcome.ok()
     }
 
-    /// Plants a bug.
+    /// Enables a planted bug.
     pub(crate) fn plant(&mut self, mutant: Option<Mutant>) {
         self.mutant = mutant;
     }
 
-    /// The same of a group that is known.
+    /// Creates the initial state of a group with a known membership.
     pub fn of_group(machine: S, membership: &Membership) -> Self {
         State {
             group: Arc::new(Configuration::from(membership)),
@@ -157,7 +159,7 @@ impl<S: StateMachine> State<S> {
         }
     }
 
-    /// The state of a group of `node` alone that begins with restored data. It knows no sessions.
+    /// Creates the state of a group that has `node` as its only member, from restored data. It has no sessions.
     pub(crate) fn restored(restored: Restored<S>, node: NodeId) -> Self {
         let alone = Membership {
             voters: vec![node],
@@ -172,17 +174,17 @@ impl<S: StateMachine> State<S> {
         }
     }
 
-    /// The state machine.
+    /// Returns the state machine.
     pub fn machine(&self) -> &S {
         &self.machine
     }
 
-    /// The machine's files, if a part of it is in files.
+    /// Returns the state machine's files, if part of its state is in files.
     pub(crate) fn files(&self) -> Option<&dyn StateFiles> {
         self.machine.files().filter(|files| files.has_files())
     }
 
-    /// Prepares the machine for a snapshot of this state.
+    /// Prepares the state machine for a snapshot of this state.
     pub(crate) fn seal(&mut self) {
         if let Some(files) = self.machine.files_mut() {
             files.seal(self.applied);
@@ -195,12 +197,12 @@ impl<S: StateMachine> State<S> {
         }
     }
 
-    /// The wanted members and their addresses.
+    /// Returns the desired members and their addresses.
     pub fn members(&self) -> &Members {
         &self.members
     }
 
-    /// The voters and learners.
+    /// Returns the voters and learners.
     pub fn group(&self) -> &Arc<Configuration> {
         &self.group
     }
@@ -209,7 +211,7 @@ impl<S: StateMachine> State<S> {
         self.group = group;
     }
 
-    /// Describes a snapshot of this state.
+    /// Returns the metadata for a snapshot of this state.
     pub fn meta(&self) -> SnapshotMeta {
         let (membership, joint) = self.group.split();
         SnapshotMeta {
@@ -220,27 +222,28 @@ impl<S: StateMachine> State<S> {
         }
     }
 
-    /// The last applied index.
+    /// Returns the last applied index.
     pub fn applied(&self) -> Index {
         self.applied
     }
 
-    /// The term of the last applied entry.
+    /// Returns the term of the last applied entry.
     pub fn applied_term(&self) -> Term {
         self.applied_term
     }
 
-    /// The latest time of a command, nanoseconds since the epoch: what the next one is not before.
+    /// Returns the latest command timestamp, in nanoseconds since the epoch. It is a lower bound for the next command's
+    /// timestamp.
     pub fn last_time(&self) -> u64 {
         self.last_time
     }
 
-    /// How many client sessions are remembered.
+    /// Returns the number of client sessions.
     pub fn sessions(&self) -> usize {
         self.sessions.len()
     }
 
-    /// A hash over machine and sessions; equal on replicas that applied the same entries.
+    /// Returns a hash of the state machine and sessions, equal on replicas that applied the same entries.
     pub fn digest(&self) -> u64 {
         let prelude = postcard::to_stdvec(&self.sessions).expect("sessions encode");
         self.machine
@@ -249,10 +252,11 @@ impl<S: StateMachine> State<S> {
             .wrapping_add(u64::from(crc32c::crc32c(&prelude)) ^ self.applied)
     }
 
-    /// Applies the next entry, or says that it is for the machine on the disk.
+    /// Applies the next entry, or returns its command if it is for the disk state machine.
     ///
     /// # Panics
-    /// When `entry` is not the one after the last applied: a hole or a repetition in what was committed.
+    /// Panics if `entry` does not directly follow the last applied entry, which indicates a gap or duplicate in the
+    /// committed log.
     pub fn apply(&mut self, entry: &Entry) -> Applied {
         assert_eq!(
             entry.index,
@@ -261,7 +265,7 @@ impl<S: StateMachine> State<S> {
         );
         assert!(
             entry.term >= self.applied_term,
-            "terms never fall along the log"
+            "terms must not decrease along the log"
         );
         self.applied = entry.index;
         self.applied_term = entry.term;
@@ -277,12 +281,12 @@ impl<S: StateMachine> State<S> {
             self.members.change_at(entry.index);
             return Applied::Nothing;
         }
-        // Only envelopes are proposed; a later version's would be refused alike on every replica.
+        // All proposals are envelopes. One from a later version is ignored in the same way on every replica.
         let Some(envelope) = Envelope::decode(&entry.payload) else {
             return Applied::Nothing;
         };
-        // Version 1 ignores commands that change the group. Until no member runs it they may change nothing, this time
-        // included.
+        // Version 1 ignores membership commands. While any member may run it, they must have no effect, not even on the
+        // timestamp.
         if envelope.target != Target::Group || self.members.is_able() {
             // A new leader's wall clock may be behind the old one's.
             self.last_time = self.last_time.max(envelope.time);
@@ -340,13 +344,13 @@ impl<S: StateMachine> State<S> {
         Applied::Here(envelope.request, outcome)
     }
 
-    /// Writes sessions, applied index and machine.
+    /// Writes the sessions, the applied index and the state machine.
     pub fn write(&self, sink: &mut dyn Write, mutant: Option<Mutant>) -> io::Result<()> {
         self.write_prelude(sink, mutant)?;
         self.machine.write_snapshot(sink)
     }
 
-    /// Writes what comes before the machine.
+    /// Writes the part that precedes the state machine.
     pub(crate) fn write_prelude(
         &self,
         sink: &mut dyn Write,
@@ -370,14 +374,14 @@ impl<S: StateMachine> State<S> {
         sink.write_all(&prelude)
     }
 
-    /// Reads what [`write`](State::write) wrote; `template` knows the machine's type and settings.
+    /// Reads a state written by [`write`](State::write). `template` provides the state machine's type and settings.
     pub fn read(template: &S, source: &mut dyn Read) -> Result<Self, CorruptSnapshot> {
         let mut state = State::read_prelude(template, source)?;
         state.machine = template.read_snapshot(source)?;
         Ok(state)
     }
 
-    /// The same for a machine that may have files in `folder`.
+    /// Like `read`, for a state machine that may have files in `folder`.
     pub(crate) fn read_with_files(
         template: &S,
         source: &mut dyn SnapshotSource,
@@ -388,14 +392,14 @@ impl<S: StateMachine> State<S> {
         Ok(state)
     }
 
-    /// Reads what comes before the machine, for which the template stands in.
+    /// Reads the part that precedes the state machine, using `template` as a placeholder for the state machine.
     fn read_prelude(template: &S, source: &mut dyn Read) -> Result<Self, CorruptSnapshot> {
         let corrupt = |error: &dyn std::fmt::Display| CorruptSnapshot(error.to_string());
         let mut len = [0; 4];
         source.read_exact(&mut len).map_err(|e| corrupt(&e))?;
         let len = u32::from_le_bytes(len);
         if len > MAX_PRELUDE_BYTES {
-            return Err(CorruptSnapshot(format!("a session table of {len} bytes")));
+            return Err(CorruptSnapshot(format!("session table is too large: {len} bytes")));
         }
         let mut prelude = Vec::new();
         source
@@ -418,7 +422,7 @@ impl<S: StateMachine> State<S> {
         })
     }
 
-    /// R17 planted: the applied index as if it were saved apart from the data, and one entry too early.
+    /// Plants bug R17: sets the applied index one entry back, as if it had been saved separately from the data.
     pub(crate) fn with_applied_index_behind(mut self, applied: Index, term: Term) -> Self {
         self.applied = applied;
         self.applied_term = term;

@@ -1,8 +1,8 @@
-//! The files of a state machine that outgrows memory.
+//! Files of a state machine whose state is larger than memory.
 //!
-//! Such a machine keeps its latest changes in memory, and moves them into immutable files at each of the replica's own snapshots.
-//! Those then name the files instead of holding the state. Other members and backups still get the whole state, so no member needs to
-//! know how another one keeps it.
+//! Such a state machine keeps recent changes in memory and flushes them to immutable files at each local snapshot.
+//! Local snapshots then reference these files instead of containing the state. Other members and backups still receive
+//! the full state, so they do not depend on how a member stores it.
 
 use crate::CorruptSnapshot;
 use holdfast_host::Disk;
@@ -13,44 +13,45 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
-/// The name of the folder with the files, in that of the replica.
+/// The name of the subdirectory of the replica's directory that holds the files.
 pub(crate) const FOLDER: &str = "state";
 
-/// The folder in which a state machine has its files. The machine makes it when it needs it.
+/// Returns the directory for a state machine's files. The state machine creates it on demand.
 pub fn state_folder(replica: &Path) -> PathBuf {
     replica.join(FOLDER)
 }
 
-/// The side of a [`StateMachine`](crate::StateMachine) that keeps files. Nothing here changes what commands and readers see.
+/// The file storage interface of a [`StateMachine`](crate::StateMachine). None of its methods changes the state that
+/// commands and readers see.
 pub trait StateFiles {
-    /// Returns true if a part of the state is in files, or is sealed for them.
+    /// Returns true if part of the state is in files, or is sealed to be written to files.
     fn has_files(&self) -> bool;
 
-    /// Returns true if a snapshot would free much memory or disk.
+    /// Returns true if a snapshot would free a significant amount of memory or disk space.
     fn wants_snapshot(&self) -> bool;
 
-    /// Sets the changes in memory aside for [`write_files`](Self::write_files), if the state is large enough. The replica calls it
-    /// before it clones the state for its snapshot of entry `index`.
+    /// Freezes the in-memory changes for [`write_files`](Self::write_files), if the state is large enough. The replica
+    /// calls this before it clones the state for the snapshot at `index`.
     fn seal(&mut self, index: Index);
 
-    /// Writes what is sealed into durable files. Returns the bytes that stand for the state in the replica's own snapshot.
+    /// Writes the sealed changes to durable files. Returns the bytes that represent the state in the local snapshot.
     fn write_files(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<u8>>;
 
-    /// Takes up the files that its clones have written, in place of sealed changes and of older files.
+    /// Switches to the files written by clones of this state, which replace sealed changes and older files.
     fn refresh(&mut self);
 
-    /// About `bytes` of what [`write_snapshot`](crate::StateMachine::write_snapshot) writes, and the cursor of the next piece. The
-    /// first has the cursor 0.
+    /// Returns a chunk of about `bytes` of the output of [`write_snapshot`](crate::StateMachine::write_snapshot), and
+    /// the cursor of the next chunk. The first chunk has cursor 0.
     fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>);
 
-    /// Reads all its files, and fails if one is damaged.
+    /// Reads all files, and fails if any is corrupt.
     fn verify(&self) -> io::Result<()>;
 
-    /// Removes all files but its own. It is the state that a replica has found at its start.
+    /// Removes all files that this state does not reference. Called on the state that a replica recovered at startup.
     fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()>;
 
-    /// Takes one step in merging and removing files. It is the state of the durable snapshot of entry `index`, and what that needs
-    /// stays. Returns false if there is nothing to do, or if `stop` was set meanwhile.
+    /// Performs one step of merging and removing files. Called on the state of the durable snapshot at `index`, whose
+    /// files are kept. Returns false if there is nothing to do, or if `stop` was set in the meantime.
     fn tidy(
         &mut self,
         disk: &mut dyn Disk,
@@ -60,19 +61,19 @@ pub trait StateFiles {
     ) -> io::Result<bool>;
 }
 
-/// The bytes of a snapshot, and the disk that they come from.
+/// A reader over a snapshot that also provides access to the underlying disk.
 pub trait SnapshotSource: io::Read {
-    /// The disk.
+    /// Returns the disk.
     fn disk(&mut self) -> &mut dyn Disk;
 }
 
-/// The reason why a snapshot did not become a state.
+/// An error from reading a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The disk refused.
+    /// A disk operation failed.
     #[error(transparent)]
     Disk(#[from] io::Error),
-    /// The snapshot cannot be used.
+    /// The snapshot is corrupt.
     #[error(transparent)]
     Corrupt(#[from] CorruptSnapshot),
 }

@@ -9,12 +9,12 @@ pub const FIRST_MACHINE: &str = "machine";
 /// One committed command, as every replica's state machine sees it.
 #[derive(Clone, Debug)]
 pub struct Command<'a> {
-    /// Its place in the log.
+    /// The command's log index.
     pub index: u64,
-    /// The leader's wall clock when it was proposed, nanoseconds since the epoch; never less than that of an
-    /// earlier command.
+    /// The leader's wall-clock time at proposal, in nanoseconds since the epoch. It never decreases from one command to
+    /// the next.
     pub time: u64,
-    /// What the service's client encoded.
+    /// The command as encoded by the service's client.
     pub payload: &'a Bytes,
 }
 
@@ -23,28 +23,29 @@ pub struct Command<'a> {
 #[error("snapshot is corrupt: {0}")]
 pub struct CorruptSnapshot(pub String);
 
-/// What a log of commands is applied to.
+/// An in-memory state machine that applies the commands in the log.
 ///
-/// `apply` is a pure function of (state, command): no clock, no randomness, no I/O, no iteration over a hash map.
-/// Cloning must be cheap (persistent collections), since snapshots are written from a clone while commands go on
-/// being applied, and since simulated worlds are cloned. A machine with [files](StateFiles) reads them as it would read memory.
+/// `apply` must be a pure function of (state, command): no clock, randomness, I/O or iteration over a hash map. Cloning
+/// must be cheap (use persistent collections), because snapshots are written from a clone while commands continue to be
+/// applied, and because the simulator clones its worlds. A state machine with [files](StateFiles) reads them as if they
+/// were memory.
 pub trait StateMachine: Clone + Send + Sync + 'static {
-    /// Applies a command and returns what its proposer is told. A payload that does not decode is answered with an
-    /// outcome that says so, on every replica alike; it never panics and changes nothing.
+    /// Applies a command and returns the response for its proposer. A payload that fails to decode must not panic or
+    /// change the state; it must produce the same error response on every replica.
     fn apply(&mut self, command: Command<'_>) -> Bytes;
 
-    /// A hash over the whole content; replicas that applied the same commands have the same. O(content).
+    /// Returns a hash of all content, equal on replicas that applied the same commands. O(content).
     fn digest(&self) -> u64;
 
-    /// Writes the whole state in pieces of any size.
+    /// Writes the full state, in writes of any size.
     fn write_snapshot(&self, sink: &mut dyn io::Write) -> io::Result<()>;
 
-    /// The state that [`write_snapshot`](StateMachine::write_snapshot) wrote. The bytes have passed a checksum;
-    /// what still does not decode is [`CorruptSnapshot`].
+    /// Reads a state written by [`write_snapshot`](StateMachine::write_snapshot). The checksum has already been
+    /// verified. Returns [`CorruptSnapshot`] if the data still fails to decode.
     fn read_snapshot(&self, source: &mut dyn io::Read) -> Result<Self, CorruptSnapshot>;
 
-    /// The same for a snapshot of entry `index` that may name files in `folder`, or that may be too large for memory and is then
-    /// written there.
+    /// Like `read_snapshot`, for the snapshot at `index`. The snapshot may reference files in `folder`, or may be too
+    /// large for memory, in which case its state is written there.
     fn read_with_files(
         &self,
         source: &mut dyn SnapshotSource,
@@ -55,23 +56,23 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
         Ok(self.read_snapshot(source)?)
     }
 
-    /// Its side that keeps files, if it can outgrow memory.
+    /// Returns the file storage interface, if the state can grow larger than memory.
     fn files(&self) -> Option<&dyn StateFiles> {
         None
     }
 
-    /// The same, to change it.
+    /// Returns the file storage interface for modification.
     fn files_mut(&mut self) -> Option<&mut dyn StateFiles> {
         None
     }
 }
 
-/// Returns true if the replica's own snapshots of this state name files.
+/// Returns true if local snapshots of this state reference files.
 pub(crate) fn has_files(machine: &impl StateMachine) -> bool {
     machine.files().is_some_and(StateFiles::has_files)
 }
 
-/// A state machine without a state, for replicas that have everything in their [`DiskMachine`](crate::DiskMachine).
+/// A stateless state machine, for replicas that keep all data in their [`DiskMachine`](crate::DiskMachine).
 impl StateMachine for () {
     fn apply(&mut self, _: Command<'_>) -> Bytes {
         Bytes::new()

@@ -1,112 +1,112 @@
-//! What is told of a replica and of what was asked of it.
+//! Replica status and request errors.
 
 use crate::{Rejection, Timings};
 use holdfast_host::Moment;
 use holdfast_raft::{Index, NodeId, Role, Term, Waiting};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// Why a request has no outcome.
+/// The reason that a request has no outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// See [`Rejection`].
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The replica has stopped; a command that it took may have been carried out.
+    /// The replica has stopped. A command that it had accepted may have been applied.
     #[error("the replica has stopped")]
     Stopped,
 }
 
-/// A look at a replica.
+/// The status of a replica.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// This replica.
+    /// The id of this replica.
     pub id: NodeId,
-    /// What it is in its term.
+    /// The current role.
     pub role: Role,
-    /// Its term.
+    /// The current term.
     pub term: Term,
-    /// Who leads, when that is known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// The commit index it knows.
+    /// The highest index known to be committed.
     pub commit: Index,
-    /// How far its state is.
+    /// The last applied index.
     pub applied: Index,
-    /// The first index still in its log.
+    /// The first index still in the log.
     pub first_index: Index,
-    /// The last index in its log.
+    /// The last log index.
     pub last_index: Index,
-    /// The index of its newest durable snapshot, 0 without one.
+    /// The index of the latest durable snapshot, or 0 if there is none.
     pub snapshot_index: Index,
-    /// Requests waiting for their outcome.
+    /// The number of pending requests.
     pub pending: usize,
-    /// Client sessions remembered.
+    /// The number of client sessions.
     pub sessions: usize,
-    /// A hash over the whole replicated state, when it was asked for.
+    /// A hash of the whole replicated state, if requested.
     pub digest: Option<u64>,
-    /// What its disk has done since the start.
+    /// Disk statistics since startup.
     pub storage: StorageStatus,
-    /// What happened since the start, by kind of event.
+    /// Event counts since startup, by event name.
     pub counters: BTreeMap<&'static str, u64>,
-    /// The members of the group, and those that are to be, in ascending order.
+    /// The current and joining members of the group, in ascending order.
     pub members: Vec<MemberStatus>,
-    /// Whether a requested change of the members is under way.
+    /// Whether a membership change is in progress.
     pub is_changing: bool,
-    /// Why this replica takes no part yet; `None`: it does.
+    /// The reason that this replica is not yet participating, or `None` if it is.
     pub waiting: Option<Waiting>,
-    /// Whether this replica knows that it is no member of the cluster any more.
+    /// Whether this replica knows that it is no longer a member of the cluster.
     pub is_outside: bool,
-    /// True while the group rests: nothing was asked of it for long, and it costs nothing until something is.
+    /// Whether the group is quiesced because it has been idle.
     pub is_resting: bool,
-    /// Histograms of sync and commit times.
+    /// Histograms of fsync and commit latency.
     pub timings: Arc<Timings>,
 }
 
 impl Status {
-    /// The number of entries that a member has yet to acknowledge. Only the leader knows it.
+    /// Returns the number of entries that a member has not yet acknowledged. Available only on the leader.
     pub fn behind(&self, member: &MemberStatus) -> Option<u64> {
         Some(self.last_index.saturating_sub(member.matched?))
     }
 }
 
-/// A member, as far as the replica knows it.
+/// A replica's view of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Its number.
+    /// The member's node id.
     pub id: NodeId,
-    /// Where it listens for its peers, as far as that is known.
+    /// The member's peer address, or an empty string if it is unknown.
     pub address: String,
-    /// Its role in the group.
+    /// The member's role in the group.
     pub role: MemberRole,
-    /// Up to which index it has the log; only the leader knows, of others.
+    /// The member's match index. Available only on the leader, and only for other members.
     pub matched: Option<Index>,
-    /// Whether it has answered lately. Only the leader knows this of other members.
+    /// Whether the member has responded recently. Available only on the leader, and only for other members.
     pub answers: Option<bool>,
 }
 
 /// The role of a node in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberRole {
-    /// It votes.
+    /// The node is a voter.
     Voter,
-    /// It receives the log, and does not vote yet.
+    /// The node receives the log but does not vote yet.
     Learner,
-    /// It was requested, and has not been sent anything yet.
+    /// Adding the node was requested, but replication to it has not started.
     Coming,
-    /// It is being removed, and votes until that is done.
+    /// The node is being removed, and votes until the removal completes.
     Leaving,
 }
 
-/// What a replica's disk has done since the start.
+/// A replica's disk statistics since startup.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StorageStatus {
-    /// Group commits.
+    /// The number of group commits.
     pub syncs: u64,
-    /// Commands that they carried.
+    /// The number of store commands in those group commits.
     pub commands: u64,
-    /// Time that they took in all.
+    /// The total duration of the group commits.
     pub sync_time: Duration,
-    /// Time that the slowest took.
+    /// The duration of the slowest group commit.
     pub slowest_sync: Duration,
-    /// The end and the duration of the last sync that was slow enough to hold up clients and elections.
+    /// The end time and duration of the last fsync that was slow enough to delay clients and elections.
     pub last_slow: Option<(Moment, Duration)>,
 }

@@ -9,24 +9,24 @@ use holdfast_raft::Index;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 
-/// Most store commands of one group commit.
+/// Maximum number of store commands in one group commit.
 const STORE_BATCH: usize = 256;
 
-/// The size of a snapshot from which reading it takes long enough to look like a slow disk.
+/// The snapshot size above which reading a snapshot takes long enough to be mistaken for a slow disk.
 const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
 
-/// Carries out store commands: as many as wait, then one sync.
+/// The storage task. It executes the queued store commands in batches, with one fsync per batch.
 pub(crate) struct Storage<S> {
     pub host: Host,
     pub store: Store<S>,
-    /// The number of its group.
+    /// The group's number.
     pub number: u64,
     pub writes: Writes,
     pub queue: mpsc::UnboundedReceiver<Stored<S>>,
     pub done: mpsc::UnboundedSender<Done<S>>,
 }
 
-/// What the storage task is asked for.
+/// A request to the storage task.
 pub(crate) enum Stored<S> {
     Command(StoreCommand<S>),
     Close { commit: Index },
@@ -48,23 +48,23 @@ impl<S> Stored<S> {
     }
 }
 
-/// What it has done.
+/// A completion reported to the driver.
 pub(crate) enum Done<S> {
     Batch {
         done: Vec<StoreDone<S>>,
         commands: u64,
         took: Duration,
     },
-    /// Work on a snapshot, which does not hold up the log.
+    /// Snapshot work that ran outside the log's queue.
     Beside(StoreDone<S>),
     OnDisk(Vec<DiskApplied>),
-    /// The disk machine has applied what a snapshot covers.
+    /// The disk state machine has applied all commands that a snapshot covers.
     Covered(Due<S>, OnDisk),
-    /// A snapshot can be sent.
+    /// A full snapshot is ready to send.
     Whole(Arc<WholeSnapshot>),
-    /// The replica's own snapshot of a state with files is durable.
+    /// A local snapshot of a file-backed state is durable.
     Sealed(SnapshotFile, S),
-    /// A snapshot of such a state could not be made ready for sending.
+    /// A snapshot of a file-backed state could not be prepared for transfer.
     NotWhole,
     /// The state machine's files have changed.
     Tidied,
@@ -72,7 +72,7 @@ pub(crate) enum Done<S> {
 }
 
 impl<S: StateMachine> Storage<S> {
-    /// Works until it is told to close, something fails, or nobody asks any more.
+    /// Processes commands until it receives `Close`, an error occurs, or the queue is closed.
     pub async fn run(mut self) {
         let mut commands = Vec::new();
         while self.queue.recv_many(&mut commands, STORE_BATCH).await > 0 {
@@ -80,7 +80,7 @@ impl<S: StateMachine> Storage<S> {
             let started = self.host.now();
             let is_reading = batch.iter().any(Stored::ends_large_snapshot);
             match is_reading {
-                true => tracing::info!("reading the state that the leader has sent"),
+                true => tracing::info!("loading the snapshot received from the leader"),
                 false => self.writes.begin(self.number, started),
             }
             let count = batch.len() as u64;

@@ -15,25 +15,26 @@ use std::{
 
 /// Kind byte of a log record that holds an ordinary entry. Membership changes will get their own.
 const KIND_ENTRY: u8 = 1;
-/// Largest piece in which a snapshot is sent.
+/// The default chunk size for snapshot transfers.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
-/// After so many pieces of an incoming snapshot they are synced: a process that is started again goes on from there.
+/// The number of chunks of an incoming snapshot between fsyncs. A restarted process resumes from the last fsync.
 const PIECES_PER_SYNC: u64 = 32;
 
-/// How a replica's storage is laid out; see [`Store`].
+/// Options for a replica's [`Store`].
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// Bytes after which the log begins a new segment.
+    /// The size in bytes at which the log starts a new segment.
     pub segment_bytes: u64,
-    /// Largest payload of one entry, envelope included.
+    /// Maximum payload size of one entry, including the envelope.
     pub max_entry_bytes: u32,
-    /// The group's identity, bound into the checksums of snapshots: those of another group never validate.
+    /// The group's identity. It is included in snapshot checksums, so another group's snapshots fail validation.
     pub group: u64,
-    /// The node, bound into those of log and hard state together with the group: another node's votes are not ours.
+    /// The node id. Together with the group, it is included in the log and hard state checksums, so another node's log
+    /// and votes fail validation.
     pub node: NodeId,
-    /// Bytes in which snapshots are sent; [`SNAPSHOT_CHUNK_BYTES`] where nothing else is wanted.
+    /// The chunk size in bytes for snapshot transfers, normally [`SNAPSHOT_CHUNK_BYTES`].
     pub snapshot_chunk_bytes: usize,
-    /// A bug to plant.
+    /// The planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
@@ -43,88 +44,89 @@ impl StoreOptions {
     }
 }
 
-/// Why storage cannot go on. All are final: the node stops, and nothing acknowledged is lost by that.
+/// A storage error. All variants are fatal: the node stops, without losing any acknowledged write.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The log refused.
+    /// A log operation failed.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The file with term and vote refused.
+    /// An operation on the hard state file failed.
     #[error("hard state: {0}")]
     Register(#[from] RegisterError),
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("disk: {0}")]
     Disk(#[from] io::Error),
-    /// A snapshot file is damaged.
+    /// A snapshot file is corrupt.
     #[error("{file}: {error}")]
     Snapshot {
-        /// Its name.
+        /// The file name.
         file: String,
-        /// What is wrong.
+        /// The underlying error.
         error: CorruptSnapshot,
     },
-    /// The machine on the disk refused.
-    #[error("disk machine: {0}")]
+    /// The disk state machine failed.
+    #[error("disk state machine: {0}")]
     DiskMachine(#[from] crate::DiskMachineError),
-    /// Files that are whole do not fit together.
+    /// The files are individually valid but inconsistent with each other.
     #[error("{0}")]
     Inconsistent(String),
-    /// The cluster went on without these data. They are [marked](crate::refuse), and no start uses them.
+    /// The cluster has continued without this data. It is [marked](crate::refuse) as unusable, and the replica does not
+    /// start with it.
     #[error("{0}")]
     Refused(String),
 }
 
-/// What the core wants done, in this order, one after the other.
+/// A storage command from the core. Commands are executed sequentially, in order.
 #[derive(Clone, Debug)]
 pub enum StoreCommand<S> {
     /// Make term, vote and entries durable.
     Persist {
-        /// Named in [`StoreDone::Persisted`].
+        /// The id reported in [`StoreDone::Persisted`].
         id: u64,
-        /// Term and vote, when they changed.
+        /// The term and vote, if they changed.
         hard_state: Option<HardState>,
-        /// A snapshot that is durable takes the log's place: drop the log and go on after it.
+        /// A durable snapshot that replaces the log. The log is discarded and continues after the snapshot.
         install: Option<SnapshotMeta>,
-        /// They replace everything from the first one's index on.
+        /// Entries to append. They replace all existing entries from the first one's index onwards.
         entries: Vec<Entry>,
     },
     /// Write a snapshot of `state`.
     TakeSnapshot {
-        /// What it stands for.
+        /// The snapshot's metadata.
         meta: SnapshotMeta,
         /// The state after `meta.index`.
         state: Box<State<S>>,
     },
     /// Drop log segments that end before `before`, and snapshots before `snapshots_before`.
     Compact {
-        /// The first log index that must stay.
+        /// The first log index to keep.
         before: Index,
-        /// The oldest snapshot that must stay: the newest, or one that is being sent.
+        /// The index of the oldest snapshot to keep: the latest one, or one that is being sent.
         snapshots_before: Index,
     },
-    /// Read a piece of a snapshot, to send it.
+    /// Read a snapshot chunk for sending.
     ReadChunk {
-        /// To whom it will be sent.
+        /// The recipient.
         to: NodeId,
         /// The snapshot.
         file: SnapshotFile,
-        /// Where the piece begins.
+        /// The chunk's offset.
         offset: u64,
     },
-    /// Keep a piece of a snapshot that the leader sends.
+    /// Store a snapshot chunk received from the leader.
     ReceiveChunk {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
         /// The snapshot.
         file: SnapshotFile,
-        /// Where the piece begins.
+        /// The chunk's offset.
         offset: u64,
-        /// The piece.
+        /// The chunk's data.
         bytes: bytes::Bytes,
     },
 }
 
-/// What has been done.
+/// The result of a storage command.
 #[derive(Clone, Debug)]
 pub enum StoreDone<S> {
     /// A [`StoreCommand::Persist`] is durable, as are all before it.
@@ -132,59 +134,60 @@ pub enum StoreDone<S> {
         /// As in the command.
         id: u64,
     },
-    /// A snapshot is durable under its name.
+    /// A snapshot is durable under its final name.
     SnapshotTaken(SnapshotFile),
-    /// A piece to send.
+    /// A snapshot chunk to send.
     Chunk {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// Of which snapshot.
+        /// The snapshot.
         file: SnapshotFile,
-        /// Where it begins.
+        /// The chunk's offset.
         offset: u64,
-        /// The bytes.
+        /// The chunk's data.
         bytes: bytes::Bytes,
     },
-    /// The snapshot is gone: a newer one has taken its place.
+    /// The snapshot no longer exists because a newer one has replaced it.
     ChunkGone {
-        /// To whom it was to be sent.
+        /// The intended recipient.
         to: NodeId,
     },
-    /// A piece was kept, or was not the next one; `received` bytes are there.
+    /// A chunk was processed, whether or not it was the next one. `received` bytes are now stored.
     Received {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// The snapshot; once it is complete, as it is stored here.
+        /// The snapshot. Once the transfer is complete, this describes the locally stored file.
         file: SnapshotFile,
-        /// How much of it is there. Zero again when the whole did not match its checksum.
+        /// The number of bytes received. It is reset to zero if the complete snapshot fails its checksum.
         received: u64,
-        /// An earlier process had received some of it, and this is where that was found.
+        /// Whether this chunk resumed a transfer that an earlier process had started.
         resumed: bool,
-        /// The state it holds, once all of it is there, durable and verified.
+        /// The snapshot's state, once it is complete, durable and verified.
         complete: Option<Box<State<S>>>,
     },
 }
 
-/// What a replica finds on its disk.
+/// The state that a replica recovers from disk.
 #[derive(Clone, Debug)]
 pub struct Recovered<S> {
-    /// Term, vote and a lower bound of the commit index.
+    /// The term, the vote, and a lower bound on the commit index.
     pub hard_state: HardState,
-    /// The newest snapshot.
+    /// The latest snapshot.
     pub snapshot: Option<SnapshotFile>,
     /// The log after the snapshot.
     pub entries: Vec<Entry>,
     /// The state as of the snapshot.
     pub state: State<S>,
-    /// A torn tail was cut from the log: bytes that nobody had been promised.
+    /// A description of the torn write that was truncated from the log, if any. Those bytes had never been
+    /// acknowledged.
     pub repaired: Option<String>,
 }
 
-/// A replica's durable half: log, term and vote, snapshots. It owns no handle to the world: the disk is passed to
-/// each call, so that simulated worlds clone by value.
+/// A replica's durable state: log, hard state and snapshots. It holds no I/O handle; the disk is passed to each call,
+/// so that the simulator can clone its worlds by value.
 ///
-/// Writing has two steps so that one sync serves many commands (group commit): [`write`](Store::write) each command,
-/// then [`sync`](Store::sync) once and hand on what it returns.
+/// Writing has two steps, so that many commands share one fsync (group commit): [`write`](Store::write) each command,
+/// then call [`sync`](Store::sync) once and pass its results to the core.
 #[derive(Clone, Debug)]
 pub struct Store<S> {
     directory: PathBuf,
@@ -196,13 +199,13 @@ pub struct Store<S> {
     staged: Option<HardState>,
     log_dirty: bool,
     incoming: Option<Incoming>,
-    /// The disk machine's own files, which a snapshot may hold, too.
+    /// The disk state machine's local files, which an incoming snapshot may also contain.
     own_files: Option<Arc<dyn SharedFiles>>,
     done: Vec<StoreDone<S>>,
 }
 
 impl<S: StateMachine> Store<S> {
-    /// Opens or creates the storage in `directory`, which must exist, and reads what is there.
+    /// Opens or creates the storage in `directory`, which must exist, and recovers its contents.
     pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -232,7 +235,7 @@ impl<S: StateMachine> Store<S> {
             &log_directory,
             log_options(&options),
             base + 1,
-            // What a snapshot covers need not be in the log.
+            // Entries covered by the snapshot need not be in the log.
             if hard_state.commit > base {
                 hard_state.commit
             } else {
@@ -245,7 +248,7 @@ impl<S: StateMachine> Store<S> {
         )?;
         if let Some((position, kind)) = strange {
             return Err(StoreError::Inconsistent(format!(
-                "log record {position} is of kind {kind}, which this program does not know"
+                "log record {position} has unknown kind {kind}"
             )));
         }
         if let Some(file) = &snapshot {
@@ -276,7 +279,7 @@ impl<S: StateMachine> Store<S> {
         Ok((store, recovered))
     }
 
-    /// Begins a command. What it does to log and hard state is durable after the next [`sync`](Store::sync).
+    /// Executes a command. Its changes to the log and hard state are durable after the next [`sync`](Store::sync).
     pub fn write(
         &mut self,
         disk: &mut dyn Disk,
@@ -316,7 +319,7 @@ impl<S: StateMachine> Store<S> {
                     offset,
                     self.options.snapshot_chunk_bytes,
                 ) {
-                    // Shorter than its name says: it is not what is being sent.
+                    // The file has an unexpected length, so it is not the snapshot being sent.
                     Ok(bytes) if bytes.is_empty() => StoreDone::ChunkGone { to },
                     Ok(bytes) => StoreDone::Chunk {
                         to,
@@ -355,13 +358,13 @@ impl<S: StateMachine> Store<S> {
             let last = self.staged.unwrap_or(self.durable);
             assert!(
                 new.term >= last.term,
-                "terms never fall: {last:?} -> {new:?}"
+                "the term must not decrease: {last:?} -> {new:?}"
             );
             assert!(
                 new.term > last.term || last.vote.is_none() || new.vote == last.vote,
-                "one vote a term: {last:?} -> {new:?}"
+                "a node votes at most once per term: {last:?} -> {new:?}"
             );
-            // The commit index is a hint; it is written when term or vote are, and when the group has changed.
+            // The commit index is a hint. It is written along with the term or vote, and after a membership change.
             if new != last {
                 self.register.stage(disk, &encode(&new))?;
                 self.staged = Some(new);
@@ -375,8 +378,8 @@ impl<S: StateMachine> Store<S> {
                 self.log.truncate_suffix(disk, first.index)?;
             }
             for entry in &entries {
-                // A record has no index but its position, so a hole would renumber the entries behind it.
-                assert_eq!(entry.index, self.log.next(), "entries leave no hole");
+                // A record's index is implied by its position, so a gap would renumber all later entries.
+                assert_eq!(entry.index, self.log.next(), "appended entries must not leave a gap");
                 self.log
                     .append(KIND_ENTRY, &[&entry.term.to_le_bytes(), &entry.payload])?;
             }
@@ -414,7 +417,8 @@ impl<S: StateMachine> Store<S> {
             let (group, mutant) = (self.options.group, self.options.mutant);
             match incoming.finish(disk, group, &self.template, mutant) {
                 Ok((own, state)) => (file, complete) = (own, Some(Box::new(state))),
-                // Damaged on the way or here: the leader sends it again. Perhaps an own file is damaged, so all of it is sent.
+                // The snapshot was corrupted in transit or locally, and the leader resends it. A local file may be the
+                // cause, so stop reusing local files.
                 Err(StoreError::Snapshot { .. }) => {
                     received = 0;
                     self.own_files = None;
@@ -431,15 +435,16 @@ impl<S: StateMachine> Store<S> {
         })
     }
 
-    /// Returns this storage with the disk machine's own files. What is in them need not be received.
+    /// Sets the disk state machine's local files, whose contents need not be received in a snapshot.
     pub fn sharing(mut self, files: Option<Arc<dyn SharedFiles>>) -> Self {
         self.own_files = files;
         self
     }
 
-    /// Makes everything written so far durable; what is done by that, in the order of the commands.
+    /// Makes all previous writes durable. Returns the results of the completed commands, in order.
     pub fn sync(&mut self, disk: &mut dyn Disk) -> Result<Vec<StoreDone<S>>, StoreError> {
-        // Term and vote first: entries of a term that this node has not durably entered would outrun it.
+        // Sync the term and vote first, so that the log never has durable entries from a term later than the stored
+        // one.
         if let Some(staged) = self.staged.take() {
             self.register.sync(disk)?;
             self.durable = staged;
@@ -451,7 +456,8 @@ impl<S: StateMachine> Store<S> {
         Ok(std::mem::take(&mut self.done))
     }
 
-    /// Syncs and marks the log as closed, so that the next start knows its last byte. `commit` is kept as a hint.
+    /// Syncs and marks the log as cleanly closed, so that the next start knows where it ends. `commit` is stored as a
+    /// hint.
     pub fn close(&mut self, disk: &mut dyn Disk, commit: Index) -> Result<(), StoreError> {
         self.sync(disk)?;
         let commit = commit.min(self.log.durable());
@@ -465,22 +471,22 @@ impl<S: StateMachine> Store<S> {
         Ok(())
     }
 
-    /// Term and vote as they are on the platter.
+    /// Returns the durable term and vote.
     pub fn durable_hard_state(&self) -> HardState {
         self.durable
     }
 
-    /// The last index that is on the platter.
+    /// Returns the last durable log index.
     pub fn durable_index(&self) -> Index {
         self.log.durable()
     }
 }
 
-/// Checks that none of a replica's files is missing. Returns true if they rely on data that the disk machine must have. Reads
-/// neither log nor state, and changes nothing, so the replica may run meanwhile.
+/// Checks that none of a replica's files is missing. Returns true if they depend on data that the disk state machine
+/// must have. This is read-only and loads neither the log nor the state, so it is safe while the replica is running.
 ///
 /// # Errors
-/// The error that a start would return.
+/// Returns the error that starting the replica would return.
 pub fn check_files(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -499,7 +505,7 @@ pub fn check_files(
         return Ok(false);
     }
     refuse_lost_log(disk, directory)?;
-    // The log comes first, since it is cut only behind a snapshot that is there already.
+    // Check the log first, because it is compacted only after the covering snapshot exists.
     let first = oldest_segment(disk, &directory.join("log"))?.unwrap_or(1);
     let newest = snapshot::list_names(disk, directory)?.pop();
     if first > newest.map_or(0, |(index, _)| index) + 1 {
@@ -512,12 +518,12 @@ pub fn check_files(
 
 fn uncovered(first: Index) -> StoreError {
     StoreError::Inconsistent(format!(
-        "the log begins at {first} and no snapshot covers what came before"
+        "the log starts at index {first}, and no snapshot covers the earlier entries"
     ))
 }
 
-/// Term and vote are made durable before anything else is: a log without them has lost them, and a node that forgot its
-/// vote could vote twice.
+/// Fails if a log or snapshot exists without the hard state. The term and vote are always made durable first, so they
+/// must have been lost, and the node could vote twice.
 fn refuse_lost_vote(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
     let has_vote = disk
         .list(directory)?
@@ -531,20 +537,20 @@ fn refuse_lost_vote(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreEr
     let has_snapshot = !snapshot::list_names(disk, directory)?.is_empty();
     if !has_vote && (has_log || has_snapshot) {
         return Err(StoreError::Inconsistent(
-            "the file hard-state is missing beside a log or a snapshot: the node's term and vote are lost".into(),
+            "the file hard-state is missing although a log or snapshot exists: the node's term and vote are lost".into(),
         ));
     }
     Ok(())
 }
 
-/// The log is made before the first vote is written: a vote without a log has lost it, and a node that forgot what it
-/// acknowledged could help to elect a leader that lacks it.
+/// Fails if the log is missing. It is created before the first vote is written, so it must have been lost, and the node
+/// could help to elect a leader that lacks acknowledged entries.
 fn refuse_lost_log(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
     match disk.list(&directory.join("log")) {
         Ok(names) if !names.is_empty() => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
         _ => Err(StoreError::Inconsistent(
-            "the folder log is missing or empty beside the file hard-state: the node's log is lost"
+            "the directory log is missing or empty although the file hard-state exists: the node's log is lost"
                 .into(),
         )),
     }
@@ -559,25 +565,26 @@ fn newest_snapshot<S: StateMachine>(
     let has_folder = snapshot::tidy(disk, directory)?;
     let (file, state) = match snapshot::list_names(disk, directory)?.pop() {
         None => (None, State::new(template.clone())),
-        // No falling back to an older one: the log may have been cut up to the newest.
+        // Do not fall back to an older snapshot: the log may have been compacted up to the latest one.
         Some(newest) => {
             let (file, state) = snapshot::load(disk, directory, options.group, newest, template)?;
             (Some(file), state)
         }
     };
-    // Without a snapshot, a restore is writing the files that its first one will name.
+    // Files without a snapshot belong to a restore in progress, whose first snapshot will reference them.
     if let Some(files) = state.machine().files()
         && has_folder
         && (file.is_some() || !files.has_files())
     {
-        // The snapshot may have got its name just before a process ended.
+        // The snapshot may have been renamed just before a crash, without a directory sync.
         disk.sync_dir(directory)?;
         files.clear_up(disk, &crate::state_folder(directory))?;
     }
     Ok((file, state))
 }
 
-/// A crash may fall between installing a snapshot and dropping the log that it replaces.
+/// Reconciles the log with the latest snapshot. A crash can occur between installing a snapshot and discarding the log
+/// that it replaces.
 fn fit_log_to_snapshot(
     disk: &mut dyn Disk,
     log: &mut Log,
@@ -586,7 +593,7 @@ fn fit_log_to_snapshot(
 ) -> Result<(), StoreError> {
     if log.first() > meta.index + 1 {
         return Err(StoreError::Inconsistent(format!(
-            "the log begins at {}, but the newest snapshot ends at {}",
+            "the log starts at index {}, but the latest snapshot ends at index {}",
             log.first(),
             meta.index
         )));
@@ -632,7 +639,7 @@ fn decode_entry(position: u64, kind: u8, payload: &[u8]) -> Option<Entry> {
     })
 }
 
-/// Term, vote (0: none) and commit index, eight bytes each, little endian.
+/// Encodes the term, vote (0 for none) and commit index as eight little-endian bytes each.
 fn encode(state: &HardState) -> [u8; 24] {
     let mut bytes = [0; 24];
     bytes[..8].copy_from_slice(&state.term.to_le_bytes());
@@ -643,7 +650,7 @@ fn encode(state: &HardState) -> [u8; 24] {
 
 fn decode(bytes: &[u8]) -> Result<HardState, StoreError> {
     let bytes: &[u8; 24] = bytes.try_into().map_err(|_| {
-        StoreError::Inconsistent(format!("hard state of {} bytes, not 24", bytes.len()))
+        StoreError::Inconsistent(format!("invalid hard state: {} bytes, expected 24", bytes.len()))
     })?;
     let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
     Ok(HardState {

@@ -42,7 +42,8 @@ use tokio::sync::watch;
 
 /// One step of background work.
 pub trait Task: Send {
-    /// Does the work that is due. On a leader, the future is dropped at any await point when the term ends.
+    /// Performs the work that is due. For a leader-only task, the future is dropped at any await point when the term
+    /// ends.
     fn run(&mut self) -> BoxFuture<'_, TaskResult>;
 
     /// Discards state that was valid only for the term that has ended.
@@ -52,23 +53,23 @@ pub trait Task: Send {
 /// The result of a step.
 pub type TaskResult = Result<Next, TaskError>;
 
-/// The time of a task's next run. A new term always starts one.
+/// The schedule for a task's next run. A new term always starts a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Next {
-    /// At once.
+    /// Run immediately.
     Now,
-    /// After this time, regardless of wake-ups.
+    /// Run after this delay, ignoring wake-ups.
     After(Duration),
-    /// At a wake-up, or else after the period.
+    /// Run on a wake-up, or after the period at the latest.
     Idle,
-    /// At a wake-up, or else after this time.
+    /// Run on a wake-up, or after this delay at the latest.
     Within(Duration),
-    /// Only at a wake-up.
+    /// Run only on a wake-up.
     OnWakeup,
 }
 
-/// The failure of a step. Anything that can be displayed converts to it.
+/// An error from a step. Any type that implements `Display` converts to it.
 #[derive(Clone, Debug)]
 pub struct TaskError {
     message: String,
@@ -83,7 +84,7 @@ impl TaskError {
         self
     }
 
-    /// Returns what has failed.
+    /// Returns the error message.
     pub fn message(&self) -> &str {
         &self.message
     }
@@ -98,7 +99,7 @@ impl<E: Display> From<E> for TaskError {
     }
 }
 
-/// When, and on which members of a Raft group, a task runs.
+/// The schedule of a task: when it runs, and on which members of a Raft group.
 #[must_use]
 pub struct Schedule {
     name: &'static str,
@@ -130,7 +131,8 @@ impl Schedule {
         }
     }
 
-    /// Runs on the leader, once that has applied the entries of earlier terms. A partitioned leader may still be running it.
+    /// Runs on the leader, once it has applied all entries from earlier terms. A partitioned former leader may still be
+    /// running the task.
     pub fn on_leader(name: &'static str, period: Duration) -> Schedule {
         Schedule {
             is_leader_only: true,
@@ -150,7 +152,8 @@ impl Schedule {
         self
     }
 
-    /// Wakes the task when the value changes, at most once in `min_interval`. A change during a run causes another run.
+    /// Wakes the task when the value changes, at most once per `min_interval`. A change during a run causes another
+    /// run.
     pub fn woken_by<T: Send + Sync + 'static>(
         mut self,
         changes: watch::Receiver<T>,
@@ -163,7 +166,7 @@ impl Schedule {
 
     /// Doubles the delay after each consecutive error, from `min` to `max`.
     pub fn backoff(mut self, min: Duration, max: Duration) -> Schedule {
-        assert!(min <= max, "the backoff of `{}` shrinks", self.name);
+        assert!(min <= max, "the minimum backoff of `{}` exceeds its maximum", self.name);
         self.min_backoff = min;
         self.max_backoff = max;
         self
@@ -326,7 +329,7 @@ impl<'a> Driver<'a> {
 }
 
 impl DiskHandle {
-    /// Returns the status of the background tasks that follow this replica, in the order of their start.
+    /// Returns the status of this replica's background tasks, in the order in which they started.
     pub fn tasks(&self) -> Vec<TaskStatus> {
         self.tasks.statuses()
     }

@@ -1,11 +1,11 @@
-//! Histograms of a replica's sync and commit times.
+//! Histograms of a replica's fsync and commit latency.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
 
-/// Upper bounds of the latency buckets, seconds: from a page-cache hit to a client's patience.
+/// Upper bounds of the latency buckets in seconds, ranging from a page cache hit to a client timeout.
 const LATENCY_BOUNDS: [f64; 14] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
@@ -28,7 +28,7 @@ impl Latencies {
             .fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
     }
 
-    /// Each bucket's upper bound in seconds, and how many took at most so long. The last bound is infinite.
+    /// Returns each bucket's upper bound in seconds and its cumulative count. The last bound is infinite.
     pub fn buckets(&self) -> impl Iterator<Item = (f64, u64)> {
         let bounds = LATENCY_BOUNDS.into_iter().chain([f64::INFINITY]);
         bounds.zip(&self.buckets).scan(0, |count, (bound, bucket)| {
@@ -37,17 +37,17 @@ impl Latencies {
         })
     }
 
-    /// The time of all together.
+    /// Returns the sum of all recorded durations.
     pub fn sum(&self) -> Duration {
         Duration::from_nanos(self.sum_nanos.load(Ordering::Relaxed))
     }
 }
 
-/// The times of one replica since its start.
+/// The latency histograms of one replica since startup.
 #[derive(Debug, Default)]
 pub struct Timings {
-    /// Of writing and syncing a batch of the log.
+    /// The time to write and sync one batch of the log.
     pub sync: Latencies,
-    /// From a proposal at this replica to its outcome.
+    /// The time from a proposal on this replica to its outcome.
     pub commit: Latencies,
 }

@@ -2,10 +2,10 @@ use crate::SnapshotFile;
 use holdfast_raft::{Index, Nanos, NodeId};
 use std::collections::BTreeMap;
 
-/// Answers in a row that bring nothing new after which the piece that the peer lacks is taken to be lost.
+/// The number of consecutive duplicate acknowledgements after which the next chunk is considered lost.
 const REPEATED_ANSWERS: u32 = 3;
 
-/// A piece of a snapshot to read and to send.
+/// A snapshot chunk to read and send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Piece {
     pub to: NodeId,
@@ -13,26 +13,26 @@ pub(crate) struct Piece {
     pub offset: u64,
 }
 
-/// A snapshot under way to one peer.
+/// A snapshot transfer to one peer.
 #[derive(Clone, Debug)]
 struct Outgoing {
     file: SnapshotFile,
-    /// So many bytes are there, as the peer last said.
+    /// The number of bytes that the peer last acknowledged.
     received: u64,
-    /// Where the next piece begins; what lies between `received` and here is under way.
+    /// The offset of the next chunk. The bytes between `received` and this offset are in flight.
     next: u64,
-    /// The piece at `next` is being read. One read at a time: only what was read tells where the one after begins.
+    /// Whether the chunk at `next` is being read. Reads are sequential, because each read determines the next offset.
     is_reading: bool,
-    /// Answers since `received` last rose.
+    /// The number of acknowledgements since `received` last increased.
     repeated: u32,
-    /// No answer came in time, so the peer may have begun anew: its next answer is believed, also when it has less
-    /// than before. Any other that says so is a late one.
+    /// Whether the peer may have restarted the transfer, as after a timeout. If so, its next acknowledgement is
+    /// accepted even if the offset is lower. Otherwise such an acknowledgement is stale.
     is_probing: bool,
     retry_at: Nanos,
 }
 
-/// Snapshots under way: at most one to each peer, as many pieces in flight as a window of bytes holds, and where the
-/// snapshot that is being received comes from.
+/// The snapshot transfers in progress: at most one per peer, each limited by a window of bytes in flight. Also tracks
+/// the sender of the incoming snapshot.
 #[derive(Clone, Debug)]
 pub(crate) struct Transfers {
     retry_after: Nanos,
@@ -51,7 +51,7 @@ impl Transfers {
         }
     }
 
-    /// Starts sending `file`, or goes on if that is what is being sent.
+    /// Starts sending `file`, or resumes if it is already being sent.
     pub fn begin(&mut self, now: Nanos, to: NodeId, file: SnapshotFile) -> Piece {
         let received = match self.outgoing.get(&to) {
             Some(outgoing) if outgoing.file == file => outgoing.received,
@@ -74,7 +74,7 @@ impl Transfers {
         }
     }
 
-    /// A piece of `len` bytes was read; whether it is still to be sent.
+    /// Records that a chunk of `len` bytes was read. Returns whether it should still be sent.
     pub fn was_read(&mut self, to: NodeId, file: &SnapshotFile, offset: u64, len: u64) -> bool {
         let Some(outgoing) = self.outgoing.get_mut(&to).filter(|o| o.file == *file) else {
             return false;
@@ -86,7 +86,7 @@ impl Transfers {
         true
     }
 
-    /// The next piece to read for a peer whose window has room.
+    /// Returns the next chunk to read for a peer, if its window has room.
     pub fn next_piece(&mut self, to: NodeId) -> Option<Piece> {
         let window = self.window;
         let outgoing = self.outgoing.get_mut(&to)?;
@@ -98,7 +98,7 @@ impl Transfers {
         Some(outgoing.piece(to, outgoing.next))
     }
 
-    /// The peer has `received` bytes: the next piece, if there is one to send now.
+    /// Records that the peer has `received` bytes. Returns the next chunk, if one should be sent now.
     pub fn advance(
         &mut self,
         now: Nanos,
@@ -130,7 +130,7 @@ impl Transfers {
         (outgoing.repeated == REPEATED_ANSWERS).then(|| outgoing.piece(to, received))
     }
 
-    /// The peer has it all; whether that was news.
+    /// Records that the peer has the whole snapshot. Returns whether this ended a transfer.
     pub fn complete(&mut self, to: NodeId, index: Index) -> bool {
         let current = self
             .outgoing
@@ -142,7 +142,7 @@ impl Transfers {
         current
     }
 
-    /// Returns true if somebody is being sent this snapshot.
+    /// Returns true if this snapshot is being sent to any peer.
     pub fn is_sending(&self, file: &SnapshotFile) -> bool {
         self.outgoing
             .values()
@@ -154,12 +154,12 @@ impl Transfers {
         self.outgoing.remove(&to);
     }
 
-    /// Stops sending: this node does not lead any more.
+    /// Stops all transfers, because this node is no longer the leader.
     pub fn end_all(&mut self) {
         self.outgoing.clear();
     }
 
-    /// A peer whose answer is overdue: what it lacks is sent again, from the first byte of it.
+    /// Returns the first unacknowledged chunk of a transfer that has timed out. The transfer resumes from there.
     pub fn due(&mut self, now: Nanos) -> Option<Piece> {
         let retry_at = now.saturating_add(self.retry_after);
         let (&to, outgoing) = self.outgoing.iter_mut().find(|(_, o)| o.retry_at <= now)?;
@@ -171,13 +171,13 @@ impl Transfers {
         Some(outgoing.piece(to, outgoing.received))
     }
 
-    /// When the next answer is overdue.
+    /// Returns the earliest time at which a transfer times out.
     #[inline]
     pub fn timeout(&self) -> Option<Nanos> {
         self.outgoing.values().map(|o| o.retry_at).min()
     }
 
-    /// Remembers who sends pieces of `file`; whether another node had begun to.
+    /// Records the sender of `file`. Returns whether a different node had started sending it.
     pub fn note_source(&mut self, from: NodeId, file: &SnapshotFile) -> bool {
         let resumed = self
             .source

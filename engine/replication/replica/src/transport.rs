@@ -1,8 +1,8 @@
-//! Connections between replicas: one from each replica to each other. Messages go in one direction; in the other goes
-//! one byte before the first batch, one to acknowledge each batch, and more while a long message arrives. The byte is
-//! the sender's version of the protocol: 2 if it supports changes of the group, otherwise 1. Messages about such
-//! changes go only to version 2. A connection without acknowledgements is closed and made anew: TCP alone would go on
-//! for minutes after a partition has healed.
+//! Connections between replicas, one from each replica to each other replica. Messages flow in one direction. The
+//! receiver sends back one byte before the first batch, one to acknowledge each batch, and more while a large message
+//! is arriving. That byte is its protocol version: 2 if it supports membership changes, otherwise 1. Membership
+//! messages are sent only to version 2. A connection without acknowledgements is closed and reopened, because TCP alone
+//! can take minutes to recover after a partition heals.
 
 use crate::{
     Kin, Message, RecoveryId, SharedFiles, Standing,
@@ -42,109 +42,110 @@ use inbound::{read_frame, read_hello, receive};
 pub use meeting::{DATA_VERSION, Met, await_members, lowest_version, meet};
 pub(crate) use port::{Callers, Door, PeerPort};
 
-/// Most messages that wait for one peer; when it is full new ones are dropped, which Raft treats as loss.
+/// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.
 const OUTBOX_MESSAGES: usize = 4096;
-/// Most bytes of messages that wait for one peer, about; a message is taken whatever its size when none waits.
+/// Approximate maximum bytes queued for one peer. An empty queue accepts a message of any size.
 const OUTBOX_BYTES: usize = 32 << 20;
-/// Most bytes written to a peer at once.
+/// The size at which a batch of messages is written to a peer.
 const BATCH_BYTES: usize = 256 * 1024;
-/// Most bytes of a message that are read without an acknowledgement: on a slow link a long one takes longer than the
-/// sender would wait.
+/// Maximum bytes of a message that are read without sending an acknowledgement. On a slow link, a large message would
+/// otherwise exceed the sender's timeout.
 const SILENT_BYTES: usize = 64 * 1024;
-/// Most bytes that are read from a connection at once; an eighth of it in groups beside the first, of which there may be many.
+/// The read buffer size of a connection. Additional groups use an eighth of it, because there may be many of them.
 const READ_AHEAD: usize = 64 * 1024;
-/// The byte with which batches are acknowledged.
+/// The byte that acknowledges a batch.
 const ACKNOWLEDGED: u8 = 2;
-/// The byte that answers a caller of this group that is no member.
+/// The response byte for a caller that uses this group's identity but is not a member.
 const NO_MEMBER: u8 = 4;
-/// The byte that answers a caller of another group. These fields follow, little endian: the group's identity (8 bytes),
-/// the number of founders (1), the founders (8 each), the last recovery (8), the replica's state (1), the term and
-/// index of its last entry (8 each), and the birth mark of its data (8).
+/// The response byte for a caller from a different group. It is followed by these little-endian fields: the group's
+/// identity (8 bytes), the number of initial members (1), the initial members (8 each), the last recovery id (8), the
+/// replica's state (1), the term and index of its last entry (8 each), and the cluster id (8).
 const OTHER_GROUP: u8 = 3;
-/// After this long it is told again that somebody is turned away.
+/// Minimum interval between log messages about the same rejected peer.
 const TELL_AGAIN: Duration = Duration::from_secs(30);
-/// Most connections from peers at a time, for each group: one of each member, and those that have not said yet whose they
-/// are.
+/// Maximum concurrent inbound connections per group: one per member, plus those that have not yet identified
+/// themselves.
 const MAX_INBOUND: usize = 256;
 
-/// What the transport tells the replica.
+/// An event that the transport reports to the replica.
 pub(crate) enum Arrival {
     /// A message.
     Message(Message),
-    /// A part of a long message has come from this peer, or has arrived there.
+    /// Part of a large message was received from or delivered to this peer.
     Partial(NodeId),
-    /// A peer has called that has the data folder of this id.
+    /// A peer with this data directory id has connected.
     Called(NodeId, u64),
-    /// A peer cannot be reached.
+    /// A peer is unreachable.
     Unreachable(NodeId),
-    /// A peer was reached that knows changes of the group.
+    /// A connection was established to a peer that supports membership changes.
     Met(NodeId),
-    /// A peer does not count this replica among the members.
+    /// A peer rejected this replica as a non-member.
     Refused,
-    /// Somebody called who is no member here, and has belonged to this group.
+    /// A node that is not a member here, but has belonged to this group, has connected.
     Stranger(NodeId),
-    /// A member of another cluster that works has called this node by its number.
+    /// A member of another running cluster has connected, addressing this node by its id.
     Claimed(NodeId),
-    /// The node's disk hangs: another member is to lead.
+    /// The node's disk is stalled, and leadership should be transferred.
     GiveWay,
-    /// The first group tells of other members.
+    /// The first group has reported a membership change.
     ClusterChanged,
-    /// A peer has a newer recovery, which did not include this replica's data.
+    /// A peer has a newer recovery id, from a recovery that did not include this replica's data.
     LeftBehind(NodeId),
-    /// A peer works in this node's cluster, as a member of another group than the one that this replica waits for.
+    /// A peer is running in this node's cluster, but in a different group from the one that this replica is waiting
+    /// for.
     Elsewhere(NodeId),
 }
 
-/// What both directions need to know.
+/// State shared by inbound and outbound connections.
 #[derive(Clone)]
 pub(crate) struct Link {
     pub host: Host,
-    /// The group's identity, recovery included.
+    /// The group's identity, including the recovery id.
     pub cluster: u64,
-    /// The number of this group among those of the cluster; the first has 0.
+    /// This group's number in the cluster. The first group is 0.
     pub group: u64,
     pub id: NodeId,
-    /// The nodes that founded the group.
+    /// The group's initial members.
     pub founders: Arc<Vec<NodeId>>,
-    /// The group's last recovery.
+    /// The id of the group's last recovery.
     pub recovery: RecoveryId,
-    /// The [birth mark](crate::Members::birth) of the data, zero while it is not known.
+    /// The [cluster id](crate::Members::birth), or zero while it is unknown.
     pub birth: Arc<AtomicU64>,
-    /// The id of this node's data folder, and those of the members' folders as far as they are known.
+    /// The id of this node's data directory. `folders` has the known ids of all members.
     pub folder: u64,
     pub folders: Folders,
     pub standing: watch::Receiver<Standing>,
-    /// The time from which a peer's newer recovery does not stop this replica any more.
+    /// The time after which a peer's newer recovery id no longer stops this replica.
     pub settled_at: Moment,
-    /// The last entry of the log.
+    /// The term and index of the last log entry.
     pub last: Arc<Last>,
-    /// After this long without an acknowledgement a connection is given up.
+    /// The acknowledgement timeout after which a connection is closed.
     pub patience: Duration,
-    /// After this long without a message a connection is closed; `None`: never.
+    /// The idle timeout after which a connection is closed, or `None` for no timeout.
     pub idle: Option<Duration>,
     pub kin: Option<Kin>,
-    /// The disk machine's files that other members may have.
+    /// The disk state machine's files that other members can fetch.
     pub files: Option<Arc<dyn SharedFiles>>,
     pub arrivals: mpsc::Sender<Arrival>,
 }
 
-/// Returns true if both numbers are known and differ. Zero is not known.
+/// Returns true if both ids are known and differ. Zero means unknown.
 fn differ(one: u64, other: u64) -> bool {
     one != 0 && other != 0 && one != other
 }
 
-/// The ids of the members' data folders.
+/// The members' data directory ids.
 #[derive(Clone, Default)]
 pub(crate) struct Folders(Arc<Mutex<BTreeMap<NodeId, u64>>>);
 
 impl Folders {
-    /// The id of a member's folder, zero if it is not known.
+    /// Returns a member's data directory id, or zero if it is unknown.
     fn of(&self, node: NodeId) -> u64 {
         let known = self.0.lock().expect("no panic under this lock");
         known.get(&node).copied().unwrap_or(0)
     }
 
-    /// Takes over the ids that the cluster knows. Returns the members whose ids it has forgotten.
+    /// Replaces the ids with those in the replicated state. Returns the members whose ids were removed.
     pub fn set(&self, folders: &BTreeMap<NodeId, u64>) -> Vec<NodeId> {
         let mut known = self.0.lock().expect("no panic under this lock");
         if *known == *folders {
@@ -175,22 +176,22 @@ impl Last {
     }
 }
 
-/// The nodes that may connect: present, former and coming members.
+/// The nodes that may connect: current, former and joining members.
 #[derive(Clone, Default)]
 pub(crate) struct Callable {
     peers: Arc<Mutex<BTreeSet<NodeId>>>,
-    /// Log lines about callers that were turned away.
+    /// Rate limit for log messages about rejected callers.
     turned_away: News,
-    /// Log lines about peers that turned this replica away.
+    /// Rate limit for log messages about peers that rejected this replica.
     refused: News,
 }
 
-/// The time of the last log line about each peer, so that repeated events are logged only now and then.
+/// The time of the last log message about each peer, used to rate-limit repeated messages.
 #[derive(Clone, Default)]
 struct News(Arc<Mutex<BTreeMap<NodeId, Moment>>>);
 
 impl News {
-    /// Whether a line about `peer` is due. If so, `now` is kept as its time.
+    /// Returns whether a message about `peer` may be logged now, and if so records the time.
     fn is_due(&self, peer: NodeId, now: Moment) -> bool {
         let mut told = self.0.lock().expect("no panic under this lock");
         if told.len() >= MAX_INBOUND {
@@ -218,7 +219,7 @@ impl Callable {
     }
 }
 
-/// The sending side: one bounded queue and one task a peer.
+/// The sending side, with one bounded queue and one task per peer.
 pub(crate) struct Outboxes {
     link: Link,
     hints: PeerHints,
@@ -230,7 +231,7 @@ pub(crate) struct Outboxes {
     lines: Lines,
 }
 
-/// The open connection to each peer: the address that was called, and what was heard there. Clones share them.
+/// The open connection to each peer: the dialed address and the peer's responses. Clones share this state.
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<BTreeMap<NodeId, Line>>>);
 
@@ -244,7 +245,7 @@ impl Lines {
 
 struct Outbox {
     queue: mpsc::Sender<Message>,
-    /// What the messages in the queue take, about.
+    /// The approximate size of the queued messages, in bytes.
     bytes: Arc<AtomicUsize>,
 }
 
@@ -284,7 +285,8 @@ impl Outboxes {
         outboxes
     }
 
-    /// A peer is there, from now on or elsewhere. One that belongs to the group no more is still told so when it calls.
+    /// Adds a peer or updates its address. Peers are never removed, so a former member that connects is still notified
+    /// of its removal.
     pub fn note(&mut self, peer: NodeId, address: &str) {
         if peer == self.link.id || self.addresses.get(&peer).is_some_and(|a| a == address) {
             return;
@@ -293,7 +295,7 @@ impl Outboxes {
         self.gossip.meet(peer, address);
         self.addresses.insert(peer, address.to_owned());
         if self.queues.contains_key(&peer) {
-            // The new address is newer than what a connection shows.
+            // The new address supersedes that of any open connection.
             self.lines.lock().remove(&peer);
             return self.hints.set(peer, address.to_owned());
         }
@@ -315,13 +317,13 @@ impl Outboxes {
         self.queues.insert(peer, Outbox { queue: send, bytes });
     }
 
-    /// The last known address of a peer.
+    /// Returns the last known address of a peer.
     pub fn address(&self, peer: NodeId) -> Option<String> {
         let hint = self.hints.get(peer);
         hint.or_else(|| self.addresses.get(&peer).cloned())
     }
 
-    /// The address at which a peer has answered on an open connection, or else its last known one.
+    /// Returns the address of an open connection on which the peer has responded, or else its last known address.
     pub fn present_address(&self, peer: NodeId) -> Option<String> {
         let line = self.lines.lock().get(&peer).cloned();
         let answered = line.filter(|(_, heard)| heard.acknowledged.load(Ordering::Relaxed) > 0);
@@ -330,7 +332,7 @@ impl Outboxes {
             .or_else(|| self.address(peer))
     }
 
-    /// Queues a message; `false` when it was dropped.
+    /// Queues a message. Returns `false` if it was dropped.
     pub fn send(&self, to: NodeId, message: Message) -> bool {
         self.queues
             .get(&to)
@@ -345,9 +347,9 @@ struct Sender {
     hints: PeerHints,
     lines: Lines,
     refused: News,
-    /// Whether the address that is tried is the hint, not the one that was configured: the last one that led anywhere.
+    /// Whether to dial the hinted address instead of the configured one. The address that last worked is preferred.
     is_at_hint: bool,
-    /// True if the peer is told which data folder is meant. The id that is known here may be out of date.
+    /// Whether the handshake includes the expected data directory id. The locally known id may be out of date.
     is_strict: bool,
     queue: mpsc::Receiver<Message>,
     bytes: Arc<AtomicUsize>,
@@ -372,7 +374,8 @@ impl Sender {
                         .insert(self.peer, (address, heard.clone()));
                     let result = self.serve(stream, first, heard.clone()).await;
                     self.lines.lock().remove(&self.peer);
-                    // Somebody was there, but not the peer: who is not called by his name hangs up.
+                    // No acknowledgement means that a different node accepted the connection: a node closes connections
+                    // that are not addressed to it.
                     let is_answered = heard.acknowledged.load(Ordering::Relaxed) > 0;
                     self.is_at_hint ^= !is_answered;
                     self.is_strict = is_answered || !self.is_strict;
@@ -384,14 +387,14 @@ impl Sender {
                     self.report().await;
                     self.link.host.sleep(backoff).await;
                     backoff = (backoff * 2).min(self.link.patience);
-                    // What waited meanwhile is stale: Raft sends anew what still matters.
+                    // Drop the stale messages queued in the meantime. Raft resends whatever is still needed.
                     while self.take_waiting().is_some() {}
                 }
             }
         }
     }
 
-    /// The next message, if one waits.
+    /// Returns the next queued message, if any.
     fn take_waiting(&mut self) -> Option<Message> {
         let message = self.queue.try_recv().ok()?;
         self.took(&message);
@@ -411,7 +414,7 @@ impl Sender {
             .await;
     }
 
-    /// Calls the peer. Returns the address that was called, and the connection.
+    /// Connects to the peer. Returns the dialed address and the connection.
     async fn connect(&self) -> io::Result<(String, Stream)> {
         let hint = self.hints.get(self.peer).filter(|_| self.is_at_hint);
         let mut hello = self.link.hello(self.link.cluster, self.peer);
@@ -423,7 +426,7 @@ impl Sender {
         Ok((address, stream))
     }
 
-    /// Sends until the connection fails or the replica ends.
+    /// Sends messages until the connection fails or the replica stops.
     async fn serve(&mut self, stream: Stream, first: Message, heard: Arc<Heard>) -> io::Result<()> {
         let (read, mut write) = tokio::io::split(stream);
         let acks = Acks {
@@ -440,7 +443,7 @@ impl Sender {
         let born = self.link.birth.load(Ordering::Relaxed);
         let result = loop {
             if next.is_none() && self.link.birth.load(Ordering::Relaxed) != born {
-                // It can say more of itself now, with a new connection.
+                // The cluster id is now known. Reconnect to include it in the handshake.
                 return self.take_leave(write, reader).await;
             }
             let message = match next.take() {
@@ -462,7 +465,8 @@ impl Sender {
                     message = self.take_waiting();
                 }
             }
-            // Looked at before the write: an acknowledgement of this batch is news at the next look.
+            // Read the count before the write, so that this batch's acknowledgement counts as progress at the next
+            // check.
             let known = heard.acknowledged.load(Ordering::Relaxed);
             let now = self.link.host.now();
             if known != seen {
@@ -471,7 +475,8 @@ impl Sender {
             if now.since(*waiting.get_or_insert(now)) > self.link.patience {
                 break Err(io::ErrorKind::TimedOut.into());
             }
-            // Only now: a connection that is dead from its beginning never says that the peer knows changes of the group.
+            // Skip an empty batch only after the timeout check. A connection that was dead from the start never reports
+            // support for membership changes, so its batches may all be empty.
             if buffer.is_empty() {
                 continue;
             }
@@ -486,7 +491,7 @@ impl Sender {
         result
     }
 
-    /// Ends a connection when the peer has read everything that was written on it.
+    /// Closes a connection gracefully, after the peer has read all data written to it.
     async fn take_leave(
         &self,
         mut write: WriteHalf<Stream>,
@@ -502,9 +507,9 @@ impl Sender {
         left.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// The next message to send. `None`: there is none for long, or the replica ends. Fails when the connection has ended,
-    /// before it takes a message: followers are silent among themselves, and what one of them says to another that was
-    /// restarted meanwhile, perhaps the one vote that decides, must not be written to a connection that is dead.
+    /// Returns the next message to send, or `None` after the idle timeout or when the replica stops. If the connection
+    /// has closed, fails without taking a message. Followers rarely message each other, and a message to a restarted
+    /// peer, which may be the deciding vote, must not be lost on a dead connection.
     async fn next_message(&mut self, reader: &mut TaskHandle) -> io::Result<Option<Message>> {
         let (host, idle) = (self.link.host.clone(), self.link.idle);
         let next = poll_fn(|cx| {
@@ -525,7 +530,7 @@ impl Sender {
     }
 }
 
-/// Calls a peer and says who calls.
+/// Connects to a peer and sends the handshake.
 async fn call(host: &Host, address: &str, hello: Hello) -> io::Result<Stream> {
     let (name, port) = address
         .rsplit_once(':')
@@ -549,7 +554,7 @@ async fn call(host: &Host, address: &str, hello: Hello) -> io::Result<Stream> {
 }
 
 impl Link {
-    /// The first frame of a connection to a peer.
+    /// Returns the handshake frame for a connection to a peer.
     fn hello(&self, cluster: u64, peer: NodeId) -> Hello {
         Hello {
             cluster,
@@ -562,22 +567,22 @@ impl Link {
         }
     }
 
-    /// Returns true if the caller has a data folder that another one has taken the place of.
+    /// Returns true if the caller's data directory has been replaced by another one.
     fn is_replaced(&self, hello: &Hello) -> bool {
         differ(self.folders.of(hello.from), hello.folder)
     }
 
-    /// Returns true if this node is the one that the caller means to reach.
+    /// Returns true if this node is the caller's intended recipient.
     fn is_meant(&self, hello: &Hello) -> bool {
         hello.to == self.id && !differ(hello.expected, self.folder)
     }
 
-    /// Returns true if this birth mark belongs to another cluster's data.
+    /// Returns true if this cluster id belongs to a different cluster.
     fn is_foreign(&self, birth: u64) -> bool {
         differ(self.birth.load(Ordering::Relaxed), birth)
     }
 
-    /// The group of this replica.
+    /// Returns a description of this replica's group.
     fn described(&self) -> Met {
         Met {
             group: self.cluster,
@@ -593,25 +598,27 @@ impl Link {
         }
     }
 
-    /// Whether the other group is this one before or after a recovery.
+    /// Returns whether the other group is the same as this one, apart from its recovery id.
     fn is_related(&self, other: &Met) -> bool {
         other.group ^ other.recovery.0 == self.cluster ^ self.recovery.0
             && !self.is_foreign(other.birth)
     }
 
-    /// Returns true if this replica has no data, and the other group is that of this node's cluster, with other founders.
+    /// Returns true if this replica has no data, and the other group belongs to this node's cluster but has different
+    /// initial members.
     fn is_elsewhere(&self, other: &Met) -> bool {
         let is_kin = |kin: &Kin| other.founders != *self.founders && kin(other);
         self.last.get().1 == 0 && other.has_leader && self.kin.as_ref().is_some_and(is_kin)
     }
 
-    /// The last recovery of a caller's data, if the caller belongs to the same cluster.
+    /// Returns the caller's last recovery id, if the caller belongs to the same cluster.
     fn recovery_of(&self, hello: &Hello) -> Option<RecoveryId> {
         let own = self.recovery;
         own.beside(hello.cluster ^ self.cluster ^ own.0)
     }
 
-    /// Writes all of it. Given up when the far end takes nothing for too long: on a slow link a batch may take longer.
+    /// Writes all of `bytes`. The timeout applies to each partial write, because a whole batch may take longer on a
+    /// slow link.
     async fn write(
         &self,
         stream: &mut (impl AsyncWrite + Unpin),
@@ -620,7 +627,7 @@ impl Link {
         while !bytes.is_empty() {
             let written = async {
                 let taken = stream.write(bytes).await?;
-                // An encrypted stream keeps what the network has no room for.
+                // An encrypted stream buffers data that the socket cannot accept yet.
                 stream.flush().await.map(|()| taken)
             };
             let taken = self.host.timeout(self.patience, written).await;
@@ -633,12 +640,12 @@ impl Link {
     }
 }
 
-/// What a peer has announced on a connection.
+/// The responses received from a peer on one connection.
 #[derive(Default)]
 struct Heard {
     acknowledged: AtomicU64,
     knows_changes: AtomicBool,
-    /// Whether the last batch is longer than what is read without an acknowledgement.
+    /// Whether the last batch is large enough to be acknowledged in parts.
     is_long: AtomicBool,
 }
 
@@ -651,7 +658,7 @@ struct Acks {
 }
 
 impl Acks {
-    /// Counts acknowledgements until the connection ends.
+    /// Counts acknowledgements until the connection closes.
     async fn listen(self, mut read: ReadHalf<Stream>) {
         let (heard, peer) = (&self.heard, self.peer);
         let mut buffer = [0; 256];
@@ -660,7 +667,8 @@ impl Acks {
                 Ok(0) | Err(_) => break,
                 Ok(n) => &buffer[..n],
             };
-            // Another program listens here, such as a node at its port for clients. Nobody has answered.
+            // A different protocol is served on this port, such as a node's client API. Do not count this as a
+            // response.
             if bytes[0] > NO_MEMBER {
                 break;
             }
@@ -699,25 +707,25 @@ impl Acks {
         }
         let (_, last_index) = self.link.last.get();
         let joining = match last_index {
-            0 => "This node has no data, and can join the peer",
+            0 => "This node has no data and can join the peer",
             _ => {
-                "Keep the folder that has your data; start the other node with an empty one to let it join"
+                "Keep the directory that has your data, and start the other node with an empty one so that it can join"
             }
         };
         let (why, advice) = match () {
             () if self.link.is_foreign(other.birth) => (
-                "has the data of another cluster with the same name and the same founders",
-                "Keep the folder that has this cluster's data; start the other node with an empty one to let it join",
+                "has the data of another cluster with the same name and initial members",
+                "Keep the directory that has this cluster's data, and start the other node with an empty one so that it can join",
             ),
             () if self.link.is_related(other) => (
                 "has data from before or after `engine cluster recover`",
                 joining,
             ),
             () if other.founders == *self.link.founders => (
-                "belongs to a cluster of another name",
+                "belongs to a cluster with a different name",
                 "Start both with the same --cluster-name (cluster.name)",
             ),
-            () => ("belongs to a cluster with other founders", joining),
+            () => ("belongs to a cluster with different initial members", joining),
         };
         tracing::warn!(peer = self.peer, "a peer {why}. {advice}");
     }

@@ -1,4 +1,4 @@
-//! Frames between replicas.
+//! The frame format of connections between replicas.
 //!
 //! ```text
 //! byte 0       version (1)
@@ -12,30 +12,31 @@ use serde::{Serialize, de::DeserializeOwned};
 
 /// The frame format's version.
 pub const VERSION: u8 = 1;
-/// Bytes before the body.
+/// Size of the frame header, in bytes.
 pub const HEADER_BYTES: usize = 9;
-/// Largest body that is accepted; appends and snapshot pieces stay well below it.
+/// Maximum size of a frame body. Appends and snapshot chunks are much smaller.
 pub const MAX_BODY_BYTES: usize = 16 << 20;
-/// Largest body of a [`Hello`]: seven numbers.
+/// Maximum body size of a [`Hello`], which has seven integers.
 pub const MAX_HELLO_BYTES: usize = 70;
 
-/// The first frame on a connection. It tells who calls whom, in which cluster.
+/// The handshake frame, sent first on every connection. It identifies the caller, the intended recipient and the
+/// cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The cluster's identity.
     pub cluster: u64,
-    /// The caller.
+    /// The caller's node id.
     pub from: NodeId,
-    /// Whom it means to talk to.
+    /// The intended recipient's node id.
     pub to: NodeId,
-    /// The [birth mark](crate::Members::birth) of the caller's data, zero if it knows none. Then the frame ends before it, as
-    /// in version 1, which no member runs that has a mark.
+    /// The caller's [cluster id](crate::Members::birth), or zero if it is unknown. In that case the frame ends before
+    /// this field, as in version 1. No member of a cluster that has an id runs version 1.
     pub birth: u64,
-    /// The number of the group that is meant; the first group has 0.
+    /// The number of the requested group. The first group is 0.
     pub group: u64,
-    /// The id of the caller's data folder.
+    /// The caller's data directory id.
     pub folder: u64,
-    /// The id of the data folder that the caller means to reach, zero if it knows none.
+    /// The data directory id that the caller expects of the recipient, or zero if it is unknown.
     pub expected: u64,
 }
 
@@ -50,7 +51,7 @@ impl Hello {
         }
     }
 
-    /// Reads a frame's body; see [`decode`].
+    /// Decodes a frame's body. See [`decode`].
     pub fn decode(header: &[u8; HEADER_BYTES], body: &[u8]) -> Result<Hello, FrameError> {
         let ((cluster, from, to), (birth, group, folder, expected)) = decode(header, body)
             .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
@@ -66,46 +67,46 @@ impl Hello {
     }
 }
 
-/// Why bytes are no frame. The connection is closed: what follows cannot be trusted.
+/// An error from decoding a frame. The connection is closed, because any further data is unreliable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Another protocol, or a newer one.
-    #[error("frame version {0}, this program speaks {VERSION}")]
+    /// The peer uses a different protocol or a newer version.
+    #[error("unsupported frame version {0}, expected {VERSION}")]
     Version(u8),
-    /// Longer than is accepted here.
-    #[error("a frame of {len} bytes; at most {limit} are accepted")]
+    /// The frame exceeds the size limit.
+    #[error("frame of {len} bytes exceeds the limit of {limit}")]
     TooLong {
-        /// How long.
+        /// The body length in bytes.
         len: usize,
-        /// How long it may be.
+        /// The maximum length in bytes.
         limit: usize,
     },
-    /// Damaged on the way.
+    /// The frame was corrupted in transit.
     #[error("frame checksum does not match")]
     Checksum,
-    /// Not what was expected here.
-    #[error("frame does not decode: {0}")]
+    /// The body does not decode as the expected type.
+    #[error("malformed frame: {0}")]
     Malformed(String),
 }
 
 /// Appends one frame to `out`.
 ///
 /// # Panics
-/// When the body is larger than [`MAX_BODY_BYTES`]: messages are bounded by configuration.
+/// Panics if the body is larger than [`MAX_BODY_BYTES`]. The configured limits keep messages below that size.
 pub fn encode<T: Serialize>(body: &T, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER_BYTES]);
     let taken = std::mem::take(out);
     *out = postcard::to_extend(body, taken).expect("messages encode");
     let len = out.len() - start - HEADER_BYTES;
-    assert!(len <= MAX_BODY_BYTES, "a message of {len} bytes");
+    assert!(len <= MAX_BODY_BYTES, "a message of {len} bytes exceeds the frame size limit");
     let checksum = crc32c::crc32c(&out[start + HEADER_BYTES..]);
     out[start] = VERSION;
     out[start + 1..start + 5].copy_from_slice(&(len as u32).to_le_bytes());
     out[start + 5..start + 9].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// The body's length, from a header: at most `limit`, which is [`MAX_BODY_BYTES`] or less.
+/// Returns the body length from a header. Fails if it exceeds `limit`, which must be at most [`MAX_BODY_BYTES`].
 pub fn body_len(header: &[u8; HEADER_BYTES], limit: usize) -> Result<usize, FrameError> {
     assert!(limit <= MAX_BODY_BYTES);
     if header[0] != VERSION {
@@ -118,7 +119,7 @@ pub fn body_len(header: &[u8; HEADER_BYTES], limit: usize) -> Result<usize, Fram
     Ok(len)
 }
 
-/// A frame's body, checked against its header.
+/// Verifies a frame's body against its header and decodes it.
 pub fn decode<T: DeserializeOwned>(
     header: &[u8; HEADER_BYTES],
     body: &[u8],
@@ -129,7 +130,7 @@ pub fn decode<T: DeserializeOwned>(
     let (message, rest) = postcard::take_from_bytes(body)
         .map_err(|error| FrameError::Malformed(error.to_string()))?;
     if !rest.is_empty() {
-        let what = format!("{} bytes behind its end", rest.len());
+        let what = format!("{} trailing bytes", rest.len());
         return Err(FrameError::Malformed(what));
     }
     Ok(message)

@@ -1,62 +1,62 @@
-//! What the log carries for the tables, and what a proposer is told; postcard.
+//! The log commands for the tables and their responses, encoded with postcard.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// Who asks for a change, and as what it is remembered.
+/// The origin of a change, as recorded for auditing and idempotency.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
-    /// The name of the key that was used, or another name for who asked.
+    /// The name of the API key that was used, or another name for the client.
     pub actor: String,
-    /// What was asked, as the interface calls it.
+    /// The operation's name in the API.
     pub operation: String,
-    /// Makes a repetition of the request harmless.
+    /// The idempotency key, which makes it safe to retry the request.
     pub idempotency: Option<Idempotency>,
 }
 
-/// A client's name for a request: the same name, the same request, one effect.
+/// A client-chosen idempotency key. Identical requests with the same key take effect only once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Idempotency {
-    /// The name.
+    /// The key.
     pub key: String,
-    /// A hash of the request: another request under the same name is refused.
+    /// A hash of the request. A different request with the same key is rejected.
     pub fingerprint: u64,
 }
 
-/// A command of the log.
+/// A command in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
-    /// Of a service.
+    /// A service's command.
     Service {
         service: String,
         caller: Option<Caller>,
         command: Bytes,
     },
-    /// Whoever proposes this wants to act for a service. It has seen the lease as it says and not changing for long
-    /// enough, so its holder has stopped.
+    /// Acquires a service's lease. The proposer has observed the lease unchanged as `seen` for long enough to know that
+    /// its holder has stopped.
     Acquire {
         service: String,
         holder: u64,
         seen: LeaseView,
     },
-    /// The holder goes on.
+    /// Renews the lease.
     Renew { service: String, epoch: u64 },
-    /// The holder stops.
+    /// Releases the lease.
     Release { service: String, epoch: u64 },
-    /// Results of outside effects, from the holder.
+    /// Reports the results of external effects. Proposed by the lease holder.
     Settle {
         service: String,
         epoch: u64,
         settled: Vec<Settled>,
     },
-    /// A dead letter is to be tried again.
+    /// Retries a dead letter.
     Revive { id: i64, caller: Option<Caller> },
-    /// A planted bug: a row of the outbox is gone before its result is there.
+    /// Used by a planted bug: deletes outbox rows before their results are recorded.
     Forget { ids: Vec<i64> },
 }
 
-/// A lease as somebody saw it. One that nobody ever had is all zeros.
+/// An observed state of a lease. All fields are zero for a lease that has never been held.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseView {
     pub holder: u64,
@@ -64,55 +64,55 @@ pub(crate) struct LeaseView {
     pub renewals: u64,
 }
 
-/// How one attempt at an outside effect ended.
+/// The result of one attempt at an external effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settled {
     pub id: i64,
-    /// Which attempt, from 0.
+    /// The attempt number, starting at 0.
     pub attempt: u32,
     pub end: End,
 }
 
-/// How an attempt at an outside effect ended.
+/// The outcome of an attempt at an external effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
-    /// It was performed, with this result.
+    /// The effect was performed, with this result.
     Done(Bytes),
-    /// It is to be tried again, no sooner than after so long.
+    /// The effect should be retried after a delay.
     Retry {
-        /// How long.
+        /// The minimum delay.
         after: Duration,
-        /// Why, for people.
+        /// A human-readable reason.
         reason: String,
     },
-    /// It cannot be performed.
+    /// The effect failed permanently.
     Dead {
-        /// Why, for people.
+        /// A human-readable reason.
         reason: String,
     },
 }
 
-/// What a proposer is told.
+/// The response to a proposer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reply {
-    /// Carried out, with this outcome.
+    /// The command was applied, with this outcome.
     Done(Bytes),
-    /// Carried out by an earlier request with the same idempotency key, with this outcome.
+    /// An earlier request with the same idempotency key was applied, with this outcome.
     Replayed(Bytes),
-    /// Refused by the service.
+    /// Rejected by the service.
     Refused(Bytes),
-    /// Refused: the idempotency key was used for another request.
+    /// Rejected: the idempotency key was already used for a different request.
     KeyReused,
-    /// Refused: no such service, or its command does not decode.
+    /// Rejected: the service is unknown, or its command does not decode.
     Unknown,
-    /// A statement failed; nothing has happened.
+    /// An SQL statement failed, and the command had no effect.
     Failed(String),
-    /// The lease is the proposer's, in this epoch.
+    /// The proposer holds the lease in this epoch.
     Leased { epoch: u64 },
-    /// The lease is somebody else's, and nothing has happened.
+    /// The proposer does not hold the lease, and the command had no effect.
     Fenced,
-    /// Taken in.
+    /// The results were recorded.
     Settled,
-    /// Its service is stopped on this replica, which applies it after a restart.
+    /// The command's service is stopped on this replica, which applies the command after a restart.
     Deferred,
 }

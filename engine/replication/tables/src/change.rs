@@ -5,7 +5,8 @@ use holdfast_sqlite::rusqlite::{Params, params};
 use serde::Serialize;
 use std::{cell::Cell, ops::Deref, time::Duration};
 
-/// One command being applied: the tables, and what the command brings along. Reads as a [`Reader`] does.
+/// The context of a command being applied: write access to the tables, and the command's index and time. Dereferences
+/// to a [`Reader`].
 pub struct Change<'a> {
     reader: Reader<'a>,
     service: &'static str,
@@ -13,7 +14,7 @@ pub struct Change<'a> {
     time: UnixTime,
     ids: u32,
     resource: String,
-    /// How many outside effects were taken back.
+    /// The number of external effects revoked.
     revoked: &'a Cell<u64>,
 }
 
@@ -44,18 +45,18 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// The command's place in the log.
+    /// Returns the command's log index.
     pub fn index(&self) -> Index {
         self.index
     }
 
-    /// When the command was proposed, by the leader's wall clock; never before an earlier command.
+    /// Returns the leader's wall-clock time at proposal. It never decreases from one command to the next.
     pub fn time(&self) -> UnixTime {
         self.time
     }
 
-    /// An id that no other command gets, on whichever replica: 48 bits of milliseconds, the command's index, and how
-    /// many ids it has had. Ids rise along the log. They are no secrets.
+    /// Returns a unique id that is the same on every replica. It consists of a 48-bit millisecond timestamp, the
+    /// command's index, and a counter within the command. Ids increase along the log and are not secret.
     pub fn new_id(&mut self) -> u128 {
         let id = u128::from(self.time.as_nanos() / 1_000_000) << 80
             | u128::from(self.index & ((1 << 56) - 1)) << 24
@@ -64,18 +65,18 @@ impl<'a> Change<'a> {
         id
     }
 
-    /// Changes rows; how many.
+    /// Executes a statement and returns the number of rows changed.
     pub fn execute(&self, sql: &'static str, values: impl Params) -> Result<usize, SqlError> {
         self.reader.execute(sql, values)
     }
 
-    /// Inserts one row; its rowid.
+    /// Inserts one row and returns its rowid.
     pub fn insert(&self, sql: &'static str, values: impl Params) -> Result<i64, SqlError> {
         self.reader.execute(sql, values)?;
         Ok(self.reader.last_insert_rowid())
     }
 
-    /// Names what was changed, for the audit log.
+    /// Sets the name of the changed resource for the audit log.
     pub fn concerns(&mut self, resource: impl Into<String>) {
         self.resource = resource.into();
     }
@@ -84,8 +85,8 @@ impl<'a> Change<'a> {
         &self.resource
     }
 
-    /// Asks for an outside effect: a row of the outbox. Rows of one `lane` are performed a few at a time, in the order
-    /// in which they were asked for, the first no sooner than after `delay`.
+    /// Requests an external effect by adding a row to the outbox. Rows in one `lane` are performed in order, a few at a
+    /// time. The first attempt starts no earlier than `delay` from now.
     pub fn enqueue(
         &self,
         lane: &str,
@@ -103,7 +104,7 @@ impl<'a> Change<'a> {
         )
     }
 
-    /// Takes back every outside effect whose id the query gives, as [`revoke`](Change::revoke) does; how many.
+    /// Calls [`revoke`](Change::revoke) for every id that the query returns. Returns the number of effects revoked.
     pub fn revoke_all(&self, query: &'static str, values: impl Params) -> Result<usize, SqlError> {
         let mut revoked = 0;
         let ids = self.all(query, values, |row| row.get::<_, Option<i64>>(0))?;
@@ -113,8 +114,8 @@ impl<'a> Change<'a> {
         Ok(revoked)
     }
 
-    /// Takes back an outside effect that is not performed yet. One that is under way may still happen; its result is
-    /// not taken in.
+    /// Cancels an external effect that has not been performed yet. An attempt in flight may still complete, but its
+    /// result is ignored.
     pub fn revoke(&self, id: i64) -> Result<bool, SqlError> {
         let revoked = self.execute(
             "DELETE FROM outbox WHERE id = ?1 AND service = ?2",

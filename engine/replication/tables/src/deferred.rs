@@ -1,8 +1,9 @@
 //! Commands that a replica cannot apply, because their service has panicked.
 //!
-//! Several services share one log and one database, so a replica must get past such a command without skipping it. It stores that
-//! command and all later ones of the service, and applies them in order when the database is next opened. Services that write the
-//! same tables are [coupled](crate::Services::coupled) and stop together, so the delay does not change the result.
+//! Several services share one log and one database, so a replica must advance past such a command without losing it. It
+//! stores that command and all later ones of the service, and applies them in order when the database is next opened.
+//! Services that write the same tables are [coupled](crate::Services::coupled) and stop together, so the delay does not
+//! change the result.
 
 use crate::{Reader, SqlError, call::Call};
 use holdfast_raft::Index;
@@ -25,7 +26,8 @@ pub(crate) fn service_of(call: &Call) -> &str {
     }
 }
 
-/// Stores a command. Until [`finish`], programs before data version 17 reject the database: they would ignore this table.
+/// Stores a deferred command. Until [`finish`], builds older than data version 17 refuse to open the database, because
+/// they would ignore this table.
 pub(crate) fn push(reader: Reader<'_>, command: &DiskCommand) -> Result<(), SqlError> {
     reader.execute(
         "CREATE TABLE IF NOT EXISTS deferred (log_index INTEGER PRIMARY KEY, time INTEGER NOT NULL, payload BLOB NOT NULL) STRICT",
@@ -46,7 +48,7 @@ pub(crate) fn push(reader: Reader<'_>, command: &DiskCommand) -> Result<(), SqlE
     Ok(())
 }
 
-/// Returns true if any command is stored.
+/// Returns true if there are deferred commands.
 pub(crate) fn exists(reader: Reader<'_>) -> Result<bool, SqlError> {
     reader.one(
         "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'deferred')",
@@ -76,9 +78,10 @@ pub(crate) fn remove(reader: Reader<'_>, index: Index) -> Result<(), SqlError> {
     reader.execute(sql, [index.cast_signed()]).map(drop)
 }
 
-/// Ends a replay that began at `first`: the audit log gets the ids that it has on a replica that deferred nothing.
+/// Finishes a replay that began at `first`. Renumbers the audit log to match a replica that deferred nothing.
 pub(crate) fn finish(reader: Reader<'_>, first: Index) -> Result<(), SqlError> {
-    // Ids are consecutive, and a command has at most one entry. Negative ids keep the keys unique in between.
+    // Ids are consecutive, and a command has at most one entry. Temporary negative ids keep the keys unique during the
+    // update.
     reader.execute(
         "UPDATE audit SET id = -sorted.new_id FROM (
              SELECT id AS old_id, min(id) OVER () - 1 + row_number() OVER (ORDER BY log_index) AS new_id

@@ -18,24 +18,24 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// Why a command or a read has no result.
+/// An error from a command or a read.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// See [`RequestError`]; for a command: it may have been carried out, unless the error says that it was not.
+    /// See [`RequestError`]. A command may have been applied, unless the error states that it was not.
     #[error(transparent)]
     Request(#[from] RequestError),
-    /// The idempotency key was used for another request before; nothing has happened.
-    #[error("the idempotency key was used for another request")]
+    /// The idempotency key was already used for a different request. The command had no effect.
+    #[error("the idempotency key was already used for a different request")]
     KeyReused,
-    /// A member may run a version without this service; nothing has happened.
+    /// A member may be running a version without this service. The command had no effect.
     #[error(
-        "not every member has been seen with a version that has this service: start or upgrade all once"
+        "not all members are known to run a version that has this service: upgrade every member and start each at least once"
     )]
     NotUpgraded,
-    /// The replicas run a program that does not know the command; nothing has happened.
-    #[error("the command is not known to the replicas")]
+    /// The replicas run a version that does not recognize the command. The command had no effect.
+    #[error("the replicas do not recognize the command")]
     Unknown,
-    /// A statement failed; nothing has happened. A mistake in the service.
+    /// An SQL statement failed, which indicates a bug in the service. The command had no effect.
     #[error("a statement failed: {0}")]
     Statement(String),
     /// The database failed.
@@ -43,33 +43,33 @@ pub enum CallError {
     Database(#[from] Error),
 }
 
-/// A command that was carried out or refused by its service.
+/// The result of a command that its service applied or rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposed<T> {
-    /// Its place in the log.
+    /// The command's log index.
     pub index: Index,
-    /// An earlier request with the same idempotency key had done it, and this is that one's outcome.
+    /// Whether this is the stored outcome of an earlier request with the same idempotency key.
     pub replayed: bool,
-    /// What the service said.
+    /// The service's response.
     pub outcome: T,
 }
 
-/// Proposes commands to the services of a replica's tables and reads them. Clones reach the same.
+/// A handle for proposing service commands and reading a replica's tables. Clones refer to the same tables.
 #[derive(Clone)]
 pub struct TablesHandle {
     disk: DiskHandle,
     changed: watch::Receiver<Index>,
     ask_version: Option<AskVersion>,
-    /// The newest data version that all members are known to have.
+    /// The highest data version that all members are known to support.
     version: Arc<AtomicU32>,
 }
 
-/// Asks all members for the data versions of their programs, and returns the lowest.
+/// A callback that queries all members for their data versions and returns the lowest.
 pub type AskVersion = Arc<dyn Fn() -> BoxFuture<'static, u32> + Send + Sync>;
 
 impl TablesHandle {
-    /// A handle on the tables of the replica behind `disk`; `changed` is what [`Tables::changed`] gave before the
-    /// replica took them.
+    /// Creates a handle to the tables of the replica behind `disk`. `changed` is the result of calling
+    /// [`Tables::changed`] before the tables were passed to the replica.
     pub fn new(disk: DiskHandle, changed: watch::Receiver<Index>) -> Self {
         TablesHandle {
             disk,
@@ -79,8 +79,8 @@ impl TablesHandle {
         }
     }
 
-    /// Asks the other members before the first command that needs a newer program than their oldest one may be. Without it, there
-    /// are no others.
+    /// Sets the callback that checks the members' versions before the first command that needs a newer data version.
+    /// Without it, this node is assumed to be the only member.
     #[must_use]
     pub fn asking(mut self, ask: AskVersion) -> Self {
         self.ask_version = Some(ask);
@@ -92,10 +92,11 @@ impl TablesHandle {
         &self.disk
     }
 
-    /// Checks that the programs of all members have a data version. Once a command has needed it, that is in the tables.
+    /// Checks that all members support a data version. Once a command has required a version, it is recorded in the
+    /// tables.
     ///
     /// # Errors
-    /// [`CallError::NotUpgraded`] while one may be older.
+    /// Returns [`CallError::NotUpgraded`] while any member may be older.
     pub async fn require(&self, version: u32) -> Result<(), CallError> {
         let Some(ask) = &self.ask_version else {
             return Ok(());
@@ -116,8 +117,8 @@ impl TablesHandle {
         }
     }
 
-    /// Replicates a command of a service and waits until this replica has applied it. With a caller it enters the
-    /// audit log.
+    /// Replicates a service's command and waits until this replica has applied it. If `caller` is set, the command is
+    /// recorded in the audit log.
     pub async fn propose<V: Service>(
         &self,
         caller: Option<Caller>,
@@ -125,7 +126,7 @@ impl TablesHandle {
     ) -> Result<Proposed<Result<V::Outcome, V::Refusal>>, CallError> {
         let standing = *self.disk.standing().borrow();
         if V::SINCE > 1 && !standing.is_upgraded {
-            // Before there is a leader, nothing is known of the others.
+            // Without a leader, the other members' versions are unknown.
             return Err(match standing.leader {
                 Some(_) => CallError::NotUpgraded,
                 None => RequestError::Rejected(Rejection::NoLeader).into(),
@@ -158,7 +159,7 @@ impl TablesHandle {
         })
     }
 
-    /// Tries a dead letter of the outbox again; whether there is one of that name.
+    /// Retries a dead letter. Returns whether a dead letter with this id existed.
     pub async fn revive(&self, id: i64, caller: Option<Caller>) -> Result<bool, CallError> {
         match self.call(&Call::Revive { id, caller }).await?.1 {
             Reply::Done(bytes) => Ok(postcard::from_bytes(&bytes).unwrap_or(false)),
@@ -176,8 +177,8 @@ impl TablesHandle {
         Ok((index, reply))
     }
 
-    /// Reads the tables once they are as `consistency` promises. Nothing is applied meanwhile, so a read is bounded:
-    /// a page, not a table.
+    /// Reads the tables once they satisfy `consistency`. No commands are applied during the read, so it must be
+    /// bounded: read a page, not a whole table.
     pub async fn read<T: Send + 'static>(
         &self,
         consistency: Consistency,
@@ -189,7 +190,7 @@ impl TablesHandle {
         Ok(answer.await??)
     }
 
-    /// Calls into the tables themselves.
+    /// Runs `call` with direct access to the tables.
     pub async fn with_tables<T: Send + 'static>(
         &self,
         consistency: Consistency,
@@ -207,12 +208,12 @@ impl TablesHandle {
             .await
     }
 
-    /// The index of the last command that the tables here have applied, as it rises.
+    /// Returns a watch on the index of the last command applied to the local tables.
     pub fn changed(&self) -> watch::Receiver<Index> {
         self.changed.clone()
     }
 
-    /// What this replica is in its group, as it changes.
+    /// Returns a watch on this replica's role status.
     pub fn standing(&self) -> watch::Receiver<Standing> {
         self.disk.standing()
     }

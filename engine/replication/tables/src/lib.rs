@@ -1,12 +1,13 @@
-//! Services whose state is tables, fed by a replicated log.
+//! Services that keep their state in SQL tables, driven by a replicated log.
 //!
-//! A [`Service`] is a schema, a typed command, and what a command does to the tables. [`Tables`] holds those of several
-//! services in one SQLite database and is the [`DiskMachine`](holdfast_replica::DiskMachine) of a replica: one log,
-//! one transaction a batch, the applied index in the same transaction. [`TablesHandle`] proposes commands and reads
-//! tables. What a service wants done outside it writes into the *outbox*; a [`Pool`] on the leader performs it under a
-//! lease and proposes the results: at least once outside, exactly once in effect.
+//! A [`Service`] consists of a schema, a command type, and a function that applies a command to the tables. [`Tables`]
+//! stores the tables of several services in one SQLite database and is the
+//! [`DiskMachine`](holdfast_replica::DiskMachine) of a replica. It applies each batch of commands in one transaction,
+//! together with the applied index. [`TablesHandle`] proposes commands and reads tables. A service requests external
+//! effects by writing to the *outbox*. A [`Pool`] on the leader performs them under a lease and proposes the results.
+//! Each effect is performed at least once, and its result is applied exactly once.
 //!
-//! What this crate is not: an ORM. Services write SQL, in texts that stand in the program.
+//! This crate is not an ORM. Services write SQL as static strings.
 
 mod call;
 mod change;

@@ -1,30 +1,30 @@
 use serde::{Deserialize, Serialize};
 
-/// A bug of the zoo, planted in the tables or in SQLite's file system. Has an effect only where debug assertions are on.
+/// A planted bug in the tables or in SQLite's file system layer. Has an effect only in builds with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
-    /// The applied index is written in a transaction of its own, after that of the commands.
+    /// The applied index is written in a separate transaction, after the commands.
     AppliedIndexApart,
-    /// A row of the outbox is deleted when its attempt begins, not when its result is there.
+    /// An outbox row is deleted when its attempt starts, instead of when its result is recorded.
     RowForgottenAtStart,
-    /// A contender for a lease trusts the wall clock to say that the holder has stopped.
+    /// A contender for a lease uses the wall clock to decide that the lease has expired.
     LeaseByWallClock,
-    /// Results are taken in whoever holds the lease, and whatever attempt they are of.
+    /// Results are accepted regardless of the lease holder and the attempt number.
     Unfenced,
-    /// Rows that were taken back and are in a worker's mind are performed all the same.
+    /// Revoked rows that a worker has already loaded are still performed.
     RevokedPerformed,
-    /// The id of the last row of the outbox is given again once that row is gone.
+    /// The id of the last outbox row is reused after that row is deleted.
     IdsReused,
-    /// SQLite's syncs do nothing.
+    /// SQLite's fsync calls do nothing.
     NoSync,
-    /// Files that SQLite removes may come back.
+    /// Files that SQLite deletes may reappear after a crash.
     LaxNames,
-    /// Another replica is sent the database file without what is still in its write-ahead log.
+    /// The database file is sent to another replica without the contents of its write-ahead log.
     HeldWithoutLog,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

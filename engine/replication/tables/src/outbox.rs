@@ -1,4 +1,4 @@
-//! The outbox and its leases, as commands change them.
+//! The commands that change the outbox and its leases.
 
 use crate::{
     Change, End, Reader, SqlError,
@@ -9,25 +9,25 @@ use bytes::Bytes;
 use holdfast_sqlite::rusqlite::params;
 use std::time::Duration;
 
-/// Attempts after which an outside effect is given up.
+/// The number of attempts after which an external effect becomes a dead letter.
 pub const MAX_ATTEMPTS: u32 = 12;
 
-/// A row of the outbox: something to be done outside.
+/// An outbox row: an external effect to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {
-    /// Its name, never used again.
+    /// The row's id, which is never reused.
     pub id: i64,
-    /// Its lane.
+    /// The row's lane.
     pub lane: String,
-    /// How many attempts were made before.
+    /// The number of previous attempts.
     pub attempts: u32,
-    /// Why the last of them did not do; empty before the first.
+    /// The reason that the last attempt failed, or an empty string before the first attempt.
     pub last_reason: String,
-    /// What the service wrote.
+    /// The payload that the service enqueued.
     pub payload: Bytes,
 }
 
-/// The lease of a service.
+/// Returns the lease of a service.
 pub(crate) fn lease(reader: Reader<'_>, service: &str) -> Result<LeaseView, SqlError> {
     let known = reader.first(
         "SELECT holder, epoch, renewals FROM leases WHERE service = ?1",
@@ -88,8 +88,8 @@ pub(crate) fn release(reader: Reader<'_>, service: &str, epoch: u64) -> Result<R
     Ok(Reply::Leased { epoch })
 }
 
-/// Takes in how an attempt ended. A row that is gone was settled or revoked before; one that has had another attempt
-/// since waits for that.
+/// Records the result of an attempt. The result is ignored if the row was already settled or revoked, or has advanced
+/// to a later attempt.
 pub(crate) fn settle(
     change: &mut Change<'_>,
     service: &dyn AnyService,
@@ -146,7 +146,7 @@ fn bury(
     service.buried(change, effect, reason)
 }
 
-/// Puts a dead letter back into the outbox, under a new id; whether there was one.
+/// Moves a dead letter back to the outbox under a new id. Returns whether it existed.
 pub(crate) fn revive(reader: Reader<'_>, id: i64) -> Result<bool, SqlError> {
     let revived = reader.execute(
         "INSERT INTO outbox (service, lane, payload, attempts, delay)
@@ -157,21 +157,21 @@ pub(crate) fn revive(reader: Reader<'_>, id: i64) -> Result<bool, SqlError> {
     Ok(revived > 0)
 }
 
-/// Has the next row take the id after the highest one that is there: see [`Mutant::IdsReused`](crate::Mutant::IdsReused).
+/// Resets the id sequence to the highest existing id. See [`Mutant::IdsReused`](crate::Mutant::IdsReused).
 pub(crate) fn forget_last_id(reader: Reader<'_>) -> Result<(), SqlError> {
     let sql = "UPDATE sqlite_sequence SET seq = (SELECT ifnull(max(id), 0) FROM outbox) WHERE name = 'outbox'";
     reader.execute(sql, [])?;
     Ok(())
 }
 
-/// A row to be performed, and how long to wait before.
+/// A pending row and the delay before its next attempt.
 #[derive(Clone, Debug)]
 pub(crate) struct Waiting {
     pub effect: Effect,
     pub delay: Duration,
 }
 
-/// Rows behind `after`, in the order in which they were asked for.
+/// Returns the rows with ids above `after`, in the order in which they were enqueued.
 pub(crate) fn rows(
     reader: Reader<'_>,
     service: &str,
@@ -186,7 +186,7 @@ pub(crate) fn rows(
     )
 }
 
-/// Rows of one lane.
+/// Returns the rows of one lane with ids above `after`.
 pub(crate) fn rows_of_lane(
     reader: Reader<'_>,
     service: &str,
@@ -215,7 +215,7 @@ fn waiting(row: &holdfast_sqlite::rusqlite::Row<'_>) -> Result<Waiting, SqlError
     })
 }
 
-/// Whether a service has anything to do outside.
+/// Returns whether a service has any rows in the outbox.
 pub(crate) fn has_rows(reader: Reader<'_>, service: &str) -> Result<bool, SqlError> {
     reader.one(
         "SELECT EXISTS (SELECT 1 FROM outbox WHERE service = ?1)",

@@ -1,4 +1,4 @@
-//! Performs what the outbox asks for.
+//! The worker that performs the effects in the outbox.
 
 mod agenda;
 mod lease;
@@ -21,43 +21,45 @@ use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
-/// Results proposed at once.
+/// Maximum number of results in one proposal.
 const RESULTS_AT_ONCE: usize = 128;
-/// Payload bytes of results above which no further ones are proposed with them; one alone may have more.
+/// Maximum payload bytes of results in one proposal. A single result may be larger.
 const RESULT_BYTES_AT_ONCE: usize = 512 << 10;
-/// Batches of results proposed before the outcome of the first is known.
+/// Maximum number of result batches in flight.
 const BATCHES_UNDER_WAY: usize = 4;
-/// The shortest and the longest delay after an error.
+/// The minimum and maximum backoff after an error.
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_millis(400);
 
-/// Performs outside effects of one service.
+/// Performs the external effects of one service.
 pub trait Performer: Send + Sync + 'static {
-    /// The service's name.
+    /// Returns the service's name.
     fn service(&self) -> &'static str;
 
-    /// Performs one. At least once: an attempt may be cut short or repeated at any time, here or on another node, and
-    /// only one result is taken in. The other side sees the row's id, which stays the same, where it can use one.
+    /// Performs one effect, with at-least-once semantics. An attempt may be interrupted or repeated at any time, on
+    /// this node or another, and only one result is recorded. The row's id is stable across attempts, so the external
+    /// system can use it for deduplication.
     fn perform(&self, effect: Effect) -> BoxFuture<'static, End>;
 
-    /// This node is about to begin performing: others may have until now.
+    /// Called before this node starts performing effects. Another node may have performed them until now.
     fn takes_over(&self) {}
 }
 
-/// Bounds and times of a pool.
+/// The limits and timeouts of a pool.
 #[derive(Clone, Debug)]
 pub struct PoolSettings {
-    /// Most effects under way.
+    /// Maximum number of effects in flight.
     pub in_flight: usize,
-    /// Most effects of one lane under way.
+    /// Maximum number of effects in flight per lane.
     pub per_lane: usize,
-    /// How long after a sign of life of the holder another node may take over. Also how long it takes after a crash.
+    /// The lease duration: the time after the holder's last renewal before another node may take over. It also
+    /// determines the failover time after a crash.
     pub lease: Duration,
-    /// How long results wait for others to be proposed with.
+    /// The time that a result waits to be batched with others.
     pub linger: Duration,
-    /// The number of rows that a worker holds in memory.
+    /// Limits on the rows that a worker holds in memory.
     pub bounds: OutboxBounds,
-    /// A bug to plant.
+    /// The planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
@@ -74,14 +76,14 @@ impl Default for PoolSettings {
     }
 }
 
-/// The worker of one service on one node. It acts while its node leads and holds the service's lease; dropping it stops
-/// it, and what was under way is done again by the next holder.
+/// The outbox worker of one service on one node. It runs while its node is the leader and holds the service's lease.
+/// Dropping it stops it, and the next lease holder repeats the attempts that were in flight.
 pub struct Pool {
     task: TaskHandle,
 }
 
 impl Pool {
-    /// Starts it.
+    /// Starts the worker.
     pub fn start(
         host: &Host,
         tables: TablesHandle,
@@ -98,7 +100,7 @@ impl Pool {
         let worker = Worker {
             contender: Contender::default(),
             host: host.clone(),
-            // Not zero, which is nobody.
+            // The id must be nonzero, because zero means that there is no holder.
             holder: rng.next_u64() | 1,
             service: performer.service(),
             standing: tables.standing(),
@@ -129,18 +131,18 @@ struct Worker {
     settings: PoolSettings,
 }
 
-/// What happens to a worker that holds the lease.
+/// An event for a worker that holds the lease.
 enum Event {
-    /// The tables have changed: there may be new rows.
+    /// The tables changed, so there may be new rows.
     Changed,
-    /// An attempt has ended.
+    /// An attempt ended.
     Ended { id: i64, end: End },
-    /// A batch of results was proposed, and perhaps taken in.
+    /// The proposal of a batch of results completed, successfully or not.
     Proposed {
         settled: Vec<Settled>,
         reply: Option<Reply>,
     },
-    /// The lease was to be renewed.
+    /// A lease renewal completed, successfully or not.
     Renewed { asked: Moment, reply: Option<Reply> },
 }
 
@@ -152,7 +154,7 @@ impl Task for Worker {
                 return Ok(Next::Within(pause));
             };
             let epoch = held.epoch;
-            tracing::debug!(service = self.service, epoch, "lease taken");
+            tracing::debug!(service = self.service, epoch, "lease acquired");
             self.performer.takes_over();
             let result = self.hold(held).await;
 
@@ -168,7 +170,7 @@ impl Task for Worker {
 }
 
 impl Worker {
-    /// Tries to get the lease, if there is anything to do and the holder has been silent for long enough.
+    /// Tries to acquire the lease, if there is work and the lease is free or has expired.
     async fn contend(&mut self) -> Result<Option<Held>, CallError> {
         let service = self.service;
         let look = self.tables.read(Consistency::Stale, move |reader| {
@@ -195,14 +197,14 @@ impl Worker {
         })
     }
 
-    /// Performs while the lease holds and there is something to do.
+    /// Performs effects while the lease is valid and there is work.
     async fn hold(&mut self, held: Held) -> Result<(), CallError> {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
         let watcher = self.host.spawn(self.service, {
             let (events, mut changed) = (events.clone(), self.tables.changed());
             async move {
-                // One event a change that was seen, so no more than there are commands.
+                // There is one event per observed change, so at most one per command.
                 while changed.changed().await.is_ok() && events.send(Event::Changed).is_ok() {}
             }
         });
@@ -228,21 +230,22 @@ impl Worker {
     }
 }
 
-/// One tenure of the lease.
+/// The state of a worker while it holds the lease.
 struct Shift<'a> {
     worker: &'a mut Worker,
     held: Held,
     agenda: Agenda,
     running: BTreeMap<i64, TaskHandle>,
-    /// Ends of attempts that are not proposed yet. Their rows still count as under way.
+    /// Results that have not been proposed yet. Their rows still count as in flight.
     results: Vec<Settled>,
     oldest_result: Option<Moment>,
     batches: usize,
     renewing: bool,
     idle_since: Option<Moment>,
-    /// How many rows had been taken back when rows were read last.
+    /// The revocation count at the last read of the outbox.
     revocations: Option<u64>,
-    /// Not bounded by itself: one event for each attempt, batch and renewal under way, and those are bounded.
+    /// The event queue. It is unbounded, but there is only one event per attempt, batch and renewal in flight, and
+    /// those are limited.
     events: mpsc::UnboundedSender<Event>,
 }
 
@@ -287,8 +290,8 @@ impl Shift<'_> {
         }
     }
 
-    /// Reads rows that are new, as far as there is room for them; and all that have not begun again, if some of them
-    /// may have been taken back.
+    /// Loads new rows while there is room for them. If any row may have been revoked, also reloads all rows that have
+    /// not started.
     async fn refill(&mut self) -> Result<(), CallError> {
         let service = self.worker.service;
         let at_once = self.worker.settings.bounds.at_once;
@@ -399,7 +402,7 @@ impl Shift<'_> {
         }
     }
 
-    /// Whether the shift goes on.
+    /// Handles the response to a batch of results. Returns whether the worker should continue.
     fn proposed(&mut self, settled: Vec<Settled>, reply: Option<Reply>) -> bool {
         self.batches -= 1;
         let now = self.worker.host.now();
@@ -410,7 +413,8 @@ impl Shift<'_> {
                 }
                 true
             }
-            // Whether it was taken in is not known. Proposed again it does no harm: the rows are gone then.
+            // The outcome is unknown. Proposing the results again is safe, because results that were already recorded
+            // are ignored.
             None => {
                 self.results.extend(settled);
                 self.oldest_result.get_or_insert(now);
@@ -418,7 +422,7 @@ impl Shift<'_> {
             }
             Some(reply) => {
                 if reply != Reply::Fenced {
-                    tracing::error!(service = self.worker.service, ?reply, "results refused");
+                    tracing::error!(service = self.worker.service, ?reply, "outbox results were rejected");
                 }
                 false
             }
@@ -446,7 +450,7 @@ impl Shift<'_> {
         });
     }
 
-    /// Whether the shift goes on.
+    /// Handles the response to a lease renewal. Returns whether the worker should continue.
     fn renewed(&mut self, asked: Moment, reply: Option<Reply>) -> bool {
         self.renewing = false;
         match reply {
@@ -459,7 +463,8 @@ impl Shift<'_> {
         }
     }
 
-    /// Nothing to do for as long as the lease: another node may have it, and there are no renewals of nothing.
+    /// Returns whether the worker has been idle for a full lease duration. It then releases the lease instead of
+    /// renewing it.
     fn has_been_idle(&mut self, now: Moment) -> bool {
         if !self.agenda.is_empty() {
             self.idle_since = None;
@@ -491,7 +496,7 @@ impl Shift<'_> {
     }
 }
 
-/// How many results go into the next batch.
+/// Returns the number of results in the next batch.
 fn batch_len(results: &[Settled]) -> usize {
     let mut bytes = 0;
     let fits = |settled: &&Settled| {
@@ -510,7 +515,7 @@ fn batch_len(results: &[Settled]) -> usize {
         .count()
 }
 
-/// Tells how an attempt ended, also when it panicked.
+/// A guard that reports the result of an attempt, even if it panics.
 struct Report {
     id: i64,
     events: mpsc::UnboundedSender<Event>,

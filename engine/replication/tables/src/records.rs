@@ -1,35 +1,36 @@
-//! Reads of what the tables remember beside those of the services: who changed what, and what could not be done outside.
+//! Queries on the tables shared by all services: the audit log and the dead letters.
 
 use crate::{Reader, SqlError};
 use bytes::Bytes;
 use holdfast_raft::Index;
 use holdfast_sqlite::rusqlite::params;
 
-/// Most records that one read gives; one more than a page, so that who pages knows whether there is another.
+/// Maximum number of records per read. It is one more than a page, so that the caller can detect whether another page
+/// follows.
 pub const MAX_RECORDS: usize = 1_001;
 
-/// A change that a client asked for and got.
+/// An audit log entry: a change that a client requested successfully.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditEntry {
-    /// Its name; rises along the log.
+    /// The entry's id, which increases along the log.
     pub id: i64,
-    /// The command's place in the log.
+    /// The command's log index.
     pub index: Index,
-    /// When it was proposed, nanoseconds since the epoch.
+    /// The time of the proposal, in nanoseconds since the epoch.
     pub time: u64,
-    /// Who asked.
+    /// The client that requested the change.
     pub actor: String,
-    /// What changed it.
+    /// The service that made the change.
     pub service: String,
-    /// What was asked, as the interface calls it.
+    /// The operation's name in the API.
     pub operation: String,
-    /// Of what.
+    /// The changed resource.
     pub resource: String,
-    /// What became of it.
+    /// The outcome of the operation.
     pub outcome: String,
 }
 
-/// The audit log, the newest first, those before `before`.
+/// Returns the audit log entries with ids below `before`, newest first.
 pub fn audit_entries(
     reader: Reader<'_>,
     before: Option<i64>,
@@ -54,26 +55,26 @@ pub fn audit_entries(
     )
 }
 
-/// A row of the outbox that was given up.
+/// An outbox row that failed permanently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// Its name.
+    /// The row's id.
     pub id: i64,
-    /// Whose it was.
+    /// The service that enqueued the row.
     pub service: String,
-    /// Its lane.
+    /// The row's lane.
     pub lane: String,
-    /// What the service wrote.
+    /// The payload that the service enqueued.
     pub payload: Bytes,
-    /// How many attempts were made.
+    /// The number of attempts made.
     pub attempts: u32,
-    /// Why it was given up.
+    /// The reason for the failure.
     pub reason: String,
-    /// When, nanoseconds since the epoch.
+    /// The time of the final failure, in nanoseconds since the epoch.
     pub died: u64,
 }
 
-/// The dead letters of every service, the newest first, those before `before`.
+/// Returns the dead letters of all services with ids below `before`, newest first.
 pub fn dead_letters(
     reader: Reader<'_>,
     before: Option<i64>,

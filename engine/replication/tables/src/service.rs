@@ -2,43 +2,43 @@ use crate::{Change, Effect, SqlError};
 use holdfast_sqlite::Schema;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// A service whose state is tables.
+/// A service that keeps its state in SQL tables.
 ///
-/// It is a schema, a typed command, and what a command does to the tables. Everything that reaches `apply` is the same
-/// on every replica, so what it does must be a pure function of tables and command: time and ids come from the
-/// [`Change`], other randomness inside the command, and outside effects are rows of the outbox.
+/// It consists of a schema, a command type, and a function that applies a command to the tables. The inputs of `apply`
+/// are the same on every replica, and it must be a pure function of the tables and the command. Time and ids come from
+/// the [`Change`], any other randomness must be part of the command, and external effects go through the outbox.
 pub trait Service: Send + Sync + 'static {
-    /// What clients ask.
+    /// The type of client commands.
     type Command: Serialize + DeserializeOwned + Send + Sync + 'static;
-    /// What they are told.
+    /// The result of a successful command.
     type Outcome: Serialize + DeserializeOwned + Send + 'static;
-    /// Why they are refused; nothing of a refused command has happened.
+    /// The error of a rejected command. A rejected command has no effect.
     type Refusal: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Its tables, and its name: for ever the same.
+    /// The service's tables and its name, which must never change.
     const SCHEMA: Schema;
-    /// The [data version](holdfast_replica::DATA_VERSION) that brought the service. Programs of older versions ignore its commands,
-    /// so none is proposed while a member may run one.
+    /// The [data version](holdfast_replica::DATA_VERSION) that introduced the service. Older versions ignore its
+    /// commands, so none are proposed while any member may be running an older version.
     const SINCE: u32 = 2;
 
-    /// Carries out a command.
+    /// Applies a command.
     fn apply(
         &self,
         change: &mut Change<'_>,
         command: Self::Command,
     ) -> Result<Self::Outcome, Fault<Self::Refusal>>;
 
-    /// Takes in the result of an outside effect. Called once for each row of the outbox, which is gone afterwards.
+    /// Handles the result of an external effect. Called once per outbox row, which is then deleted.
     fn performed(
         &self,
         _change: &mut Change<'_>,
         _effect: Effect,
         _result: &[u8],
     ) -> Result<(), SqlError> {
-        unreachable!("a service that asks for outside effects takes in their results")
+        unreachable!("a service that enqueues external effects must implement `performed`")
     }
 
-    /// An outside effect was given up; its row is a dead letter now.
+    /// Handles an external effect that failed permanently. Its row is now a dead letter.
     fn buried(
         &self,
         _change: &mut Change<'_>,
@@ -48,18 +48,19 @@ pub trait Service: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Notes that the tables come from a backup, and so do not know what was done outside since. No replica has them yet.
+    /// Called when the tables have been restored from a backup, so they have no record of external effects performed
+    /// since. No replica uses the tables yet.
     fn restored(&self, _change: &mut Change<'_>) -> Result<(), SqlError> {
         Ok(())
     }
 }
 
-/// Why a command was not carried out.
+/// An error from applying a command.
 #[derive(Debug)]
 pub enum Fault<R> {
-    /// The service refuses.
+    /// The service rejected the command.
     Refused(R),
-    /// A statement failed: a mistake in the service, or a failure of the machine.
+    /// An SQL statement failed, because of a bug in the service or a local failure such as an I/O error.
     Sql(SqlError),
 }
 
@@ -69,11 +70,11 @@ impl<R> From<SqlError> for Fault<R> {
     }
 }
 
-/// A [`Service`] of any type.
+/// A type-erased [`Service`].
 pub(crate) trait AnyService: Send + Sync + 'static {
     fn schema(&self) -> Schema;
     fn since(&self) -> u32;
-    /// The encoded outcome, or the encoded refusal. `None`: the command does not decode.
+    /// Returns the encoded outcome or rejection, or `None` if the command does not decode.
     fn apply(
         &self,
         change: &mut Change<'_>,
@@ -137,7 +138,7 @@ impl<V: Service> AnyService for V {
     }
 }
 
-/// Postcard, of a type that always encodes.
+/// Encodes a value with postcard. The value's type must always encode successfully.
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("plain data encodes")
 }

@@ -1,14 +1,14 @@
-//! SQL as services write it: texts that stand in the program, values that are bound.
+//! SQL access for services: static statements with bound parameters.
 
 use holdfast_sqlite::rusqlite::{self, Connection, OptionalExtension, Params, Row};
 
-/// SQLite refused a statement.
+/// An error from SQLite.
 pub type SqlError = rusqlite::Error;
 
-/// Reads tables.
+/// Read access to the tables.
 ///
-/// A statement is a text of the program and nothing else (`&'static str`): values can only be bound, so that what a
-/// client sent is never read as SQL.
+/// Statements must be static strings (`&'static str`), and values can only be bound as parameters, so client input is
+/// never interpreted as SQL.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
     connection: &'a Connection,
@@ -19,7 +19,7 @@ impl<'a> Reader<'a> {
         Reader { connection }
     }
 
-    /// The first row, if there is one.
+    /// Returns the first row, if there is one.
     pub fn first<T>(
         &self,
         sql: &'static str,
@@ -32,7 +32,7 @@ impl<'a> Reader<'a> {
             .optional()
     }
 
-    /// The only row of a statement that always has one: an aggregate, say.
+    /// Returns the row of a statement that always has exactly one, such as an aggregate.
     pub fn one<T>(
         &self,
         sql: &'static str,
@@ -42,7 +42,7 @@ impl<'a> Reader<'a> {
         self.connection.prepare_cached(sql)?.query_row(values, read)
     }
 
-    /// All rows. Whoever writes the statement bounds them, by a `LIMIT` or by what the tables hold.
+    /// Returns all rows. The caller must bound the result, with a `LIMIT` or by the size of the tables.
     pub fn all<T>(
         &self,
         sql: &'static str,
@@ -55,7 +55,7 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
-    /// Every row, one after the other, without holding them.
+    /// Calls `visit` for each row, without collecting the rows.
     pub fn each(
         &self,
         sql: &'static str,
@@ -77,18 +77,18 @@ impl<'a> Reader<'a> {
     ) -> Result<usize, SqlError> {
         debug_assert!(
             is_deterministic(sql),
-            "not the same on every replica: {sql}"
+            "statement is not deterministic: {sql}"
         );
         self.connection.prepare_cached(sql)?.execute(values)
     }
 
-    /// The newest data version that a command in these tables needed, 0 if none needed more than the first three.
+    /// Returns the highest data version that any applied command required, or 0 if none required a version above 3.
     pub(crate) fn version(&self) -> Result<u32, SqlError> {
         self.connection
             .pragma_query_value(None, "user_version", |row| row.get(0))
     }
 
-    /// Notes that a command needed this data version. So all members have had programs of it.
+    /// Records that a command required this data version, which implies that all members have supported it.
     pub(crate) fn need_version(&self, version: u32) -> Result<(), SqlError> {
         if self.version()? < version {
             self.connection
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a statement has the same effect wherever and whenever it is carried out, as far as its words tell.
+/// Returns whether a statement appears deterministic, based on a check for banned keywords.
 fn is_deterministic(sql: &str) -> bool {
     const BANNED: [&str; 6] = [
         "random",
@@ -116,7 +116,7 @@ fn is_deterministic(sql: &str) -> bool {
     !BANNED.iter().any(|word| sql.contains(word))
 }
 
-/// Whether it is the disk, the memory or the file that failed: nothing that the next replica would see alike.
+/// Returns whether an error is a local disk, memory or file failure, which other replicas would not reproduce.
 pub(crate) fn is_of_this_machine(error: &SqlError) -> bool {
     use rusqlite::ErrorCode::*;
     matches!(

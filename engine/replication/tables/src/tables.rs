@@ -24,7 +24,7 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The tables that stand beside those of every service.
+/// The base tables, shared by all services.
 const BASE: Schema = Schema {
     name: "tables",
     migrations: &[Migration {
@@ -33,13 +33,13 @@ const BASE: Schema = Schema {
         sql: include_str!("schema/001-base.sql"),
     }],
 };
-/// How long a request is remembered under its idempotency key, by the log's time.
+/// The retention period of an idempotency key, measured by the log's timestamps.
 const IDEMPOTENCY_NANOS: u64 = 24 * 3600 * 1_000_000_000;
-/// Most forgotten requests that one command cleans up.
+/// Maximum number of expired idempotency keys that one command deletes.
 const FORGOTTEN_AT_ONCE: u32 = 8;
-/// Most bytes that gather in the write-ahead log while the database file is held for another replica.
+/// Maximum size of the write-ahead log, in bytes, while the database file is held for another replica.
 const HELD_LOG_BYTES: u64 = 4 << 30;
-/// Entries that the audit log keeps.
+/// The number of entries that the audit log retains.
 const AUDIT_ENTRIES: i64 = 1_000_000;
 
 /// The services that share a database and a log.
@@ -55,21 +55,21 @@ pub struct Services {
 }
 
 impl Services {
-    /// None yet.
+    /// Creates an empty set of services.
     pub fn new() -> Self {
         Services::default()
     }
 
-    /// With one more.
+    /// Adds a service.
     ///
     /// # Panics
-    /// When there is one of that name.
+    /// Panics if a service with the same name already exists.
     pub fn with<V: Service>(mut self, service: V) -> Self {
         let name = V::SCHEMA.name;
         let before = self.by_name.insert(name, Box::new(service));
         assert!(
             before.is_none() && name != BASE.name,
-            "one service is called {name}"
+            "duplicate service name {name}"
         );
         self
     }
@@ -81,8 +81,8 @@ impl Services {
         self
     }
 
-    /// Makes a panic in a command stop only its service. The command, and all later ones of that service, are stored and applied
-    /// when the tables are next opened. Without a supervisor, a panic continues in the caller.
+    /// Makes a panic in a command stop only its service. The command, and all later ones of that service, are stored
+    /// and applied when the tables are next opened. Without a supervisor, a panic propagates to the caller.
     #[must_use]
     pub fn supervised_by(mut self, supervisor: Option<&Supervisor>) -> Self {
         self.supervisor = supervisor.cloned();
@@ -119,25 +119,26 @@ impl Services {
     }
 }
 
-/// How [`Tables`] are opened.
+/// Options for opening [`Tables`].
 #[derive(Clone)]
 pub struct TablesOptions {
-    /// Where the database is; its directory exists.
+    /// The path of the database. Its directory must exist.
     pub path: PathBuf,
-    /// Largest page cache, KiB.
+    /// Maximum size of the page cache, in KiB.
     pub cache_kib: u32,
-    /// A bug to plant; has an effect only where debug assertions are on.
+    /// The planted bug to enable. Has an effect only in builds with debug assertions.
     pub mutant: Option<Mutant>,
-    /// Who looks on.
+    /// A hook that observes the tables.
     pub witness: Option<Arc<dyn Witness>>,
 }
 
 /// The tables of several services, as the [`DiskMachine`] of a replica.
 ///
-/// Each batch of commands is one transaction, together with the index of the last of them; each command in it is all or
-/// nothing. So the tables are always as of one index of the log, and a restart replays exactly the rest.
+/// Each batch of commands is applied in one transaction, together with the index of its last command, and each command
+/// is atomic. The tables therefore always correspond to one log index, and a restart replays exactly the entries after
+/// it.
 pub struct Tables {
-    /// `None` only while a copy takes its place.
+    /// The database. It is `None` only while it is being replaced by a copy.
     database: Option<Database>,
     services: Services,
     options: TablesOptions,
@@ -145,12 +146,12 @@ pub struct Tables {
     applied: Index,
     changed: watch::Sender<Index>,
     revocations: u64,
-    /// The database file, while another replica is sent it.
+    /// The database file, while it is being sent to another replica.
     held: Option<HeldFile>,
 }
 
 impl Tables {
-    /// Opens or creates the database. `rng` seeds SQLite's own generator, whose numbers reach no result.
+    /// Opens or creates the database. `rng` seeds SQLite's internal generator, which does not affect any result.
     pub fn open(
         disk: &mut dyn Disk,
         now: UnixTime,
@@ -228,18 +229,18 @@ impl Tables {
         })
     }
 
-    /// Tells the index of the last command applied, as it rises.
+    /// Returns a watch on the index of the last applied command.
     pub fn changed(&self) -> watch::Receiver<Index> {
         self.changed.subscribe()
     }
 
-    /// How many rows of the outbox were taken back since the tables were opened, or more: whoever has rows in mind looks
-    /// again when this has changed.
+    /// Returns an upper bound on the number of outbox rows revoked since the tables were opened. A worker reloads its
+    /// rows when this value changes.
     pub(crate) fn revocations(&self) -> u64 {
         self.revocations
     }
 
-    /// Reads.
+    /// Runs `read` on the tables.
     pub fn read<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -250,7 +251,8 @@ impl Tables {
             .read(disk, now, |connection| read(Reader::new(connection)))
     }
 
-    /// Tells all services that the tables come from a backup. That changes them outside the log, so no replica may have them yet.
+    /// Notifies all services that the tables were restored from a backup. This modifies the tables outside the log, so
+    /// it must happen before any replica uses them.
     pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
         let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
         let database = self.database.as_mut().expect("open but while replaced");
@@ -263,7 +265,7 @@ impl Tables {
         })
     }
 
-    /// Tells readers of the held database file that it is about to change.
+    /// Revokes the held database file, because it is about to change.
     fn take_back(&mut self) {
         if let Some(held) = self.held.take() {
             held.take_back();
@@ -274,15 +276,15 @@ impl Tables {
         self.database.as_mut().expect("open but while replaced")
     }
 
-    /// What is wrong with the database file, as far as SQLite can see.
+    /// Returns a description of any corruption that SQLite detects in the database file.
     pub fn damage(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<Option<String>, Error> {
         self.database().damage(disk, now)
     }
 }
 
-/// The last data version whose programs do not tell theirs.
+/// The last data version that nodes do not report to their peers.
 pub(crate) const UNTOLD: u32 = 3;
-/// Prepared statements that are kept.
+/// The capacity of the prepared statement cache.
 const STATEMENTS: usize = 256;
 
 impl DiskMachine for Tables {
@@ -301,7 +303,7 @@ impl DiskMachine for Tables {
         };
         assert!(
             commands[0].index > self.applied && commands.is_sorted_by(|a, b| a.index < b.index),
-            "commands come in order, each once"
+            "commands must arrive in log order, each once"
         );
         let unfenced = planted!(self.options.mutant, Unfenced);
         let apart = planted!(self.options.mutant, AppliedIndexApart);
@@ -389,7 +391,7 @@ impl DiskMachine for Tables {
     ) -> Result<(), DiskMachineError> {
         self.take_back();
         let database = self.database.take().expect("open but while replaced");
-        // In order, so that no write-ahead log is left that would be taken for the copy's.
+        // Close cleanly, so that no write-ahead log remains that could be applied to the copy.
         database.close(disk, now).map_err(fatal)?;
         let path = &self.options.path;
         let wal = PathBuf::from(format!("{}-wal", path.display()));
@@ -405,7 +407,7 @@ impl DiskMachine for Tables {
         if let Some(source) = source.parent() {
             disk.sync_dir(source).map_err(io)?;
         }
-        // Rows may be gone that somebody has in mind.
+        // Rows that a worker has loaded may no longer exist.
         self.revocations += 1;
         self.reopen(disk, now).map_err(fatal)
     }
@@ -441,7 +443,7 @@ fn set_applied(transaction: &Transaction<'_>, last: &DiskCommand) -> Result<(), 
     Ok(())
 }
 
-/// Applies the deferred commands in order. Those of a service that panics again stay.
+/// Applies the deferred commands in order. Commands of a service that panics again stay deferred.
 fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), SqlError> {
     let revoked = Cell::new(0);
     let mut first_applied = None;
@@ -458,7 +460,7 @@ fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), SqlError> {
     first_applied.map_or(Ok(()), |first| deferred::finish(reader, first))
 }
 
-/// Applies one command, all or nothing.
+/// Applies one command atomically.
 fn apply_one(
     services: &mut Services,
     reader: Reader<'_>,
@@ -501,7 +503,7 @@ fn apply_one(
         Ok(Carried::Done(reply)) => (reply, true),
         Ok(Carried::Undone(reply)) => (reply, false),
         Err(error) if is_of_this_machine(&error) => return Err(error),
-        // The same on every replica: the statement and the tables are.
+        // This error is deterministic, because the statement and the tables are the same on every replica.
         Err(error) => (Reply::Failed(error.to_string()), false),
     };
     if !keeps {
@@ -511,11 +513,11 @@ fn apply_one(
     Ok(reply)
 }
 
-/// What a command has come to.
+/// The result of applying a command.
 enum Carried {
-    /// What it did stays.
+    /// The command's changes are kept.
     Done(Reply),
-    /// What it did is rolled back.
+    /// The command's changes are rolled back.
     Undone(Reply),
 }
 
@@ -585,7 +587,7 @@ fn dispatch(
     }
 }
 
-/// A command of a service: remembered under its idempotency key, carried out, and written into the audit log.
+/// Applies a service's command, records it under its idempotency key, and writes it to the audit log.
 fn serve(
     mut change: Change<'_>,
     name: &'static str,

@@ -1,18 +1,18 @@
 use crate::Reader;
 use holdfast_raft::Index;
 
-/// Looks on at the tables of one node, for a simulator that holds them against what they have said before and against
-/// those of other nodes.
+/// An observer of one node's tables. The simulator uses it to check them against their earlier states and against other
+/// nodes.
 pub trait Witness: Send + Sync {
-    /// The tables are as of `applied`, durably, and nothing of a later command is in them.
+    /// Called when the tables durably reflect all commands up to `applied`, and no later ones.
     fn stand(&self, when: When, applied: Index, reader: Reader<'_>);
 }
 
-/// When a [`Witness`] looks.
+/// The occasion on which a [`Witness`] is called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// They have just been opened: at a start, or because a copy has taken their place.
+    /// The tables were just opened, at startup or after being replaced by a copy.
     Opened,
-    /// They have just taken in some commands.
+    /// A batch of commands was just applied.
     Applied,
 }

@@ -1,4 +1,4 @@
-//! Elections: who campaigns, who votes for whom (section 5.2, and 9.6 of the dissertation).
+//! Leader election: campaigning and voting (section 5.2, and 9.6 of the dissertation).
 
 use super::{Raft, Role};
 use crate::{
@@ -24,7 +24,7 @@ impl Raft {
             self.leader = None;
             self.reset_election_clock(now);
         } else {
-            assert!(self.vote.is_none(), "one vote a term");
+            assert!(self.vote.is_none(), "a node votes at most once per term");
             self.vote = Some(self.config.id);
         }
         self.role = role;
@@ -45,7 +45,7 @@ impl Raft {
                 }));
             }
         }
-        // Its own vote counts like any other: once it is durable.
+        // Like any other vote, the node's own vote counts only once it is durable.
         self.after.push(Message {
             from: self.config.id,
             to: self.config.id,
@@ -72,8 +72,8 @@ impl Raft {
         }
     }
 
-    /// Follows a candidate into its term. One whose log is behind does not set the election clock back (figure 2): with a faster
-    /// clock, it would keep the only node that can win from ever campaigning.
+    /// Advances to a candidate's term. A candidate whose log is behind does not reset the election timer (figure 2).
+    /// Otherwise, with a faster clock, it could keep the only node that can win from ever campaigning.
     pub(super) fn enter_term_of_candidate(&mut self, now: Nanos, message: &Message) {
         let is_behind = matches!(message.body, Body::Vote { last_index, last_term, .. }
             if !self.log.is_up_to_date(last_index, last_term));
@@ -93,7 +93,7 @@ impl Raft {
             ..
         } = message.body
         else {
-            unreachable!("a vote was asked for");
+            unreachable!("the message must be a vote request");
         };
         let can_vote = self.vote == Some(message.from)
             || (self.vote.is_none() && self.leader.is_none())
@@ -127,8 +127,8 @@ impl Raft {
         }
     }
 
-    /// Of two nodes that have just asked each other whether they would be elected, and that differ in nothing but their
-    /// numbers, the higher one does not let the other go first: they would both campaign, and neither would win.
+    /// Returns whether this node wins the tie-break against a simultaneous pre-candidate with an equally up-to-date
+    /// log. The node with the higher id rejects the other's pre-vote, which avoids a split vote.
     pub(super) fn wins_tie(
         &self,
         now: Nanos,
@@ -142,7 +142,7 @@ impl Raft {
             && self.config.id > rival
     }
 
-    /// Whether a leader may count on this node not to vote.
+    /// Returns whether a leader may be relying on this node not to vote.
     pub fn is_bound_to_leader(&self, now: Nanos) -> bool {
         let hears = self.leader.is_some()
             && now < self.contact.saturating_add(self.config.election_timeout);
@@ -153,11 +153,11 @@ impl Raft {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Campaign {
-    /// No leader was heard for too long.
+    /// The election timeout expired.
     Timeout,
-    /// A pre-vote was won.
+    /// The node won a pre-vote.
     Election,
-    /// The leader ordered it.
+    /// The leader is transferring leadership to this node.
     Transfer,
 }
 

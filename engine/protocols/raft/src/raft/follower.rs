@@ -1,4 +1,4 @@
-//! What a follower does with its leader's messages (section 5.3).
+//! The follower role: handling the leader's messages (section 5.3).
 
 use super::{Raft, Role, election::Campaign};
 use crate::{
@@ -42,7 +42,7 @@ impl Raft {
                     .push_back(Output::Event(Event::CampaignOrdered));
                 self.start_campaign(now, Campaign::Transfer);
             }
-            // An answer to an earlier incarnation may bear the name of a read of this one.
+            // A response to an earlier incarnation may have the same read id as a current read.
             Body::ReadIndexReply {
                 incarnation,
                 context,
@@ -64,7 +64,7 @@ impl Raft {
             } if incarnation == self.incarnation => {
                 self.outputs.push_back(Output::ReadRefused { context });
             }
-            // Whoever led in this term does not any more: nobody can take it.
+            // This node is no longer the leader of this term, so the proposal is dropped.
             Body::Propose { .. } => {}
             Body::TransferLeader { to } => {
                 if let Some(leader) = self.leader.filter(|leader| *leader != from) {
@@ -78,7 +78,7 @@ impl Raft {
     pub(super) fn heard_leader(&mut self, now: Nanos, leader: NodeId) {
         assert!(
             self.leader.is_none_or(|known| known == leader),
-            "one leader a term: {:?} and {leader} in {}",
+            "a term has at most one leader: {:?} and {leader} in term {}",
             self.leader,
             self.term
         );
@@ -152,8 +152,8 @@ impl Raft {
         }
     }
 
-    /// Finds a committed entry of this replica in whose place the leader has another one. There is none unless somebody has lost or
-    /// replaced data. Then terms may have begun again, so that the same one does not mean the same entry.
+    /// Returns the index of a locally committed entry that differs from the leader's. This happens only if data was
+    /// lost or replaced. Terms may then have been reused, so whole entries are compared, not only their terms.
     fn contradiction(&self, (index, term): (Index, Term), entries: &[Entry]) -> Option<Index> {
         let commit = self.log.commit;
         if index <= commit && self.log.term_at(index).is_some_and(|own| own != term) {
@@ -168,7 +168,8 @@ impl Raft {
         different.map(|(sent, _)| sent.index)
     }
 
-    /// Takes over a snapshot. What is in it is committed, whoever made it: the leader of this term has it too.
+    /// Installs a snapshot. Its entries are committed regardless of which node created it, so the current leader has
+    /// them too.
     pub(super) fn restore(&mut self, meta: SnapshotMeta) {
         if self.log.matches(meta.index, meta.term) {
             self.commit_to(meta.index);
@@ -187,7 +188,7 @@ impl Raft {
 
     pub(super) fn commit_to(&mut self, index: Index) {
         if index > self.log.commit {
-            assert!(index <= self.log.last_index(), "commits what it has");
+            assert!(index <= self.log.last_index(), "the commit index must not exceed the last log index");
             self.log.commit = index;
         }
     }

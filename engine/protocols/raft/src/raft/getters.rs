@@ -1,81 +1,81 @@
-//! What can be asked of a replica without changing it.
+//! Read-only accessors.
 
 use super::{Raft, Role};
 use crate::{Entry, HardState, Index, Membership, NodeId, Progress, Term, progress::Mode};
 use std::sync::Arc;
 
 impl Raft {
-    /// This replica.
+    /// Returns this replica's id.
     pub fn id(&self) -> NodeId {
         self.config.id
     }
 
-    /// Its term.
+    /// Returns the current term.
     pub fn term(&self) -> Term {
         self.term
     }
 
-    /// For whom it voted in its term.
+    /// Returns the candidate that this replica voted for in the current term.
     pub fn vote(&self) -> Option<NodeId> {
         self.vote
     }
 
-    /// What it is in its term.
+    /// Returns the current role.
     pub fn role(&self) -> Role {
         self.role
     }
 
-    /// Who leads, as far as it knows.
+    /// Returns the leader, if one is known.
     pub fn leader(&self) -> Option<NodeId> {
         self.leader
     }
 
-    /// The highest index known to be committed.
+    /// Returns the highest index known to be committed.
     pub fn commit(&self) -> Index {
         self.log.commit
     }
 
-    /// The highest index that was applied.
+    /// Returns the highest applied index.
     pub fn applied(&self) -> Index {
         self.log.applied
     }
 
-    /// The highest index that is durable here.
+    /// Returns the highest locally durable index.
     pub fn stable(&self) -> Index {
         self.log.stable
     }
 
-    /// The first index in memory.
+    /// Returns the first log index in memory.
     pub fn first_index(&self) -> Index {
         self.log.first_index()
     }
 
-    /// The last index.
+    /// Returns the last log index.
     pub fn last_index(&self) -> Index {
         self.log.last_index()
     }
 
-    /// Index of the newest durable snapshot.
+    /// Returns the index of the latest durable snapshot.
     pub fn snapshot_index(&self) -> Index {
         self.log.snapshot.index
     }
 
-    /// The term of an entry in memory, or of the one before the first.
+    /// Returns the term of an entry in memory, or of the entry just before the first one.
     pub fn term_at(&self, index: Index) -> Option<Term> {
         self.log.term_at(index)
     }
 
-    /// The entries `from..=to`, as far as they are in memory.
+    /// Returns the entries in `from..=to` that are in memory.
     pub fn entries(&self, from: Index, to: Index) -> impl Iterator<Item = &Entry> {
         self.log.range(from, to)
     }
 
-    /// The group, without what of it a change that is half done will end.
+    /// Returns the voters and learners, excluding the outgoing half of a joint configuration.
     pub fn membership(&self) -> &Arc<Membership> {
         &self.membership
     }
 
-    /// What a leader knows of every replica, in order of their numbers; empty elsewhere.
+    /// Returns the progress of every replica, ordered by id. Empty unless this node is the leader.
     pub fn progress(&self) -> &[Progress] {
         if self.role == Role::Leader {
             &self.progress
@@ -84,19 +84,20 @@ impl Raft {
         }
     }
 
-    /// Payload bytes of the entries in memory.
+    /// Returns the total payload bytes of the entries in memory.
     pub fn log_bytes(&self) -> u64 {
         self.log.bytes()
     }
 
-    /// The earliest index after which the entries up to `to` have at most so many payload bytes; 0 if all of them have no more.
+    /// Returns the lowest index such that the entries after it, up to `to`, total at most `bytes` of payload. Returns 0
+    /// if all entries up to `to` fit.
     pub fn log_within(&self, to: Index, bytes: u64) -> Index {
         self.log.within(to, bytes)
     }
 
-    /// How far a leader's log may be compacted without cutting off a replica that it hears from: the least that one of
-    /// them has, or will have when the snapshot that it is being sent has arrived. `None` when there is no such
-    /// replica.
+    /// Returns the index up to which the leader can compact its log without removing entries that a responsive replica
+    /// needs. This is the lowest match index, or snapshot index for a replica that is receiving one. Returns `None` if
+    /// no other replica is responsive.
     pub fn needed_from(&self) -> Option<Index> {
         let others = self.progress().iter();
         let others = others.filter(|p| p.id != self.config.id && p.is_present());
@@ -107,7 +108,7 @@ impl Raft {
         needs.min()
     }
 
-    /// The oldest snapshot that a replica which the leader hears from is being sent.
+    /// Returns the index of the oldest snapshot being sent to a responsive replica.
     pub fn oldest_snapshot_sent(&self) -> Option<Index> {
         let others = self.progress().iter().filter(|p| p.is_present());
         let sent = others.filter_map(|p| match p.mode {
@@ -117,7 +118,8 @@ impl Raft {
         sent.min()
     }
 
-    /// The voter that has most of the log, apart from this node: the best one to hand leadership to.
+    /// Returns the best target for a leadership transfer: the active voter, other than this node, with the highest
+    /// match index.
     pub fn best_successor(&self) -> Option<NodeId> {
         let others = self.progress().iter();
         let stays = |id| self.membership.voters.contains(&id);
@@ -125,7 +127,7 @@ impl Raft {
         others.max_by_key(|p| p.matched).map(|p| p.id)
     }
 
-    /// Term, vote and commit index as they are now.
+    /// Returns the current term, vote and commit index.
     pub fn hard_state(&self) -> HardState {
         HardState {
             term: self.term,

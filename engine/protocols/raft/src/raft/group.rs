@@ -1,5 +1,5 @@
-//! Changes of the group while it works (section 6, and chapter 4 of the dissertation). As in etcd, a change counts from
-//! the moment at which its entry is applied, and the next one begins no earlier.
+//! Online membership changes (section 6, and chapter 4 of the dissertation). As in etcd, a change takes effect when its
+//! entry is applied, and the next change cannot start before then.
 
 use super::{Raft, Role, joining::DISMISSED};
 use crate::{
@@ -10,8 +10,9 @@ use bytes::Bytes;
 use holdfast_planted::planted;
 use std::sync::Arc;
 
-/// Up to which entry a log is committed because a later change of the group is in it: that began when the one before was
-/// applied. A replica that starts again must not go by a group that was left for certain.
+/// Returns the index of the second-to-last membership change in the log, or 0. It must be committed, because a change
+/// starts only after the previous one is applied. This keeps a restarted replica from using a configuration that is
+/// known to be obsolete.
 pub(super) fn committed_by_changes(entries: &[Entry]) -> Index {
     let changes = entries
         .iter()
@@ -20,11 +21,11 @@ pub(super) fn committed_by_changes(entries: &[Entry]) -> Index {
 }
 
 impl Raft {
-    /// Changes the group, at the leader. No changes at all end one that is half done. `context` is the host's: it finds it
-    /// in the entry. Returns the entry's index; the change counts once that is applied.
+    /// Proposes a membership change on the leader. An empty `changes` leaves the joint configuration. `context` is
+    /// stored in the entry for the host. Returns the entry's index; the change takes effect when that entry is applied.
     ///
     /// # Errors
-    /// [`ChangeError`]; the group stays as it is.
+    /// Returns a [`ChangeError`] and leaves the configuration unchanged if the change is rejected.
     pub fn change_group(
         &mut self,
         now: Nanos,
@@ -62,18 +63,18 @@ impl Raft {
         Ok(self.pending_change)
     }
 
-    /// Makes storage keep the commit index, so that the next start knows what was applied so far.
+    /// Persists the commit index, so that the entries applied so far are known to be committed after a restart.
     pub fn keep_commit(&mut self) {
         self.applied_change = self.applied_change.max(self.log.applying);
     }
 
-    /// The group as of the last entry that was applied.
+    /// Returns the configuration as of the last applied entry.
     pub fn configuration(&self) -> &Arc<Configuration> {
         &self.configuration
     }
 
-    /// Whether a candidate was removed and does not know it: it lacks entries that are committed, so that it cannot win, and
-    /// is told so instead of being given a chance to disturb the others.
+    /// Returns whether the candidate has been removed from the group, and notifies it if so. Such a candidate lacks
+    /// committed entries and cannot win, so it is not allowed to disrupt the group.
     pub(super) fn dismisses(&mut self, message: &Message) -> bool {
         let Body::Vote {
             last_index,
@@ -101,34 +102,35 @@ impl Raft {
         true
     }
 
-    /// Whether this replica decides alone, and `other` is nobody to it: perhaps a member of a group that it has left behind,
-    /// which must not win it back.
+    /// Returns whether this replica is the only voter and `other` is not a member. `other` may belong to this replica's
+    /// former group, which must not regain control of it.
     pub(super) fn is_stranger_to(&self, other: NodeId) -> bool {
         let group = &self.configuration;
         let is_founded = self.newcomer.is_none();
         is_founded && group.is_alone(self.config.id) && !group.learners.contains(&other)
     }
 
-    /// Whether this replica knows that it is no member of the group any more.
+    /// Returns whether this replica knows that it is no longer a member of the group.
     pub fn is_outside(&self) -> bool {
         let is_member = self.configuration.members().contains(&self.config.id);
         self.leader.is_none() && self.newcomer.is_none() && (self.is_dismissed || !is_member)
     }
 
-    /// The group has gone on without this replica.
+    /// Records that this replica has been removed from the group.
     pub(super) fn be_dismissed(&mut self) {
         if self.role != Role::Leader && !std::mem::replace(&mut self.is_dismissed, true) {
             self.push(Output::Event(Event::Dismissed));
         }
     }
 
-    /// Whether a change of the group is committed but not applied, so that this node does not know the voters yet.
+    /// Returns whether a membership change is committed but not yet applied, in which case this node's list of voters
+    /// is out of date.
     pub(super) fn has_change_to_apply(&self) -> bool {
         let mut waiting = self.log.range(self.log.applied + 1, self.log.commit);
         waiting.any(|entry| GroupChange::is_marked(&entry.payload))
     }
 
-    /// Entries behind `before` are applied.
+    /// Applies any membership change in the newly applied entries after `before`.
     pub(super) fn group_applied(&mut self, now: Nanos, before: Index) {
         let applied = self.log.applied;
         let last = self.log.range(before + 1, applied).rev().find_map(|entry| {
@@ -144,7 +146,7 @@ impl Raft {
             && self.role == Role::Leader
             && applied >= self.pending_change;
         if leaves {
-            // While leadership is handed over nothing is proposed; whoever leads next ends the change.
+            // This fails during a leadership transfer. The next leader then leaves the joint configuration.
             let _ = self.take_change(now, &[], Transition::Auto, Bytes::new());
         }
     }
@@ -183,7 +185,7 @@ impl Raft {
         }
         self.progress.sort_unstable_by_key(|p| p.id);
         if !configuration.is_voter(id) {
-            // The others learn from this that it is committed, and elect one of themselves.
+            // Notify the remaining members that the change is committed, so that they elect a new leader.
             self.broadcast_append(now);
             return self.become_follower(now, self.term, None);
         }

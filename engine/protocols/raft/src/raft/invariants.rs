@@ -1,11 +1,11 @@
-//! The invariants that hold after every step, whatever messages peers send.
+//! Invariants that hold after every step, regardless of the messages that peers send.
 
 use super::{Raft, Role};
 
 impl Raft {
-    /// Checks the state that a step has left, before any of it is persisted or applied.
+    /// Checks the state after a step, before any of it is persisted or applied.
     pub(super) fn assert_invariants(&self) {
-        // A planted bug is for the simulator's checkers to find.
+        // Planted bugs are left for the simulator's checkers to find.
         if holdfast_planted::ENABLED && self.config.mutant.is_some() {
             return;
         }

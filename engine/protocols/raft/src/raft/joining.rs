@@ -1,49 +1,50 @@
-//! Replicas without a log: a new cluster's, and those that have lost their disks.
+//! Replicas with an empty log: the initial members of a new cluster, new members, and members that have lost their
+//! disks.
 //!
-//! Whoever has lost its disk has forgotten what it voted and acknowledged, and a new member has nothing to forget: from
-//! inside they look alike. So a replica without a log *asks* before it campaigns, and one that knows of no term either
-//! takes no part at all until one of these is so:
+//! A replica that has lost its disk no longer knows its votes and acknowledgements, and it cannot distinguish itself
+//! from a new member. A replica with an empty log therefore *queries* the others before it campaigns. If it has no
+//! stored term either, it does not participate at all until one of these conditions holds:
 //!
-//! - Every other voter says that it has no log, and nobody else that is asked has one. Then nothing was ever committed, and the
-//!   group begins.
-//! - The leader admits it. Before it does, it commits an entry without this replica's help: all that was committed is then
-//!   with a majority of others. The admitted replica takes its vote of that term for given away, to the leader.
+//! - Every other voter reports an empty log, and no other queried replica has a log. Nothing has ever been committed,
+//!   so the group bootstraps.
+//! - The leader admits it. The leader first commits an entry without this replica, which proves that all committed
+//!   entries are on a majority that excludes it. The admitted replica records a vote for the leader in that term.
 
 use super::{Raft, Role};
 use crate::{Body, Event, Index, Mutant, Nanos, NodeId, Output, Term};
 use bytes::Bytes;
 use holdfast_planted::planted;
 
-/// Why a replica does not take part yet.
+/// The reason that a replica is not yet participating.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
-    /// Those that have not answered yet, in ascending order.
+    /// The members that have not responded yet, in ascending order.
     pub silent: Vec<NodeId>,
-    /// Whether another replica has a log. Then the leader must admit this one.
+    /// Whether another replica has a log. If so, the leader must admit this replica.
     pub has_log: bool,
-    /// Whether a replica with a log does not count this one as a member.
+    /// Whether a replica with a log reported that this replica is not a member.
     pub is_stranger: bool,
-    /// The leader, according to the others.
+    /// The leader, as reported by the other replicas.
     pub leader: Option<NodeId>,
 }
 
-/// The incarnation in an answer to a candidate that was removed.
+/// The incarnation used in a response to a removed candidate.
 pub(super) const DISMISSED: u64 = 0;
 
-/// The answers that a replica without a log has received.
+/// The state of a joining replica, including the responses that it has received.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Newcomer {
     next_ask: Nanos,
-    /// Replicas that are asked beside the members that it knows.
+    /// Replicas to query in addition to the known members.
     others: Vec<NodeId>,
-    /// The group exists already, so this replica never begins it.
+    /// Whether the group already exists, in which case this replica never bootstraps it.
     has_begun: bool,
-    /// Up to here it must have the log before it campaigns. Before that it may believe in a group that was left long ago.
+    /// The index that the replica must reach before it campaigns. Until then, its configuration may be obsolete.
     until: Index,
     answers: Vec<Answer>,
 }
 
-/// One replica's answer.
+/// One replica's response.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Answer {
     pub from: NodeId,
@@ -53,7 +54,7 @@ pub(super) struct Answer {
     pub leader: Option<NodeId>,
 }
 
-/// A replica that knows nothing, and what its leader waits for before it admits it.
+/// A replica with an empty disk, and the index that the leader must commit before admitting it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Admission {
     node: NodeId,
@@ -62,15 +63,16 @@ pub(super) struct Admission {
 }
 
 impl Raft {
-    /// Has a replica that finds no log ask the others before it campaigns, and take no part at all if it finds no term
-    /// either. To be called at once after [`new`](Raft::new). Without it the replica takes part at once, which is right
-    /// only where no replica ever loses its disk.
+    /// Makes a replica with an empty log query the others before it campaigns, and stay passive if it has no stored
+    /// term either. Call this immediately after [`new`](Raft::new). Otherwise the replica participates immediately,
+    /// which is safe only if no replica ever loses its disk.
     pub fn ask_first(&mut self, now: Nanos) {
         self.ask_others_first(now, Vec::new(), false);
     }
 
-    /// The same where the group may have other members by now than this replica was told. It asks `others`, too. If the group
-    /// `has_begun`, it does not begin it again, even if it was its only founder.
+    /// Like `ask_first`, but also queries `others`, for groups whose membership may have changed since this replica was
+    /// configured. If `has_begun` is true, the replica never bootstraps the group, even if it was the only initial
+    /// member.
     pub fn ask_others_first(&mut self, now: Nanos, others: Vec<NodeId>, has_begun: bool) {
         let is_alone = self.configuration.is_alone(self.config.id) && !has_begun;
         if self.log.last_index() == 0 && !is_alone && !planted!(self.config.mutant, EmptyDiskVotes)
@@ -85,7 +87,7 @@ impl Raft {
         }
     }
 
-    /// Why it does not take part yet; `None`: it does.
+    /// Returns why the replica is not yet participating, or `None` if it is.
     pub fn waiting(&self) -> Option<Waiting> {
         let newcomer = self.newcomer.as_ref()?;
         let mut silent = self.configuration.members();
@@ -101,7 +103,7 @@ impl Raft {
         })
     }
 
-    /// Whether it has neither a log nor a stored term.
+    /// Returns whether the replica has neither a log nor a stored term.
     pub(super) fn is_blank(&self) -> bool {
         self.newcomer.is_some() && self.term == 0
     }
@@ -116,7 +118,7 @@ impl Raft {
             return;
         };
         newcomer.next_ask = now.saturating_add(pause);
-        // The members may be others by now; whoever leads is known to some of the old ones.
+        // The membership may have changed, so also query any leader that the known members report.
         let mut others = self.configuration.members();
         others.extend(newcomer.answers.iter().filter_map(|answer| answer.leader));
         others.extend(&newcomer.others);
@@ -130,7 +132,7 @@ impl Raft {
         }
     }
 
-    /// Somebody without a log asks.
+    /// Responds to a query from a replica with an empty log.
     pub(super) fn answer_newcomer(
         &mut self,
         now: Nanos,
@@ -158,7 +160,8 @@ impl Raft {
         self.send(from, body);
     }
 
-    /// Whether all that was ever committed is with a majority that does not need `from`.
+    /// Starts or continues the admission of `from`. Returns whether all committed entries are on a majority that
+    /// excludes it.
     fn admit(&mut self, now: Nanos, from: NodeId, incarnation: u64) -> bool {
         let known = self.admissions.iter().find(|a| a.node == from);
         if let Some(known) = known.filter(|a| a.incarnation == incarnation) {
@@ -206,7 +209,8 @@ impl Raft {
         }
     }
 
-    /// Nobody has a log, so that nothing was ever committed. Its vote may have been given in terms up to `highest`.
+    /// Bootstraps the group: no replica has a log, so nothing was ever committed. This replica may already have voted
+    /// in terms up to `highest`.
     fn begin_group(&mut self, now: Nanos, highest: Term) {
         if self.term == 0 && highest > 0 {
             self.term = highest;
@@ -216,7 +220,7 @@ impl Raft {
         self.reset_election_clock(now);
     }
 
-    /// The leader of `term` has admitted this replica.
+    /// Handles this replica's admission by the leader of `term`.
     pub(super) fn be_admitted(&mut self, now: Nanos, leader: NodeId, term: Term, until: Index) {
         if self.is_blank() && term > 0 {
             self.newcomer.as_mut().expect("it is blank").until = until;
@@ -225,7 +229,7 @@ impl Raft {
         }
     }
 
-    /// Once it has the log it is like all others.
+    /// Ends the joining state once the replica has caught up.
     pub(super) fn settle_in(&mut self, now: Nanos) {
         let has_caught_up = |newcomer: &Newcomer| self.log.commit >= newcomer.until;
         if self.log.last_index() > 0 && self.newcomer.as_ref().is_some_and(has_caught_up) {

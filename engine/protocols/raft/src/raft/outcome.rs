@@ -1,14 +1,14 @@
-//! What follows from every step: events, promises and what they wait for, entries to apply.
+//! The outputs produced after every step: events, writes and the messages that wait for them, and entries to apply.
 
 use super::{PersistMark, Raft, Seen, election::campaign_role};
 use crate::{Body, Entry, Event, HardState, Index, Message, Mutant, Output, Persist};
 use holdfast_planted::planted;
 
-/// Most entries that are handed out to be applied before it is heard that they are.
+/// Maximum number of entries passed to the host but not yet reported as applied.
 const MAX_UNAPPLIED: u64 = 4096;
 
 impl Raft {
-    /// Turns what has changed into outputs.
+    /// Converts state changes into outputs.
     pub(super) fn finish(&mut self) {
         self.assert_invariants();
         self.tell();
@@ -44,7 +44,7 @@ impl Raft {
 
     pub(super) fn persist(&mut self) {
         let state = (self.term, self.vote);
-        // Most steps change nothing that is stored, and promise nothing.
+        // Most steps change no persistent state and have no messages waiting for a write.
         if state == self.persisted_state
             && self.applied_change == self.persisted_change
             && self.log.handed >= self.log.last_index()
@@ -53,15 +53,15 @@ impl Raft {
         {
             return;
         }
-        // The commit index is a hint of what a start must find. It goes no further than what is durable now: these
-        // bytes may reach the platter before the entries do that are written with them.
+        // The stored commit index implies that a restart will find those entries. Cap it at the durable index, because
+        // the hard state may reach the disk before the entries written with it.
         let durable = if planted!(self.config.mutant, CommitHintAheadOfDisk) {
             Index::MAX
         } else {
             self.log.stable
         };
-        // That a change of the group is committed must outlive this process: whoever starts again goes by the group that it
-        // knows of, and the members of before may not be there any more.
+        // The commit of a membership change must survive a restart. A restarted replica uses the last configuration
+        // that it knows, and the old members may no longer exist.
         let tells_change = self.applied_change > self.persisted_change;
         self.persisted_change = self.applied_change;
         let hard_state = (state != self.persisted_state || tells_change).then(|| HardState {
@@ -80,7 +80,7 @@ impl Raft {
         };
         let nothing = hard_state.is_none() && snapshot.is_none() && entries.is_empty();
         if nothing && (self.after.is_empty() || self.inflight_persists.is_empty()) {
-            // Nothing that a promise could wait for: it is durable already.
+            // All state is already durable, so the held messages can be sent now.
             for message in std::mem::take(&mut self.after) {
                 self.release(message);
             }
@@ -119,15 +119,16 @@ impl Raft {
         }));
     }
 
-    /// Entries from `from` on are replaced: what storage says of those in flight, it no longer says of the log. The
-    /// same entry may come back, behind others that have yet to be cut away (ABA).
+    /// Invalidates the in-flight writes of entries from `from` onwards, which are being replaced. Their completion no
+    /// longer proves that the log is durable: the same entry may be appended again while the truncation is still
+    /// pending (ABA).
     pub(super) fn forget_persists_from(&mut self, from: Index) {
         for mark in &mut self.inflight_persists {
             mark.last = mark.last.filter(|(index, _)| *index < from);
         }
     }
 
-    /// A promise with nothing to wait for.
+    /// Releases a held message that has no write to wait for.
     pub(super) fn release(&mut self, message: Message) {
         if message.to != self.config.id {
             return self.push(Output::Send(message));
@@ -142,7 +143,8 @@ impl Raft {
         }
     }
 
-    /// Hands out what is committed and durable here, up to [`MAX_UNAPPLIED`] entries ahead of what is applied.
+    /// Emits committed, locally durable entries to be applied, at most [`MAX_UNAPPLIED`] entries ahead of the applied
+    /// index.
     pub(super) fn hand_out(&mut self) {
         let to = self.log.commit.min(self.log.stable);
         let to = to.min(self.log.applied + MAX_UNAPPLIED);

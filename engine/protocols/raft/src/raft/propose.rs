@@ -1,4 +1,4 @@
-//! Proposals: a leader appends them to its log, and others pass them on.
+//! Proposals: a leader appends them to its log, and other replicas forward them to the leader.
 
 use super::{Proposal, ProposeError, Raft, Role};
 use crate::{Body, Entry, GroupChange, Index, Mutant, Nanos};
@@ -28,7 +28,7 @@ impl Raft {
         now: Nanos,
         payloads: Vec<Bytes>,
     ) -> Result<Proposal, ProposeError> {
-        assert!(!payloads.is_empty(), "a proposal proposes something");
+        assert!(!payloads.is_empty(), "a proposal must have at least one payload");
         if payloads.iter().any(|p| GroupChange::is_marked(p)) {
             return Err(ProposeError::Reserved);
         }

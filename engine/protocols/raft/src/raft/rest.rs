@@ -1,30 +1,30 @@
-//! Rest: a group that nobody asks for anything costs nothing.
+//! Quiescence: an idle group sends no messages and runs no timers.
 //!
-//! A leader whose followers have everything asks them to rest instead of sending heartbeats. A follower that rests starts no
-//! election, and once all have agreed the leader rests, too: nobody sends anything, and no timer runs. Whatever is asked of
-//! a replica wakes it, and the leader's next heartbeat wakes the others. If the leader has died meanwhile, nobody notices
-//! until something is asked; then an election follows as always.
+//! When the group is idle and all followers are up to date, the leader sends quiesce requests instead of heartbeats. A
+//! quiesced follower does not start elections. Once all followers have acknowledged, the leader quiesces too. Any
+//! request wakes the replica that receives it, and the leader's next heartbeat wakes the others. If the leader fails in
+//! the meantime, the failure is detected only after the next request, and a normal election follows.
 //!
-//! Rest is safe because it only leaves out messages: leases run out in their time, whether anybody rests or not.
+//! Quiescence is safe because it only omits messages. Leases expire on time whether or not a replica is quiesced.
 
 use super::{Raft, Role};
 use crate::{Body, Event, Index, Message, Nanos, NodeId, Output, progress::Mode};
 
-/// The state of rest of a replica that may rest.
+/// The quiescence state of a replica.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rest {
-    /// The time without a request before a rest.
+    /// The idle time after which the group quiesces.
     after: Nanos,
     /// The time of the last request.
     asked: Nanos,
-    /// The first round of heartbeats that asked the followers to rest.
+    /// The first heartbeat round that requested the followers to quiesce.
     since: Option<u64>,
     is_resting: bool,
 }
 
 impl Raft {
-    /// Lets the group rest once nothing was asked of it for so long. To be called at once after [`new`](Raft::new), at all
-    /// replicas alike. Without it a group never rests.
+    /// Enables quiescence after the group has been idle for `quiet`. Call this immediately after [`new`](Raft::new),
+    /// with the same value on all replicas. By default a group never quiesces.
     pub fn rest_after(&mut self, now: Nanos, quiet: Nanos) {
         self.rest = Some(Rest {
             after: quiet,
@@ -34,12 +34,12 @@ impl Raft {
         });
     }
 
-    /// Returns true while it rests. Then nothing is due until something is asked of it.
+    /// Returns whether the replica is quiesced. If so, no timer runs until the next request.
     pub fn is_resting(&self) -> bool {
         self.rest.is_some_and(|rest| rest.is_resting)
     }
 
-    /// Wakes the replica, or keeps it awake, because there is something to do. If it rested, its election timeout begins anew.
+    /// Wakes the replica, or keeps it awake, because there is work to do. Waking resets the election timer.
     pub fn wake(&mut self, now: Nanos) {
         let Some(rest) = &mut self.rest else {
             return;
@@ -55,8 +55,8 @@ impl Raft {
         self.push(Output::Event(Event::Woke));
     }
 
-    /// Wakes a follower for a candidate's request. Its leader then has the time of two heartbeats to be heard, because the
-    /// candidate may only have started again.
+    /// Wakes a follower for a vote request. The candidate may merely have restarted, so the leader gets two heartbeat
+    /// intervals to make contact.
     fn wake_for_candidate(&mut self, now: Nanos) {
         let was_resting = self.is_resting();
         self.wake(now);
@@ -67,7 +67,7 @@ impl Raft {
         }
     }
 
-    /// Wakes for a message, unless it only answers what this replica sent, or is a sign of life.
+    /// Wakes the replica for a message, unless it is a heartbeat or an acknowledgement.
     pub(super) fn wake_for(&mut self, now: Nanos, message: &Message) {
         let is_quiet = matches!(
             message.body,
@@ -83,8 +83,8 @@ impl Raft {
         }
     }
 
-    /// Returns true if the leader may ask its followers to rest: nothing was asked for lately, and those that answer have
-    /// everything.
+    /// Returns whether the leader can request its followers to quiesce: the group is idle and all responsive followers
+    /// are up to date.
     pub(crate) fn wants_rest(&self, now: Nanos) -> bool {
         let Some(rest) = self.rest else {
             return false;
@@ -99,7 +99,7 @@ impl Raft {
         is_quiet && others.all(|p| p.is_silent || (p.mode == Mode::Replicate && p.matched == last))
     }
 
-    /// Makes the message of a round of heartbeats to a follower.
+    /// Builds the heartbeat or quiesce request for one follower.
     pub(crate) fn heartbeat(&self, to: NodeId, commit: Index, round: u64, is_rest: bool) -> Body {
         let last = self.log.last_index();
         let has_all = self
@@ -116,14 +116,14 @@ impl Raft {
         }
     }
 
-    /// A round of heartbeats has begun; `is_rest`: it asks for rest.
+    /// Records the start of a heartbeat round. `is_rest` is whether the round requests quiescence.
     pub(crate) fn note_rest(&mut self, round: u64, is_rest: bool) {
         if let Some(rest) = &mut self.rest {
             rest.since = is_rest.then(|| rest.since.unwrap_or(round));
         }
     }
 
-    /// The leader rests once every follower that answers has agreed to.
+    /// Quiesces the leader once every responsive follower has acknowledged the request.
     pub(crate) fn rest_if_agreed(&mut self) {
         let Some((rest, since)) = self.rest.and_then(|rest| Some((rest, rest.since?))) else {
             return;
@@ -136,7 +136,7 @@ impl Raft {
         }
     }
 
-    /// The leader asks this follower to rest. It does if it has everything.
+    /// Handles the leader's quiesce request. The follower quiesces only if it is up to date.
     pub(super) fn rest(&mut self, now: Nanos, from: NodeId, last: (Index, u64), round: u64) {
         self.heard_leader(now, from);
         if self.log.matches(last.0, last.1) {
@@ -156,7 +156,7 @@ impl Raft {
         }
     }
 
-    /// The leader goes on: a follower that rested counts the time again.
+    /// Ends quiescence on a follower because the leader is active, so that the election timer runs again.
     pub(super) fn stop_resting(&mut self) {
         if let Some(rest) = &mut self.rest {
             rest.is_resting = false;

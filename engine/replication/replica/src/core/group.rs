@@ -1,4 +1,4 @@
-//! Changes of the group: what the leader does about the wishes in the state.
+//! Membership changes: the leader moves the group towards the desired membership in the replicated state.
 
 use super::{Output, Replica};
 use crate::{GroupCommand, Mutant, Rejection, RequestId, StateMachine, Target, members::Step};
@@ -6,42 +6,43 @@ use bytes::Bytes;
 use holdfast_planted::planted;
 use holdfast_raft::{Change, Event, Mode, Nanos, NodeId, Role, Transition};
 
-/// So many entries a new member may lack when it begins to vote: it has them before the next ones are committed.
+/// Maximum number of entries that a learner may lag when it is promoted to voter. It catches up on these before the
+/// next entries are committed.
 const MAX_BEHIND: u64 = 256;
 
 impl<S: StateMachine> Replica<S> {
-    /// Has a replica that finds nothing on its disk ask before it takes part: see
+    /// Makes a replica with an empty disk query the others before it participates. See
     /// [`Raft::ask_first`](holdfast_raft::Raft::ask_first).
     pub fn ask_first(&mut self, now: Nanos) {
         self.ask_others_first(now, Vec::new(), false);
     }
 
-    /// The same where the group may have other members by now: see
+    /// Like `ask_first`, for groups whose membership may have changed. See
     /// [`Raft::ask_others_first`](holdfast_raft::Raft::ask_others_first).
     pub fn ask_others_first(&mut self, now: Nanos, others: Vec<NodeId>, has_begun: bool) {
         self.raft.ask_others_first(now, others, has_begun);
         self.drain_raft(now);
     }
 
-    /// `peer` was met, and knows changes of the group.
+    /// Records that `peer` has connected and supports membership changes.
     pub fn handle_met(&mut self, peer: NodeId) {
         self.met.insert(peer);
     }
 
-    /// Proposes that the group become another one. The outcome is a `Result<(), GroupRefusal>` in postcard; what was
-    /// accepted happens step by step afterwards.
+    /// Proposes a membership change. The result is a postcard-encoded `Result<(), GroupRefusal>`. An accepted change is
+    /// then performed in steps.
     pub fn change_group(
         &mut self,
         now: Nanos,
         wall: u64,
         command: &GroupCommand,
     ) -> Result<RequestId, Rejection> {
-        // Before it: a leader that is new may have been asked sooner than it has looked.
+        // Do this first, because a new leader may receive the request before its first periodic check.
         self.tell_able(now);
         self.propose_change(now, wall, command)
     }
 
-    /// Proposes [`GroupCommand::AllAble`] once all members are known to support changes of the group.
+    /// Proposes [`GroupCommand::AllAble`] once all members are known to support membership changes.
     fn tell_able(&mut self, now: Nanos) {
         let (own, term) = (self.raft.id(), self.raft.term());
         let is_leader = self.raft.role() == Role::Leader;
@@ -53,18 +54,18 @@ impl<S: StateMachine> Replica<S> {
         let all_met = self.state.group().members().iter().all(is_met) && !self.met.is_empty();
         if all_met || is_guessed {
             self.told_able = term;
-            // Its time is that of the command before: no clock is needed to say so.
+            // A timestamp of zero keeps the previous command's time, so no clock is needed.
             let _ = self.propose_change(now, 0, &GroupCommand::AllAble);
         }
     }
 
-    /// Notes the id of a peer's data folder. The leader proposes to keep it in the replicated state.
+    /// Records a peer's data directory id. The leader proposes to store it in the replicated state.
     pub fn handle_folder(&mut self, peer: NodeId, folder: u64) {
         self.folders.insert(peer, folder);
     }
 
-    /// Forgets what a new leader has heard of folders in earlier terms: since then, a member can have lost its disk. The members whose
-    /// ids the replicated state lacks are to be asked again.
+    /// Discards the directory ids that a new leader learned in earlier terms, because a member may have lost its disk
+    /// since. Members whose ids are not in the replicated state must be queried again.
     fn renew_folders(&mut self) {
         let (own, term) = (self.raft.id(), self.raft.term());
         if self.asked_folders == term || self.folders.is_empty() {
@@ -82,12 +83,13 @@ impl<S: StateMachine> Replica<S> {
         self.unasked_folders = members;
     }
 
-    /// Returns the members that have to be asked for the ids of their folders.
+    /// Returns the members whose data directory ids must be requested.
     pub fn unasked_folders(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.unasked_folders)
     }
 
-    /// Drops the ids of folders that the cluster has forgotten. Otherwise a later leader could propose an old one again.
+    /// Drops directory ids that were removed from the replicated state. Otherwise a later leader could propose an old
+    /// id again.
     pub(super) fn forget_folders(&mut self) {
         let known = self.state.members().folders();
         for node in &self.had_folders {
@@ -98,8 +100,8 @@ impl<S: StateMachine> Replica<S> {
         self.had_folders = known.keys().copied().collect();
     }
 
-    /// Requests the missing folder ids of caught-up learners, at most once in an election timeout. A peer sends its id only when it
-    /// connects, and the leader can have dropped it since then: on an election, a removal or an admission.
+    /// Requests the missing directory ids of caught-up learners, at most once per election timeout. A peer sends its id
+    /// only when it connects, and the leader may have dropped it since, after an election, a removal or an admission.
     fn request_learner_folders(&mut self, now: Nanos) {
         let is_planted = planted!(self.settings.mutant, FolderNotAsked);
         if now < self.next_folder_request || is_planted {
@@ -125,12 +127,12 @@ impl<S: StateMachine> Replica<S> {
         })
     }
 
-    /// Returns true if the replicated state has the id of a member's folder, or if ids are not used here.
+    /// Returns true if the replicated state has a member's directory id, or if directory ids are not in use.
     fn is_known(&self, node: NodeId) -> bool {
         self.folders.is_empty() || self.state.members().folders().contains_key(&node)
     }
 
-    /// Proposes the folder ids that the replicated state lacks.
+    /// Proposes the directory ids that are missing from the replicated state.
     fn keep_folders(&mut self, now: Nanos) {
         let members = self.state.group().members();
         let known = self.state.members().folders();
@@ -143,7 +145,7 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Proposes the id of a member's folder, at most once in an election timeout. Zero removes it.
+    /// Proposes a member's directory id, at most once per election timeout. Zero removes the id.
     fn tell_folder(&mut self, now: Nanos, node: NodeId, folder: u64) {
         let patience = self.settings.raft.election_timeout;
         let is_due = |at: &Nanos| now >= at.saturating_add(patience);
@@ -154,23 +156,23 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Returns true if a member that has lost its disk may be admitted. Until then, it proposes to remove the id of the old
-    /// folder.
+    /// Returns true if a member that has lost its disk may be admitted. Until then, proposes to remove its old
+    /// directory id.
     pub(super) fn may_admit(&mut self, now: Nanos, node: NodeId) -> bool {
         self.folders.remove(&node);
         let is_vacant = !self.state.members().folders().contains_key(&node);
         if !is_vacant {
             self.tell_folder(now, node, 0);
         }
-        // An entry that is not applied yet may have the id of the old folder, and would lock the new one out.
+        // An unapplied entry may contain the old directory id, which would lock out the new directory.
         let is_hasty = planted!(self.settings.mutant, FoldersFromHearsay);
         is_vacant && (self.state.applied() >= self.folders_until || is_hasty)
     }
 
-    /// Proposes a birth mark for data that have none: the random number of this start.
+    /// Proposes a cluster id if the data has none yet, using this incarnation's random id.
     fn mark_data(&mut self, now: Nanos) {
         let members = self.state.members();
-        // Groups beside the first use its mark.
+        // Additional groups use the first group's cluster id.
         let is_known = members.birth() != 0 || members.followed() != 0;
         let is_done = is_known || self.marked == self.raft.term();
         if !is_done {
@@ -191,7 +193,7 @@ impl<S: StateMachine> Replica<S> {
             .remove(0)
     }
 
-    /// Takes the next step, if this replica leads and there is one.
+    /// Performs the next step of a membership change, if there is one and this replica is the leader.
     pub(super) fn steer(&mut self, now: Nanos) {
         if self.raft.role() != Role::Leader {
             self.removal = None;
@@ -213,16 +215,16 @@ impl<S: StateMachine> Replica<S> {
         let is_ready = |node| self.is_known(node) && self.is_caught_up(node);
         match members.next_step(&group, own, is_ready) {
             None => {}
-            // With too few of those that stay nothing could be decided afterwards.
+            // Wait if too few of the remaining voters are responsive to form a quorum after the change.
             Some(Step::Change(changes)) if !self.can_go_on_after(&changes) => {}
             Some(Step::Change(changes)) => {
-                // Refused while another change is under way: then at the next look.
+                // This fails while another change is in progress, and is retried at the next check.
                 let changed = self
                     .raft
                     .change_group(now, &changes, Transition::Auto, Bytes::new());
                 if changed.is_ok() {
                     self.removal = None;
-                    tracing::info!(?changes, "the group changes");
+                    tracing::info!(?changes, "membership change proposed");
                 }
             }
             Some(Step::HandOver) => {
@@ -233,8 +235,8 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Whether a majority of the voters that remain after `changes` has answered since a removal was due: who died or lost its
-    /// disk a moment ago still looks alive.
+    /// Returns whether a majority of the voters remaining after `changes` has responded since the removal became due.
+    /// Older responses do not count, because a node that has just crashed or lost its disk still appears active.
     fn can_go_on_after(&mut self, changes: &[Change]) -> bool {
         let is_removal = |change: &Change| matches!(change, Change::Remove(_));
         if !changes.iter().any(is_removal) {
@@ -247,7 +249,7 @@ impl<S: StateMachine> Replica<S> {
         let own = self.raft.id();
         let progress = self.raft.progress();
         let sent = progress.iter().find(|p| p.id() == own);
-        // In each term the rounds begin anew.
+        // Heartbeat rounds restart in each term.
         let term = self.raft.term();
         let known = self.removal.filter(|(of, _)| *of == term);
         let (_, since) = known.unwrap_or((term, sent.map_or(0, |own| own.round())));
@@ -259,7 +261,7 @@ impl<S: StateMachine> Replica<S> {
         after.voters.iter().filter(answers).count() * 2 > after.voters.len()
     }
 
-    /// Handles an event of the Raft core before it is passed on.
+    /// Handles an event from the Raft core and forwards it to the host.
     pub(super) fn heed(&mut self, event: Event) {
         if event == Event::SnapshotWanted {
             self.want_snapshot();

@@ -19,106 +19,105 @@ use std::{
     ops::Range,
 };
 
-/// What a replica wants of its host, in this order. Drain with [`Replica::poll_output`] after every input.
+/// An action for the host to perform. Drain the outputs in order with [`Replica::poll_output`] after every input.
 #[derive(Clone, Debug)]
 pub enum Output<S> {
-    /// Send a message; it may be lost, repeated or late.
+    /// Send a message. It may be lost, duplicated or delayed.
     Send {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// What.
+        /// The message.
         message: Message,
     },
-    /// Do this to the [`Store`](crate::Store) after everything asked for before, and report with
-    /// [`Replica::handle_stored`].
+    /// Run this command on the [`Store`](crate::Store) after all earlier ones, then call [`Replica::handle_stored`].
     Store(StoreCommand<S>),
-    /// Apply this to the machine on the disk, after everything asked of it before, and report with
-    /// [`Replica::handle_disk_applied`].
+    /// Apply this command to the disk state machine after all earlier ones, then call [`Replica::handle_disk_applied`].
     ApplyOnDisk {
-        /// What.
+        /// The command to apply.
         command: DiskCommand,
-        /// Who asked for it.
+        /// The request that proposed the command.
         request: RequestId,
     },
-    /// Put a snapshot together that can be sent, with everything that the machine on the disk has after what was asked of it
-    /// before, and report with [`Replica::handle_whole_snapshot`]. The replica's own snapshots leave that out.
+    /// Build a full snapshot for transfer, including the disk state machine's data after all earlier commands, then
+    /// call [`Replica::handle_whole_snapshot`]. The replica's local snapshots omit that data.
     TakeWholeSnapshot {
-        /// The snapshot's place in the log, and the members then.
+        /// The snapshot's log position and the membership at that position.
         meta: SnapshotMeta,
         /// The state after `meta.index`.
         state: Box<State<S>>,
     },
-    /// Nobody needs that snapshot any more.
+    /// Delete the full snapshot, which is no longer needed.
     DropWholeSnapshot,
-    /// What this snapshot holds for the machine on the disk takes the place of what that has, if it is newer.
+    /// Replace the disk state machine's data with the data in this snapshot, if the snapshot is newer.
     InstallOnDisk {
-        /// Which; it is there and verified.
+        /// The snapshot file, already received and verified.
         file: SnapshotFile,
     },
-    /// A command's end.
+    /// The result of a command.
     Reply {
-        /// Which.
+        /// The request id.
         request: RequestId,
-        /// With its place in the log.
+        /// The command's log index and outcome, or the rejection.
         result: Result<(Index, Outcome), Rejection>,
     },
     /// A read may be served from [`Replica::state`] now, before the next input.
     ReadReady {
-        /// Which.
+        /// The request id.
         request: RequestId,
     },
-    /// A read that cannot be served.
+    /// A read was rejected.
     ReadRejected {
-        /// Which.
+        /// The request id.
         request: RequestId,
-        /// Why.
+        /// The reason for the rejection.
         rejection: Rejection,
     },
-    /// Something worth counting, tracing or waking for.
+    /// An event for metrics, tracing or waking waiters.
     Event(Event),
 }
 
-/// What happened; changes nothing.
+/// An informational event. It does not change any state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// In the Raft core.
+    /// An event from the Raft core.
     Raft(holdfast_raft::Event),
     /// Entries up to `index` are applied.
     Applied {
-        /// The last of them.
+        /// The index of the last applied entry.
         index: Index,
     },
     /// A snapshot of this replica's state is durable.
     SnapshotTaken {
-        /// Its index.
+        /// The snapshot's index.
         index: Index,
     },
-    /// A snapshot from the leader took the state's place.
+    /// A snapshot from the leader replaced the state.
     SnapshotInstalled {
-        /// Its index.
+        /// The snapshot's index.
         index: Index,
     },
-    /// A transfer went on where it had stopped.
+    /// An interrupted snapshot transfer resumed.
     SnapshotResumed {
-        /// From this byte.
+        /// The byte offset at which the transfer resumed.
         offset: u64,
     },
-    /// A retried command was recognised and not applied again.
+    /// A retried command was detected as a duplicate and not applied again.
     DuplicateSuppressed {
         /// The index of the suppressed entry.
         index: Index,
     },
 }
 
-/// Payload bytes handed to the machine on the disk and not applied there above which no more of the log is taken.
+/// Maximum unapplied payload bytes queued for the disk state machine. Above this limit, no further log entries are
+/// applied.
 const MAX_DISK_BACKLOG: usize = 32 << 20;
 
-/// A request without an outcome yet.
+/// A pending request.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
     kind: Kind,
-    /// The term in which it was asked: only its leader can carry it out. `None` when a snapshot took the place of
-    /// entries that may have.
+    /// The term in which the request was made. Only that term's leader can execute it. `None` if a snapshot replaced
+    /// entries that may have contained the request.
     term: Option<Term>,
 }
 
@@ -128,12 +127,12 @@ enum Kind {
     Read,
 }
 
-/// A replica without a world: Raft, the state that its log builds, client sessions, waiting requests, and the sending
-/// and receiving of snapshots. Deterministic and `Clone`.
+/// The I/O-free core of a replica: Raft, the replicated state, client sessions, pending requests and snapshot
+/// transfers. It is deterministic and `Clone`.
 ///
-/// Methods come in four kinds. *Inputs* (`handle_*`) tell it what happened; *commands* (`propose`, `read`,
-/// `transfer_leader`) ask something of it; both take the monotonic time, which never falls. After each of them, drain
-/// `poll_output`, in order, and look at `timeout` for when to call `handle_timeout`. *Getters* change nothing.
+/// *Inputs* (`handle_*`) report events, and *commands* (`propose`, `read`, `transfer_leader`) request actions. Both
+/// take the monotonic time, which must not decrease. After each such call, drain the *outputs* in order with
+/// `poll_output`, and check `timeout` for when to call `handle_timeout`. *Getters* do not change any state.
 #[derive(Clone, Debug)]
 pub struct Replica<S> {
     settings: Settings,
@@ -143,52 +142,52 @@ pub struct Replica<S> {
     next_request: u64,
     pending: BTreeMap<u64, Waiting>,
     deadlines: VecDeque<(Nanos, u64)>,
-    /// The requests behind each proposal that was passed on, as far as one of them may wait.
+    /// The range of request numbers in each forwarded proposal, kept while any of them may be pending.
     forwarded: VecDeque<(u64, Range<u64>)>,
     /// Reads that may be served once this index is applied.
     ready_reads: BTreeSet<(Index, u64)>,
-    /// Promises to keep back until the store has made good on them: by persist id, in order.
+    /// Messages held until the write that they depend on is durable, ordered by write id.
     withheld: VecDeque<(u64, Vec<holdfast_raft::Message>)>,
     snapshot: Option<SnapshotFile>,
     taking_snapshot: bool,
     lent: Option<Lent>,
-    /// A snapshot of a state with files is being made ready for sending.
+    /// Whether a snapshot of a file-backed state is being prepared for transfer.
     is_lending: bool,
-    /// A member waits for a snapshot, and there is none.
+    /// Whether a member needs a snapshot and none is available.
     wants_snapshot: bool,
-    /// Peers that know changes of the group.
+    /// Peers known to support membership changes.
     met: BTreeSet<NodeId>,
-    /// The term in which it was proposed to say so of all.
+    /// The last term in which this replica proposed `AllAble`.
     told_able: Term,
-    /// The folder ids of peers and of this replica, as they told them.
+    /// The data directory ids reported by peers and by this replica.
     folders: BTreeMap<NodeId, u64>,
-    /// The members whose folder ids were in the replicated state at its last change.
+    /// The members whose directory ids were in the replicated state at its last change.
     had_folders: BTreeSet<NodeId>,
-    /// The term in which this leader has asked for folder ids, and the members that have yet to be asked.
+    /// The term in which this leader last requested directory ids.
     asked_folders: Term,
-    /// No entry after this one has the id of a folder, as far as a leader knows.
+    /// The highest log index that may contain a directory id, as far as this leader knows.
     folders_until: Index,
     unasked_folders: Vec<NodeId>,
     next_folder_request: Nanos,
-    /// The time of the last proposal of each id.
+    /// The time at which each directory id was last proposed.
     told_folders: BTreeMap<(NodeId, u64), Nanos>,
-    /// The term in which it proposed a birth mark.
+    /// The last term in which this replica proposed a cluster id.
     marked: Term,
-    /// While a member is to be removed: this leader's term, and its last round of heartbeats before that was due.
+    /// While a removal is pending: this leader's term, and its last heartbeat round before the removal became due.
     removal: Option<(Term, u64)>,
     bytes_since_snapshot: u64,
     applied_before: (Index, Term),
-    /// Payload bytes that the machine on the disk has still to apply.
+    /// Payload bytes that the disk state machine has not yet applied.
     disk_backlog: usize,
-    /// Raft is not told yet that this is applied, so that it hands out no more.
+    /// An applied index that is not yet reported to Raft, so that Raft emits no more entries (backpressure).
     held: Option<Index>,
     transfers: Transfers,
     outputs: VecDeque<Output<S>>,
 }
 
 impl<S: StateMachine> Replica<S> {
-    /// A replica that continues from what the store recovered. `origin` is drawn at random at every start and names
-    /// this incarnation's requests.
+    /// Creates a replica from the state that the store recovered. `origin` is a random id, chosen at every start, that
+    /// identifies this incarnation's requests.
     pub fn new(
         settings: Settings,
         recovered: Recovered<S>,
@@ -252,19 +251,19 @@ impl<S: StateMachine> Replica<S> {
         replica.state.plant(replica.settings.mutant);
         replica.tell_sendable();
         if group.is_alone(replica.raft.id()) {
-            // Nobody else could lead: there is nothing to wait for, unless it asks first.
+            // The only voter can campaign immediately, unless it must query other replicas first.
             replica.raft.campaign_soon(now);
         }
         replica.drain_raft(now);
         Ok(replica)
     }
 
-    /// Lets the group rest once nothing was asked of it for so long: see [`Raft::rest_after`].
+    /// Enables quiescence after the group has been idle for `quiet`. See [`Raft::rest_after`].
     pub fn rest_after(&mut self, now: Nanos, quiet: Nanos) {
         self.raft.rest_after(now, quiet);
     }
 
-    /// Keeps the group awake, or wakes it: something is to be done.
+    /// Wakes the group, or keeps it awake, because there is work to do.
     pub fn wake(&mut self, now: Nanos) {
         self.raft.wake(now);
         self.drain_raft(now);
@@ -272,8 +271,8 @@ impl<S: StateMachine> Replica<S> {
 
     // ---- Inputs ----
 
-    /// A message arrived. `wall` is this host's wall clock, nanoseconds since the epoch: a leader stamps with it what
-    /// followers pass on.
+    /// Handles a message from a peer. `wall` is this host's wall-clock time in nanoseconds since the epoch. A leader
+    /// uses it to timestamp forwarded proposals.
     pub fn handle_message(&mut self, now: Nanos, wall: u64, message: Message) {
         match message {
             Message::Raft(mut message) => {
@@ -288,7 +287,7 @@ impl<S: StateMachine> Replica<S> {
                         None => false,
                     });
                 }
-                // A bare snapshot message would promise bytes that have not come; they travel as chunks.
+                // Ignore a bare snapshot message, because its data has not been received. Snapshots are sent as chunks.
                 if !matches!(message.body, Body::Snapshot { .. }) {
                     self.raft.handle_message(now, message);
                 }
@@ -320,7 +319,7 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// The time of [`timeout`](Replica::timeout) has come (calling early does nothing).
+    /// Handles the expiry of [`timeout`](Replica::timeout). Calling it early has no effect.
     pub fn handle_timeout(&mut self, now: Nanos) {
         if self.raft.timeout().is_some_and(|at| at <= now) {
             self.raft.handle_timeout(now);
@@ -339,12 +338,12 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// The store has done something that was asked of it.
+    /// Handles the completion of a store command.
     pub fn handle_stored(&mut self, now: Nanos, done: StoreDone<S>) {
         match done {
             StoreDone::Persisted { id } => {
                 let (expected, promises) = self.withheld.pop_front().expect("one per persist");
-                assert_eq!(expected, id, "persists are done in order");
+                assert_eq!(expected, id, "writes must complete in order");
                 self.raft.handle_persisted(now, id);
                 for message in promises {
                     self.send_raft(now, message);
@@ -403,8 +402,8 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// The machine on the disk has applied commands, in the order in which it was given them; it skipped those that it
-    /// had applied before a restart, which have no outcome.
+    /// Reports that the disk state machine has applied commands, in submission order. Commands that it had already
+    /// applied before a restart are skipped and have no outcome.
     pub fn handle_disk_applied(&mut self, now: Nanos, done: Vec<DiskApplied>) {
         for done in done {
             self.disk_backlog -= done.bytes;
@@ -428,13 +427,13 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
-    /// Messages to `peer` are not getting through (its queue is full, its connection broke).
+    /// Reports that `peer` is unreachable, because its queue is full or its connection failed.
     pub fn handle_unreachable(&mut self, now: Nanos, peer: NodeId) {
         self.raft.report_unreachable(now, peer);
         self.drain_raft(now);
     }
 
-    /// A part of a long message has come from `peer`, or has arrived there.
+    /// Reports that part of a large message was received from or delivered to `peer`.
     pub fn handle_partial(&mut self, now: Nanos, peer: NodeId) {
         self.raft.report_partial(now, peer);
         self.drain_raft(now);
@@ -442,8 +441,8 @@ impl<S: StateMachine> Replica<S> {
 
     // ---- Commands ----
 
-    /// Proposes commands, replicated together. One result each, in order: its name, under which [`Output::Reply`]
-    /// will tell the outcome, or why it was refused at once.
+    /// Proposes a batch of commands. Returns one result per command, in order: either the request id that
+    /// [`Output::Reply`] will carry, or an immediate rejection.
     pub fn propose<T: Into<Target>>(
         &mut self,
         now: Nanos,
@@ -496,7 +495,7 @@ impl<S: StateMachine> Replica<S> {
         results
     }
 
-    /// Asks to read. [`Output::ReadReady`] or [`Output::ReadRejected`] follows, perhaps at once.
+    /// Requests a read. [`Output::ReadReady`] or [`Output::ReadRejected`] follows, possibly immediately.
     pub fn read(&mut self, now: Nanos, consistency: Consistency) -> Result<RequestId, Rejection> {
         if self.pending.len() >= self.settings.max_pending {
             return Err(Rejection::Overloaded);
@@ -516,7 +515,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(request)
     }
 
-    /// Asks the leader to hand its office to `to`.
+    /// Requests a leadership transfer to `to`.
     pub fn transfer_leader(&mut self, now: Nanos, to: NodeId) {
         self.raft.transfer_leader(now, to);
         self.drain_raft(now);
@@ -524,12 +523,12 @@ impl<S: StateMachine> Replica<S> {
 
     // ---- Outputs ----
 
-    /// The next thing to do, until there is none.
+    /// Returns the next output, or `None` if there are no more.
     pub fn poll_output(&mut self) -> Option<Output<S>> {
         self.outputs.pop_front()
     }
 
-    /// When to call [`handle_timeout`](Replica::handle_timeout), on the monotonic clock.
+    /// Returns when to call [`handle_timeout`](Replica::handle_timeout), on the monotonic clock.
     pub fn timeout(&self) -> Option<Nanos> {
         let raft = self.raft.timeout();
         let deadline = self.deadlines.front().map(|(at, _)| *at);
@@ -540,37 +539,38 @@ impl<S: StateMachine> Replica<S> {
 
     // ---- Getters ----
 
-    /// The replicated state as far as it is applied.
+    /// Returns the replicated state as of the last applied entry.
     pub fn state(&self) -> &State<S> {
         &self.state
     }
 
-    /// The Raft core.
+    /// Returns the Raft core.
     pub fn raft(&self) -> &Raft {
         &self.raft
     }
 
-    /// How it was set up.
+    /// Returns the replica's settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// The newest durable snapshot.
+    /// Returns the latest durable snapshot.
     pub fn snapshot(&self) -> Option<&SnapshotFile> {
         self.snapshot.as_ref()
     }
 
-    /// Whether the machine on the disk has more to apply than is good: it should be asked for no more.
+    /// Returns whether the disk state machine's backlog exceeds its limit. If so, no more commands should be proposed
+    /// for it.
     pub fn is_disk_behind(&self) -> bool {
         self.disk_backlog > MAX_DISK_BACKLOG
     }
 
-    /// How many requests wait.
+    /// Returns the number of pending requests.
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// The incarnation's name in [`RequestId::origin`].
+    /// Returns this incarnation's id, as used in [`RequestId::origin`].
     pub fn origin(&self) -> u64 {
         self.origin
     }
@@ -598,7 +598,7 @@ impl<S: StateMachine> Replica<S> {
         assert!(self.pending.len() <= self.settings.max_pending);
     }
 
-    /// Answers a request with a rejection, if it still waits.
+    /// Rejects a request if it is still pending.
     fn reject(&mut self, number: u64, rejection: Rejection) {
         let Some(waiting) = self.pending.remove(&number) else {
             return;
@@ -613,7 +613,7 @@ impl<S: StateMachine> Replica<S> {
         });
     }
 
-    /// The leader has refused a proposal that was passed on to it: for certain it will not be carried out.
+    /// Rejects the requests in a forwarded proposal that the leader rejected. They will never be applied.
     fn refused(&mut self, number: u64) {
         let passed_on = self.forwarded.iter().find(|(n, _)| *n == number);
         let requests = passed_on.map_or(0..0, |(_, requests)| requests.clone());
@@ -622,9 +622,8 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Rejects what was asked in terms before `term`, whose first entry is about to be applied. Of an older term no
-    /// entry can follow it, and what is passed on is taken in its own term or never: what was not applied by now
-    /// will never be.
+    /// Rejects requests made before `term`, whose first entry is about to be applied. No entry of an older term can
+    /// follow it, and a forwarded proposal is accepted only in its own term, so these requests will never be applied.
     fn reject_older_than(&mut self, term: Term) {
         let ready: BTreeSet<u64> = self.ready_reads.iter().map(|(_, number)| *number).collect();
         let is_lost = |(number, waiting): &(&u64, &Waiting)| {
@@ -641,7 +640,8 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Forgets deadlines of requests that were answered, so that the queue is as short as what waits.
+    /// Removes the deadlines of completed requests, so that the queue stays about as short as the list of pending
+    /// requests.
     fn trim_deadlines(&mut self) {
         while self
             .deadlines
@@ -692,7 +692,7 @@ impl<S: StateMachine> Replica<S> {
 
     fn send_raft(&mut self, now: Nanos, message: holdfast_raft::Message) {
         let to = message.to;
-        // It asks again at once.
+        // The joining replica retries promptly.
         if matches!(message.body, Body::Admit { .. }) && !self.may_admit(now, to) {
             return;
         }
@@ -736,7 +736,7 @@ impl<S: StateMachine> Replica<S> {
                 Applied::Here(request, outcome) => self.applied_here(entry.index, request, outcome),
                 Applied::OnDisk(request, command) => self.apply_on_disk(request, command),
             }
-            // Behind what the entry asks of the disk: a snapshot holds that too.
+            // This must follow the entry's command for the disk state machine, because the snapshot includes it.
             self.take_snapshot_if_due();
         }
         if self.state.members().changed() != changed {
@@ -770,7 +770,7 @@ impl<S: StateMachine> Replica<S> {
         if request.origin == self.origin
             && let Some(waiting) = self.pending.get_mut(&request.number)
         {
-            // It is committed: whoever leads next, its outcome comes from the disk.
+            // The command is committed, so the disk state machine returns its outcome even if the leader changes.
             waiting.term = None;
         }
         self.outputs
@@ -783,7 +783,7 @@ impl<S: StateMachine> Replica<S> {
                 break;
             }
             self.ready_reads.pop_first();
-            // One that has timed out is nobody's any more.
+            // Skip reads that have already timed out.
             if self.pending.remove(&number).is_some() {
                 let request = self.request(number);
                 self.outputs.push_back(Output::ReadReady { request });
@@ -791,7 +791,7 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Most payload bytes of a log entry: a command and its envelope.
+    /// Returns the maximum payload size of a log entry: one command and its envelope.
     pub fn max_entry_bytes(settings: &Settings) -> usize {
         settings.max_command_bytes + ENVELOPE_BYTES
     }

@@ -9,26 +9,26 @@ use holdfast_planted::planted;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
 use std::sync::Arc;
 
-/// Bytes of the log that may stay behind a snapshot, however small that is.
+/// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
 const KEPT_BYTES: u64 = 16 << 20;
 
-/// A snapshot that is kept for followers, because the replica's own ones leave out what the disk machine has.
+/// A full snapshot kept for followers, because the replica's local snapshots omit the disk state machine's data.
 #[derive(Clone, Debug)]
 pub(super) struct Lent {
     file: SnapshotFile,
-    /// The last time at which it was found to be needed.
+    /// The last time that the snapshot was found to be in use.
     needed_at: Nanos,
 }
 
 impl<S: StateMachine> Replica<S> {
-    /// Where a snapshot is due depends on the log alone, not on how it was cut into batches: replicas take the same
-    /// snapshots, so that one can go on sending what another began to send.
+    /// Takes a snapshot if one is due. Snapshot points depend only on the log, not on batch boundaries, so replicas
+    /// take identical snapshots and one can resume a transfer that another started.
     pub(super) fn take_snapshot_if_due(&mut self) {
         let (last, bytes) = self
             .snapshot
             .as_ref()
             .map_or((0, 0), |s| (s.meta.index, s.bytes));
-        // A large state would otherwise be written again and again.
+        // Scale the threshold with the snapshot size, so that a large state is not rewritten too often.
         let enough = self.settings.snapshot_bytes.max(bytes);
         let due = self.wants_snapshot
             || self.machine_wants_snapshot()
@@ -68,7 +68,7 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn snapshot_taken(&mut self, now: Nanos, file: SnapshotFile) {
         self.taking_snapshot = false;
         self.refresh_files();
-        // Also when Raft has not been told yet: see `held`.
+        // Raft may not have been given this applied index yet; see `held`.
         self.raft.handle_applied(now, file.meta.index);
         self.adopt_snapshot(file);
         if self.machine_wants_snapshot() {
@@ -76,12 +76,12 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Has the state machine [take up](StateFiles::refresh) the files that were written for it.
+    /// Makes the state machine [switch to](StateFiles::refresh) its newly written files.
     pub fn refresh_files(&mut self) {
         self.state.refresh_files();
     }
 
-    /// A follower needs a snapshot, and there is none that can be sent.
+    /// Creates a snapshot for a follower that needs one when none is available to send.
     pub(super) fn want_snapshot(&mut self) {
         if self.state.halted().is_some() {
             return;
@@ -90,7 +90,7 @@ impl<S: StateMachine> Replica<S> {
             self.wants_snapshot = true;
             return self.take_snapshot_if_due();
         }
-        // Another follower may still be sent an earlier one.
+        // An earlier snapshot may still be in flight to another follower.
         if !self.taking_snapshot && !self.is_lending && self.lent.is_none() {
             self.taking_snapshot = true;
             self.state.seal();
@@ -103,12 +103,13 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// A snapshot of a state with files could not be made ready for sending. The next follower that needs one has another made.
+    /// Reports that a snapshot of a file-backed state could not be prepared for transfer. Another attempt is made when
+    /// a follower next needs one.
     pub fn handle_no_whole_snapshot(&mut self) {
         self.is_lending = false;
     }
 
-    /// A snapshot is there that can be sent: see [`Output::TakeWholeSnapshot`].
+    /// Reports that a full snapshot is ready to send. See [`Output::TakeWholeSnapshot`].
     pub fn handle_whole_snapshot(&mut self, now: Nanos, file: SnapshotFile) {
         self.is_lending = false;
         self.lent = Some(Lent {
@@ -118,13 +119,13 @@ impl<S: StateMachine> Replica<S> {
         self.tell_sendable();
     }
 
-    /// The snapshot that followers are sent.
+    /// Returns the snapshot to send to followers.
     pub(super) fn sendable(&self) -> Option<SnapshotFile> {
         let lent = self.lent.as_ref().map(|lent| &lent.file);
         lent.or(self.snapshot.as_ref()).cloned()
     }
 
-    /// Tells Raft which snapshot can be sent.
+    /// Notifies Raft of the snapshot that can be sent.
     pub(super) fn tell_sendable(&mut self) {
         let is_partial = self.snapshot.as_ref().is_some_and(|own| !own.is_whole);
         let lent = || self.lent.as_ref().map(|lent| lent.file.meta.clone());
@@ -132,7 +133,7 @@ impl<S: StateMachine> Replica<S> {
         self.raft.send_other_snapshot(other);
     }
 
-    /// Returns the time of the next check whether the lent snapshot is still needed.
+    /// Returns when to next check whether the full snapshot is still needed.
     pub(super) fn lent_until(&self) -> Option<Nanos> {
         let patience = 2 * self.settings.raft.election_timeout;
         let lent = self.lent.as_ref();
@@ -156,7 +157,7 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// A snapshot is durable: the log may end later.
+    /// Records a durable snapshot and compacts the log.
     pub(super) fn adopt_snapshot(&mut self, file: SnapshotFile) {
         let index = file.meta.index;
         if self
@@ -167,14 +168,15 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.raft.handle_snapshot_durable(file.meta.clone());
-        // The log is in memory, and should not weigh much more than the state there.
+        // The log is kept in memory and should not be much larger than the in-memory state.
         let worth = file.bytes.max(KEPT_BYTES);
         let kept_bytes = self.settings.snapshot_bytes.min(worth);
         let by_bytes = self.raft.log_within(index, kept_bytes);
         let mut keep_from = index
             .saturating_sub(self.settings.keep_entries)
             .max(by_bytes);
-        // A replica that is behind, or that is being sent a snapshot, would only need the next one.
+        // Keep the entries that a lagging replica needs, including one that is receiving a snapshot. Otherwise it would
+        // need another snapshot.
         if self.raft.log_bytes() <= self.settings.hold_bytes
             && let Some(needed) = self.raft.needed_from()
         {
@@ -209,7 +211,7 @@ impl<S: StateMachine> Replica<S> {
         complete: bool,
     ) {
         if complete {
-            // Its acknowledgement of the installed snapshot comes as a Raft message.
+            // The follower acknowledges the installed snapshot separately, in a Raft message.
             if self.transfers.complete(from, index) {
                 self.raft
                     .report_snapshot(now, from, holdfast_raft::SnapshotStatus::Finished);
@@ -228,7 +230,7 @@ impl<S: StateMachine> Replica<S> {
         offset: u64,
         bytes: Bytes,
     ) {
-        // To Raft a chunk is a sign of life of the leader, like a heartbeat: no election during a long transfer.
+        // Treat a chunk as a heartbeat from the leader, so that a long transfer does not trigger an election.
         let heartbeat = holdfast_raft::Message {
             from,
             to: self.raft.id(),
@@ -239,7 +241,7 @@ impl<S: StateMachine> Replica<S> {
             },
         };
         self.raft.handle_message(now, heartbeat);
-        // A new term is on its way to the disk before the snapshot that came in it is.
+        // Submit a new term to storage before the snapshot that was received in it.
         self.drain_raft(now);
         let wanted = term == self.raft.term()
             && self.raft.role() != Role::Leader
@@ -266,7 +268,7 @@ impl<S: StateMachine> Replica<S> {
             }));
     }
 
-    /// Hands a verified snapshot to the Raft core, and takes its state over if the core does.
+    /// Passes a verified snapshot to the Raft core, and installs its state if the core accepts it.
     pub(super) fn install(&mut self, file: SnapshotFile, state: State<S>) {
         if file.meta.index <= self.raft.commit() {
             return;
@@ -275,7 +277,7 @@ impl<S: StateMachine> Replica<S> {
         assert_eq!(
             state.applied(),
             index,
-            "a snapshot holds what its name says"
+            "a snapshot's state must match its index"
         );
         self.raft.handle_snapshot_received(file.meta.clone());
         if self.raft.snapshot_index() != index {
@@ -286,13 +288,13 @@ impl<S: StateMachine> Replica<S> {
         let meta = &file.meta;
         let group = Configuration::join(&meta.membership, meta.joint.as_deref());
         self.state.set_group(Arc::new(group));
-        // Commands that wait may have been applied on the way to it: whether they were is not known any more.
+        // The snapshot may include pending commands, so their outcome is now unknown.
         for waiting in self.pending.values_mut() {
             waiting.term = None;
         }
         self.applied_before = (self.state.applied(), self.state.applied_term());
         self.bytes_since_snapshot = 0;
-        // Raft has gone on from the snapshot: what it waited for is behind that.
+        // Raft continues from the snapshot, which is past the withheld applied index.
         self.held = None;
         self.outputs
             .push_back(Output::InstallOnDisk { file: file.clone() });

@@ -1,4 +1,4 @@
-//! The cluster as its first group knows it, and how the other groups follow it: their members are those of the first.
+//! The cluster state in the first group, which the other groups follow: every group has the same members as the first.
 
 use super::Driver;
 use crate::{Founding, GroupCommand, Members, StateMachine, transport::Arrival};
@@ -7,21 +7,21 @@ use holdfast_raft::{Configuration, Index, NodeId, Role};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
-/// The members and the groups of a cluster, as the first group knows them.
+/// The members and groups of a cluster, as recorded in the first group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// The last entry of the first group's log that changed any of this.
+    /// The index of the last entry in the first group's log that changed these values.
     pub since: Index,
-    /// The members that vote and stay, and where they listen for their peers.
+    /// The voters that are not leaving, with their peer addresses.
     pub members: BTreeMap<NodeId, String>,
-    /// The groups beside the first, by name.
+    /// The additional groups, by name.
     pub groups: BTreeMap<String, Founding>,
 }
 
-/// The cluster as a group beside the first follows it.
+/// An additional group's view of the cluster state.
 pub(super) struct Followed {
     cluster: watch::Receiver<Arc<Cluster>>,
-    /// When changes that the cluster asks for may be proposed again.
+    /// The earliest time at which a membership update may be proposed again.
     again_at: Moment,
 }
 
@@ -34,7 +34,7 @@ impl Followed {
     }
 }
 
-/// Wakes a replica whenever the cluster has changed: a group that rests looks at nothing.
+/// Wakes a replica whenever the cluster state changes, because a quiesced group does not poll.
 pub(super) fn tell_of_cluster(
     host: &Host,
     mut cluster: watch::Receiver<Arc<Cluster>>,
@@ -50,7 +50,7 @@ pub(super) fn tell_of_cluster(
 }
 
 impl<S: StateMachine> Driver<S> {
-    /// Tells the other groups of this node about the cluster, if it has changed.
+    /// Publishes the cluster state to this node's other groups, if it has changed.
     pub(super) fn publish_cluster(&mut self) {
         let state = self.replica.state();
         let wanted = state.members();
@@ -88,8 +88,8 @@ impl<S: StateMachine> Driver<S> {
         });
     }
 
-    /// Has this group get the members of the cluster, if it is to follow them. Every replica keeps the group awake until it has,
-    /// and the leader proposes it.
+    /// Updates an additional group's membership to match the cluster. The leader proposes the change, and every replica
+    /// keeps the group awake until it is applied.
     pub(super) fn follow(&mut self) {
         let Some(followed) = &mut self.followed else {
             return;
@@ -110,7 +110,7 @@ impl<S: StateMachine> Driver<S> {
             members: cluster.members.clone(),
         };
         let wall = self.host.unix_time().as_nanos();
-        // Refused or lost, it is proposed again.
+        // If the proposal is rejected or lost, it is retried.
         let _ = self.replica.change_group(now.as_nanos(), wall, &command);
     }
 }

@@ -1,4 +1,5 @@
-//! Tends the [files of the state machine](crate::StateFiles) in the background. A machine without files costs nothing here.
+//! Background maintenance of the [state machine's files](crate::StateFiles). It has no cost for a state machine without
+//! files.
 
 use super::Driver;
 use crate::{SnapshotFile, StateMachine, StoreDone, state_files::state_folder, storage::Done};
@@ -14,24 +15,25 @@ use std::{
 };
 use tokio::sync::{mpsc, watch};
 
-/// The longest rest between two steps.
+/// Maximum delay between two maintenance steps.
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
-/// The newest durable snapshot, until the task has taken it. A state that stayed here would keep removed files on the disk.
+/// The latest durable snapshot, until the task takes it. Keeping a state here would keep deleted files allocated on
+/// disk.
 type Newest<S> = Arc<Mutex<Option<(Index, S)>>>;
 
 fn swap<S>(newest: &Newest<S>, other: Option<(Index, S)>) -> Option<(Index, S)> {
     std::mem::replace(&mut newest.lock().expect("no panic under this lock"), other)
 }
 
-/// The tasks that write and remove the machine's files.
+/// The tasks that write and remove the state machine's files.
 pub(super) struct FileWork<S> {
-    /// The entry of the newest durable snapshot, and the task that tidies up for it.
+    /// The index of the latest durable snapshot, and the task that compacts its files.
     tidier: Option<(watch::Sender<Index>, TaskHandle)>,
     newest: Newest<S>,
-    /// The task that writes a snapshot, or that wrote the last one.
+    /// The task that is writing a snapshot, or that wrote the last one.
     pub writer: Option<TaskHandle>,
-    /// Ends long work when the replica stops.
+    /// Cancels long-running work when the replica stops.
     pub stop: Arc<AtomicBool>,
 }
 
@@ -47,7 +49,7 @@ impl<S> Default for FileWork<S> {
 }
 
 impl<S: StateMachine> Driver<S> {
-    /// Notes the state of a snapshot that is durable, and that the replica has gone on from.
+    /// Records the state of a durable snapshot that the replica has adopted.
     pub(super) fn note_durable(&mut self, index: Index, machine: S) {
         match &self.files.tidier {
             Some((durable, _)) if *durable.borrow() <= index => {
@@ -75,7 +77,7 @@ impl<S: StateMachine> Driver<S> {
         }
     }
 
-    /// Tells the core what the store has done, and notes a snapshot that the core installs.
+    /// Passes a store completion to the core, and records any snapshot that the core installs.
     pub(super) fn handle_stored(&mut self, now: u64, done: StoreDone<S>) {
         let received = match &done {
             StoreDone::Received { complete, .. } => complete.as_deref(),
@@ -92,7 +94,7 @@ impl<S: StateMachine> Driver<S> {
         }
     }
 
-    /// Tells the core of its own snapshot of a state with files.
+    /// Notifies the core that a local snapshot of a file-backed state is durable.
     pub(super) fn handle_sealed(&mut self, now: u64, file: SnapshotFile, machine: S) {
         self.refresh();
         self.note_durable(file.meta.index, machine);
@@ -100,14 +102,15 @@ impl<S: StateMachine> Driver<S> {
             .handle_stored(now, StoreDone::SnapshotTaken(file));
     }
 
-    /// Has the replica's state take up the files that were written.
+    /// Switches the replica's state to the newly written files.
     pub(super) fn refresh(&mut self) {
         let before = self.replica.state().machine().clone();
         self.replica.refresh_files();
         self.let_go(before);
     }
 
-    /// Drops a state where it holds up nobody: it may be the last to hold much memory, or large files that were removed.
+    /// Drops a state on a blocking thread, because it may hold the last reference to a lot of memory or to large
+    /// deleted files.
     fn let_go(&self, machine: S) {
         let host = self.host.clone();
         self.host.spawn("replica-drop", async move {
@@ -115,7 +118,7 @@ impl<S: StateMachine> Driver<S> {
         });
     }
 
-    /// Waits until nothing changes the files any more: the next start may follow in the same process.
+    /// Waits until no task modifies the files, because the replica may restart in the same process.
     pub(super) async fn end_file_work(&mut self) {
         self.files.stop.store(true, Ordering::Relaxed);
         let tidier = self.files.tidier.take().map(|(_, task)| task);
@@ -135,7 +138,7 @@ struct Tidier<S> {
 }
 
 impl<S: StateMachine> Tidier<S> {
-    /// Takes steps while there are any, and rests about as long as each took.
+    /// Runs maintenance steps while there is work, sleeping after each for about as long as it took.
     async fn run(mut self, mut held: (Index, S)) {
         while !self.stop.load(Ordering::Relaxed) {
             let newer = swap(&self.newest, None);

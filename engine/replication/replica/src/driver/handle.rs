@@ -1,4 +1,4 @@
-//! Requests to a running replica: proposals, reads, its status, and changes of the group.
+//! Requests to a running replica: proposals, reads, status and membership changes.
 
 use super::{ReplicaHandle, Request, try_send};
 use crate::{
@@ -12,23 +12,23 @@ use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering};
 use tokio::sync::{oneshot, watch};
 
 impl<S: StateMachine> ReplicaHandle<S> {
-    /// Where this replica listens for its peers.
+    /// Returns the address on which this replica listens for peers.
     pub fn address(&self) -> SocketAddr {
         self.port.address()
     }
 
-    /// The host through which it reaches its peers.
+    /// Returns the host that the replica runs on.
     pub fn host(&self) -> &Host {
         &self.host
     }
 
-    /// The way to tell the other members something that no log keeps.
+    /// Returns a handle for sending unlogged messages to the other members.
     pub fn gossip(&self) -> Gossip {
         self.gossip.clone()
     }
 
-    /// Replicates a command and waits for its outcome: its index in the log, and what became of it. With a session
-    /// it may be retried safely, also through another replica.
+    /// Replicates a command and returns its log index and outcome. With a session, the command can be retried safely,
+    /// even through another replica.
     pub async fn propose(
         &self,
         session: Option<Session>,
@@ -43,15 +43,17 @@ impl<S: StateMachine> ReplicaHandle<S> {
         outcome.await.unwrap_or(Err(RequestError::Stopped))
     }
 
-    /// The state machine as `consistency` promises it: a cheap clone, to be read at leisure.
+    /// Returns a cheap clone of the state machine that satisfies `consistency`. The caller can keep it as long as
+    /// needed.
     pub async fn read(&self, consistency: Consistency) -> Result<S, RequestError> {
         let (reply, state) = oneshot::channel();
         self.request(Request::Read { consistency, reply })?;
         state.await.unwrap_or(Err(RequestError::Stopped))
     }
 
-    /// Takes the state in memory and that of the disk machine as of one entry, for a backup. A machine that has to copy its data
-    /// writes them to `spare`, which must not exist. Without a disk machine this ends with [`RequestError::Stopped`].
+    /// Captures the in-memory state and the disk state machine at the same index, for a backup. A state machine that
+    /// must copy its data writes it to `spare`, which must not exist. Fails with [`RequestError::Stopped`] if there is
+    /// no disk state machine.
     pub async fn capture(
         &self,
         consistency: Consistency,
@@ -71,14 +73,14 @@ impl<S: StateMachine> ReplicaHandle<S> {
         captured.await.unwrap_or(Err(RequestError::Stopped))
     }
 
-    /// A look at the replica.
+    /// Returns the replica's status.
     pub async fn status(&self) -> Result<Status, RequestError> {
         let (status, _) = self.ask_status(false).await?;
         Ok(status)
     }
 
-    /// A look that includes the digest of the whole state; takes time in proportion to the state, during which the
-    /// replica goes on.
+    /// Returns the status with a digest of the whole state. This takes time proportional to the size of the state, but
+    /// does not block the replica.
     pub async fn status_with_digest(&self) -> Result<Status, RequestError> {
         let _one_at_a_time = self.digesting.lock().await;
         let (mut status, state) = self.ask_status(true).await?;
@@ -88,7 +90,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
         Ok(status)
     }
 
-    /// A look at the replica, and the state as it was then, if that is wanted: not the driver digests it.
+    /// Returns the status and, if `with_state` is set, a clone of the state, so that the digest is computed outside the
+    /// driver.
     async fn ask_status(
         &self,
         with_state: bool,
@@ -98,19 +101,19 @@ impl<S: StateMachine> ReplicaHandle<S> {
         status.await.map_err(|_| RequestError::Stopped)
     }
 
-    /// Reaches the machine on the disk. Where there is none, what is asked of it ends with
-    /// [`RequestError::Stopped`].
+    /// Returns a handle to the disk state machine. If there is none, its requests fail with [`RequestError::Stopped`].
     pub fn disk(&self) -> DiskHandle {
         self.disk.clone()
     }
 
-    /// Asks the leader to hand its office to `to`; whether that happens is seen in [`status`](Self::status).
+    /// Requests a leadership transfer to `to`. Check [`status`](Self::status) for the result.
     pub fn transfer_leader(&self, to: NodeId) -> Result<(), RequestError> {
         self.request(Request::Transfer { to })
     }
 
-    /// Has the group become another one: the outer error says that this may not have been heard of, the inner one why it
-    /// will not happen. What is accepted happens step by step afterwards, whoever leads: see [`status`](Self::status).
+    /// Requests a membership change. The outer error means that the request may not have been committed; the inner
+    /// error means that it was rejected. An accepted change is performed in steps, even across leader changes; see
+    /// [`status`](Self::status).
     pub async fn change_group(
         &self,
         command: GroupCommand,
@@ -121,26 +124,27 @@ impl<S: StateMachine> ReplicaHandle<S> {
             (_, Outcome::Applied(outcome)) => {
                 Ok(postcard::from_bytes(&outcome).expect("an outcome decodes"))
             }
-            (_, other) => unreachable!("a group has no sessions: {other:?}"),
+            (_, other) => unreachable!("membership commands have no session: {other:?}"),
         }
     }
 
-    /// The last applied index, as it rises.
+    /// Returns a watch on the last applied index.
     pub fn applied(&self) -> watch::Receiver<Index> {
         self.applied.clone()
     }
 
-    /// Why the replica had to stop, once it had to: storage failed. Nothing acknowledged is lost by that.
+    /// Returns a watch on the fatal storage error that stopped the replica, if any. No acknowledged write is lost by
+    /// such a stop.
     pub fn failed(&self) -> watch::Receiver<Option<String>> {
         self.failed.clone()
     }
 
-    /// Returns true if the replica has failed only because it has to start again.
+    /// Returns true if the replica has failed only because it needs a restart.
     pub fn starts_again(&self) -> bool {
         self.starts_again.load(Ordering::Relaxed)
     }
 
-    /// Hands leadership over if it leads, syncs, closes the log and stops.
+    /// Transfers leadership if this replica is the leader, then syncs and closes the log and stops.
     pub async fn shutdown(&self) {
         let (reply, stopped) = oneshot::channel();
         if self

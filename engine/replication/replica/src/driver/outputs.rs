@@ -1,4 +1,4 @@
-//! Carries out what the core asks for.
+//! Processing of the core's outputs.
 
 use super::{Driver, Waiter};
 use crate::{
@@ -9,10 +9,10 @@ use crate::{
 use holdfast_raft::NodeId;
 
 impl<S: StateMachine> Driver<S> {
-    /// Asks the machine on the disk for something, if there is one.
+    /// Queues work for the disk state machine, if there is one.
     pub(super) fn on_disk(&self, work: Work<S>) {
         if let Some((queue, _)) = &self.disk_task {
-            // A closed queue means that it has failed; the reason is on its way.
+            // A closed queue means that the task has failed. Its error arrives separately.
             let _ = queue.send(work);
         }
     }
@@ -52,7 +52,7 @@ impl<S: StateMachine> Driver<S> {
                 }
                 Output::InstallOnDisk { file } => self.on_disk(Work::Install(file)),
                 Output::Store(command) => {
-                    // A closed queue means that storage has failed; the reason is on its way.
+                    // A closed queue means that storage has failed. Its error arrives separately.
                     let _ = self.store.send(Stored::Command(command));
                 }
                 Output::Reply { request, result } => {
@@ -73,7 +73,7 @@ impl<S: StateMachine> Driver<S> {
                     Some(Waiter::Read(reply)) => {
                         let _ = reply.send(Ok(self.replica.state().machine().clone()));
                     }
-                    // Behind everything that it is to see.
+                    // The call is queued after all commands that it must observe.
                     Some(Waiter::Call(call)) => self.on_disk(Work::Call(call)),
                     Some(Waiter::Capture(capture)) => {
                         self.on_disk(Work::Call(capture(self.replica.state())));

@@ -1,4 +1,4 @@
-//! Proposals of local clients, in batches.
+//! Batching of proposals from local clients.
 
 use super::{Driver, Waiter};
 use crate::{Outcome, Rejection, RequestError, StateMachine, Target, disk_task::DiskRequest};
@@ -7,11 +7,11 @@ use holdfast_host::Moment;
 use holdfast_raft::Index;
 use tokio::sync::oneshot;
 
-/// Payload bytes above which waiting proposals are replicated in a further batch: passed on to the leader, a batch is
-/// one frame, and a frame is bounded ([`MAX_BODY_BYTES`](crate::wire::MAX_BODY_BYTES)).
+/// Payload bytes at which a new batch is started. A batch is forwarded to the leader as one frame, and frames are
+/// limited to [`MAX_BODY_BYTES`](crate::wire::MAX_BODY_BYTES).
 const PROPOSAL_BYTES: usize = 4 << 20;
 
-/// A command, what it is for, and who waits for its outcome.
+/// A command's target, payload and reply channel.
 pub(super) type Proposed = (
     Target,
     Bytes,
@@ -63,7 +63,7 @@ impl<S: StateMachine> Driver<S> {
         proposals: &mut Vec<Proposed>,
     ) {
         match request {
-            // Without a machine nothing is promised: whoever asks learns that nobody answers.
+            // There is no disk state machine. Dropping the request makes it fail for the caller.
             _ if self.disk_task.is_none() => {}
             DiskRequest::Propose { payload, reply } => {
                 if self.replica.is_disk_behind() {
@@ -82,7 +82,7 @@ impl<S: StateMachine> Driver<S> {
         self.carry_out();
     }
 
-    /// Replaces "no leader" by the real reason if this replica is no member any more.
+    /// Replaces "no leader" with the actual reason if this replica is no longer a member.
     pub(super) fn explained(&self, rejection: Rejection) -> Rejection {
         match rejection {
             Rejection::NoLeader if self.is_outside() => Rejection::NotMember,

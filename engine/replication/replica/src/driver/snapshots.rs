@@ -1,4 +1,4 @@
-//! Snapshots are written and read beside the log's queue: a large one must not hold up commits.
+//! Snapshot I/O, which runs outside the log's queue so that a large snapshot does not delay commits.
 
 use super::Driver;
 use crate::{
@@ -12,7 +12,8 @@ use holdfast_raft::NodeId;
 use std::{io, sync::Arc};
 
 impl<S: StateMachine> Driver<S> {
-    /// Writes a snapshot. If the disk machine holds a file for it, the snapshot is also put together for other replicas.
+    /// Writes a snapshot. If the disk state machine holds a file for it, also builds a full snapshot for other
+    /// replicas.
     pub(super) fn take_snapshot(&mut self, due: Due<S>, on_disk: OnDisk) {
         if due.state.files().is_some() {
             return self.take_snapshot_of_files(due, on_disk);
@@ -31,7 +32,8 @@ impl<S: StateMachine> Driver<S> {
         });
     }
 
-    /// The same for a state with files. Putting it together reads all of them, and the next own snapshots must not wait for that.
+    /// Writes a snapshot of a file-backed state. Building the full snapshot reads all files, and must not delay later
+    /// local snapshots.
     fn take_snapshot_of_files(&mut self, due: Due<S>, on_disk: OnDisk) {
         let (host, done) = (self.host.clone(), self.done_sender.clone());
         let (directory, group) = (self.directory.clone(), self.group);
@@ -49,8 +51,9 @@ impl<S: StateMachine> Driver<S> {
             let _ = done.send(Done::Sealed(own, state.machine().clone()));
             if let Some(held) = held {
                 tracing::info!(
-                    "a member is too far behind for the log, and is sent the whole store. If this repeats, clients write more \
-                     meanwhile than the log keeps: raise raft.snapshot_bytes, or let them write less"
+                    "a member is too far behind to catch up from the log; sending it a full snapshot. If this repeats, \
+                     clients write more during the transfer than the log retains: increase raft.snapshot_bytes or \
+                     reduce the write rate"
                 );
                 let whole = host.blocking(move |disk| {
                     WholeSnapshot::of_files(disk, name, &state, (applied, held), piece_bytes, &stop)
@@ -69,7 +72,7 @@ impl<S: StateMachine> Driver<S> {
         self.files.writer = Some(task);
     }
 
-    /// Reads a piece of the snapshot that is kept for followers.
+    /// Reads a chunk of the full snapshot kept for followers.
     pub(super) fn read_piece(&self, to: NodeId, offset: u64) {
         let Some(whole) = self.whole.clone() else {
             return;
@@ -93,7 +96,7 @@ impl<S: StateMachine> Driver<S> {
         });
     }
 
-    /// Does some work on the disk in a task of its own, and reports it as the storage task does.
+    /// Runs disk work in a separate task, and reports the result in the same way as the storage task.
     fn beside_the_log(
         &self,
         name: &'static str,

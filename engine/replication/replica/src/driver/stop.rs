@@ -1,4 +1,4 @@
-//! Hands leadership over, and ends a replica: by a shutdown or by an error.
+//! Leadership transfer, shutdown and fatal errors.
 
 use super::Driver;
 use crate::{Mutant, StateMachine, StoreError, disk_task::Work, refusal, storage::Stored};
@@ -8,7 +8,7 @@ use holdfast_raft::{Index, Role};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A shutdown that has begun: who waits for it, and how long the handover may take.
+/// A shutdown in progress: its waiters and the deadline for the leadership transfer.
 pub(super) struct Stopping {
     pub(super) replies: Vec<oneshot::Sender<()>>,
     pub(super) deadline: Moment,
@@ -35,7 +35,7 @@ impl<S: StateMachine> Driver<S> {
         });
     }
 
-    /// Hands leadership over if the other members have committed entries that this replica's disk lacks.
+    /// Transfers leadership if the other members have committed entries that are not yet on this replica's disk.
     pub(super) fn give_way(&mut self, now: u64) {
         let raft = self.replica.raft();
         let own = raft.progress().iter().find(|own| own.id() == raft.id());
@@ -46,14 +46,14 @@ impl<S: StateMachine> Driver<S> {
             tracing::warn!(
                 group = self.name(),
                 successor,
-                "the disk hangs: this node asks another member to lead"
+                "disk is stalled; transferring leadership to another member"
             );
             self.replica.transfer_leader(now, successor);
         }
     }
 
-    /// Whether another replica leads or the deadline has passed. Stepping down is not enough, because the successor may
-    /// need this replica's vote.
+    /// Returns whether another replica is the leader or the deadline has passed. Stepping down is not enough, because
+    /// the successor may need this replica's vote.
     pub(super) fn is_done_stopping(&self) -> bool {
         self.stopping.as_ref().is_some_and(|stopping| {
             let raft = self.replica.raft();
@@ -64,12 +64,12 @@ impl<S: StateMachine> Driver<S> {
 }
 
 impl<S: StateMachine> Driver<S> {
-    /// Ends the replica because of an error, and says why.
+    /// Stops the replica after a fatal error, and reports the error.
     pub(super) async fn fail(&mut self, error: StoreError) {
         let is_sound = matches!(error, StoreError::Inconsistent(_) | StoreError::Refused(_));
         match is_sound {
-            true => tracing::error!(%error, "the replica stops"),
-            false => tracing::error!(%error, "storage failed; the replica stops"),
+            true => tracing::error!(%error, "stopping the replica"),
+            false => tracing::error!(%error, "storage failed; stopping the replica"),
         }
         if is_sound {
             self.close().await;
@@ -83,13 +83,13 @@ impl<S: StateMachine> Driver<S> {
                 .host
                 .blocking(move |disk| refusal::refuse(disk, &directory, &why));
             if let Err(error) = marked.await {
-                tracing::error!(%error, "the data cannot be marked as refused");
+                tracing::error!(%error, "failed to mark the data as unusable");
             }
         }
         self.failed.send_replace(Some(error.to_string()));
     }
 
-    /// Closes log and disk machine in order.
+    /// Closes the log and the disk state machine cleanly.
     pub(super) async fn close(&mut self) {
         let commit = self.replica.raft().commit();
         let _ = self.store.send(Stored::Close { commit });
@@ -105,11 +105,11 @@ impl<S: StateMachine> Driver<S> {
     }
 }
 
-/// The error of a replica whose committed entry the leader does not have.
+/// Returns the error for a committed entry that conflicts with the leader's log.
 pub(super) fn contradicted(index: Index) -> StoreError {
     StoreError::Refused(format!(
-        "entry {index} was committed here, and the other members have another one in its place: were their folders set back to older \
-         copies? To go on with them, move this data folder away and start with an empty one. To go on with this node's data, stop \
-         them and say `engine cluster recover` here"
+        "entry {index} was committed here, but the other members have a different entry at that index; their data \
+         directories may have been restored from older copies. To join them, move this data directory aside and start \
+         with an empty one. To keep this node's data instead, stop them and run `engine cluster recover` on this node"
     ))
 }

@@ -1,4 +1,4 @@
-//! Reports the state of a replica: in the program's log and as its status.
+//! Logging and status reporting for a replica.
 
 use super::Driver;
 use crate::{
@@ -8,13 +8,13 @@ use crate::{
 use holdfast_raft::{Event as RaftEvent, NodeId, Role, Waiting};
 use std::{sync::atomic::Ordering, time::Duration};
 
-/// A replica that takes no part is told about this often.
+/// Interval between warnings about a replica that is not participating.
 const TELL_WAITING: Duration = Duration::from_secs(30);
-/// The number of election timeouts that a replica without data runs before it starts again.
+/// The number of election timeouts that a replica without data waits before it restarts.
 const RESTING: u32 = 5;
-/// A sync that takes so long holds up clients, and can cost a leader its office.
+/// An fsync slower than this stalls clients and can trigger an election.
 const SLOW_SYNC: Duration = Duration::from_millis(500);
-/// Slow syncs are told this often at most.
+/// Minimum interval between warnings about slow fsyncs.
 const TELL_SLOW: Duration = Duration::from_secs(10);
 
 impl<S: StateMachine> Driver<S> {
@@ -53,7 +53,7 @@ impl<S: StateMachine> Driver<S> {
         *self.counters.entry(name).or_default() += 1;
     }
 
-    /// Counts a sync of the log, and warns if it was slow.
+    /// Records a log fsync, and logs a warning if it was slow.
     pub(super) fn note_sync(&mut self, commands: u64, took: Duration) {
         self.stats.syncs += 1;
         self.stats.commands += commands;
@@ -73,12 +73,12 @@ impl<S: StateMachine> Driver<S> {
             tracing::warn!(
                 group = self.name(),
                 took_ms = took.as_millis() as u64,
-                "the disk is slow: every write waits for a sync of the log. Give the data folder a faster disk, or one of its own"
+                "the disk is slow: every write waits for an fsync of the log. Move the data directory to a faster or dedicated disk"
             );
         }
     }
 
-    /// The group's name in the program's log.
+    /// Returns the group's name for log messages, or `None` for the first group.
     pub(super) fn name(&self) -> Option<&str> {
         let name = self.directory.file_name()?.to_str();
         name.filter(|_| self.followed.is_some())
@@ -98,7 +98,7 @@ impl<S: StateMachine> Driver<S> {
         let group = self.name();
         match leader == self.replica.raft().id() {
             true => tracing::info!(group, leader, term, before, "this node is the new leader"),
-            false => tracing::info!(group, leader, term, before, "a new leader"),
+            false => tracing::info!(group, leader, term, before, "new leader elected"),
         }
         *self.counters.entry("leader_changes").or_default() += 1;
     }
@@ -108,14 +108,14 @@ impl<S: StateMachine> Driver<S> {
             RaftEvent::Newcomer { node } => tracing::info!(
                 group = self.name(),
                 node,
-                "a member has no data: it is admitted as soon as a majority of the others has everything"
+                "a member has no data; it will be admitted once a majority of the other members has all committed entries"
             ),
             RaftEvent::Forgot { node, had, has } => tracing::error!(
                 group = self.name(),
                 node,
                 had,
                 has,
-                "a member has lost entries that it had acknowledged: is its data folder an older copy?"
+                "a member has lost entries that it had acknowledged; its data directory may be an older copy"
             ),
             RaftEvent::Silent { node } => {
                 let address = self.outboxes.address(node);
@@ -123,21 +123,21 @@ impl<S: StateMachine> Driver<S> {
                     group = self.name(),
                     node,
                     address,
-                    "a member does not answer. If it has moved, `engine cluster add NUMBER HOST:PORT` says where it is"
+                    "a member is not responding. If its address has changed, update it with `engine cluster add NUMBER HOST:PORT`"
                 );
             }
             RaftEvent::Answers { node } => {
-                tracing::info!(group = self.name(), node, "a member answers again");
+                tracing::info!(group = self.name(), node, "a member is responding again");
             }
             RaftEvent::LostQuorum => {
                 tracing::warn!(
                     group = self.name(),
-                    "fewer than a majority of the members answer: this node leads no more"
+                    "lost quorum: stepping down as leader"
                 );
             }
             RaftEvent::Dismissed => {
                 tracing::warn!(
-                    "this node was removed from the cluster, which has gone on without it"
+                    "this node was removed from the cluster"
                 );
             }
             RaftEvent::GroupChanged => {
@@ -147,14 +147,14 @@ impl<S: StateMachine> Driver<S> {
                     voters = ?group.voters,
                     learners = ?group.learners,
                     leaving = ?group.outgoing,
-                    "the members of the cluster changed"
+                    "cluster membership changed"
                 );
             }
             event => tracing::debug!(?event, "raft"),
         }
     }
 
-    /// Tells the other tasks of this replica how it stands.
+    /// Publishes the role status to this replica's other tasks.
     pub(super) fn publish_standing(&mut self) {
         self.tell_leader();
         let raft = self.replica.raft();
@@ -173,7 +173,7 @@ impl<S: StateMachine> Driver<S> {
         Standing {
             id: raft.id(),
             term: raft.term(),
-            // The first entry of its own term is behind all that others had committed.
+            // The first entry of the leader's term follows all entries committed by earlier leaders.
             leads: raft.role() == Role::Leader
                 && self.replica.state().applied_term() == raft.term(),
             leader: raft.leader(),
@@ -184,8 +184,8 @@ impl<S: StateMachine> Driver<S> {
         }
     }
 
-    /// A replica that was told no peers begins a group of its own. If others have belonged to that group already, this is
-    /// not the beginning: its disk was lost, and what it took since then it must not go on with.
+    /// Stops a replica that was started without peers and bootstrapped a group that `peer` already belonged to. This
+    /// means that the replica lost its disk, and the writes that it has accepted since must not be used.
     pub(super) fn refuse_second_beginning(&self, peer: NodeId) -> Result<(), StoreError> {
         let (raft, state) = (self.replica.raft(), self.replica.state());
         let has_begun = raft.configuration().is_alone(raft.id()) && raft.term() > 0;
@@ -193,13 +193,13 @@ impl<S: StateMachine> Driver<S> {
             return Ok(());
         }
         Err(StoreError::Refused(format!(
-            "node {peer} belongs to this cluster already, and this folder begins it anew: was its data lost? Start with an \
-             empty data folder and the present members (--peer)"
+            "node {peer} already belongs to this cluster, but this data directory bootstrapped it again; its data may \
+             have been lost. Start with an empty data directory and the current members (--peer)"
         )))
     }
 
-    /// Stops a replica that has just begun a cluster of its own, and whose number belongs to a member of another cluster that
-    /// works: its disk was lost, and it was started without its peers.
+    /// Stops a replica that has just bootstrapped its own cluster while its node id belongs to another running cluster.
+    /// This means that it lost its disk and was started without its peers.
     pub(super) fn refuse_other_beginning(&self, peer: NodeId) -> Result<(), StoreError> {
         let raft = self.replica.raft();
         let is_alone = raft.configuration().is_alone(raft.id());
@@ -207,62 +207,63 @@ impl<S: StateMachine> Driver<S> {
             return Ok(());
         }
         Err(StoreError::Refused(format!(
-            "node {peer} works in a cluster that has this node as a member, and this folder began another cluster a moment ago: was \
-             its disk lost? Start with an empty data folder and the present members (--peer)"
+            "node {peer} belongs to a running cluster that includes this node, but this data directory has just \
+             bootstrapped a different cluster; the disk may have been lost. Start with an empty data directory and the \
+             current members (--peer)"
         )))
     }
 
-    /// Stops a replica that has just started, because `peer` has a newer recovery. A replica that has run for a while
-    /// goes on, since it may belong to a healthy majority.
+    /// Stops a recently started replica because `peer` has a newer recovery id. A replica that has been running for a
+    /// while continues, since it may belong to a healthy majority.
     pub(super) fn refuse_what_was_given_up(&self, peer: NodeId) -> Result<(), StoreError> {
         if self.host.now() >= self.settled_at {
             return Ok(());
         }
         if self.replica.raft().last_index() == 0 {
             return self.start_again(&format!(
-                "node {peer} went on after `engine cluster recover`"
+                "node {peer} was recovered with `engine cluster recover`"
             ));
         }
         Err(StoreError::Refused(left_behind(&[peer])))
     }
 
-    /// Has a replica without data start again, because `peer` works in this cluster, which other nodes founded than it was
-    /// told. It goes on waiting if members of its own group have data.
+    /// Restarts a replica without data because `peer` is running in this cluster with different initial members than
+    /// configured. The replica keeps waiting instead if members of its own group have data.
     pub(super) fn join_elsewhere(&self, peer: NodeId) -> Result<(), StoreError> {
         let raft = self.replica.raft();
         let has_group = raft.waiting().is_none_or(|waiting| waiting.has_log);
-        // Where addresses are mixed up, a new start changes nothing, and must not follow at once.
+        // If addresses are misconfigured, a restart does not help, so avoid a tight restart loop.
         let patience = Duration::from_nanos(self.replica.settings().raft.election_timeout);
         let is_early = self.host.now() < self.started_at.saturating_add(patience * RESTING);
         if raft.last_index() > 0 || has_group || is_early {
             return Ok(());
         }
-        self.start_again(&format!("node {peer} works in this cluster already"))
+        self.start_again(&format!("node {peer} is already running in this cluster"))
     }
 
-    /// Stops this replica, which has no data, so that it starts again and joins others.
+    /// Stops this replica, which has no data, so that it restarts and joins the others.
     fn start_again(&self, why: &str) -> Result<(), StoreError> {
         self.starts_again.store(true, Ordering::Relaxed);
         Err(StoreError::Inconsistent(format!(
-            "this node has no data, and {why}: a new start lets it join"
+            "this node has no data, and {why}; a restart lets it join"
         )))
     }
 
-    /// Why this replica does not take part yet; `None`: it does.
+    /// Returns why this replica is not yet participating, or `None` if it is.
     fn waiting(&self) -> Option<Waiting> {
         let mut waiting = self.replica.raft().waiting()?;
         waiting.is_stranger |= self.is_refused;
         Some(waiting)
     }
 
-    /// Whether this replica knows that it is no member of the cluster any more.
+    /// Returns whether this replica knows that it is no longer a member of the cluster.
     pub(super) fn is_outside(&self) -> bool {
         let raft = self.replica.raft();
         let is_told = self.is_refused && raft.leader().is_none() && raft.waiting().is_none();
         is_told || raft.is_outside()
     }
 
-    /// Says now and then why this replica takes no part, if it takes none.
+    /// Periodically logs why this replica is not participating or has no leader.
     pub(super) fn tell_waiting(&mut self) {
         let waiting = self.waiting();
         let has_leader = self.replica.raft().leader().is_some();
@@ -271,7 +272,7 @@ impl<S: StateMachine> Driver<S> {
             return;
         }
         let now = self.host.now();
-        // Mostly it is over before anybody could read it.
+        // Delay the first warning, because the condition is usually brief.
         let patience = Duration::from_nanos(10 * self.replica.settings().raft.election_timeout);
         let due = *self
             .tell_waiting_at
@@ -281,7 +282,7 @@ impl<S: StateMachine> Driver<S> {
         }
         self.tell_waiting_at = Some(now.saturating_add(TELL_WAITING));
         if self.is_outside() {
-            tracing::warn!("this node was removed from the cluster: it can be stopped for good");
+            tracing::warn!("this node was removed from the cluster and can be shut down permanently");
             return;
         }
         let Some(waiting) = waiting else {
@@ -289,25 +290,25 @@ impl<S: StateMachine> Driver<S> {
             if let Some(group) = self.name() {
                 tracing::warn!(
                     group,
-                    "nobody leads this service's group: fewer than a majority of the members answer for it. Are they running, \
-                     with the service switched on? `engine status` at each tells"
+                    "no leader for this service's group: no quorum is reachable. Check with `engine status` on each \
+                     member that it is running with the service enabled"
                 );
             } else if lost.is_empty() && self.replica.raft().last_index() == 0 {
                 tracing::warn!(
                     peers = %self.peers(),
-                    "this new cluster has no leader: fewer than a majority of the members answer. Are they running, and is \
-                     each --peer the address at which that node listens for its peers?"
+                    "this new cluster has no leader: no quorum is reachable. Check that the members are running and \
+                     that each --peer is the address on which that node listens for peers"
                 );
             } else if lost.is_empty() {
                 tracing::warn!(
-                    "nobody leads: fewer than a majority of the members answer. Where this node has a new address, `engine \
-                     cluster add` tells the others. When they are lost for good, `engine cluster recover` goes on with one \
-                     node"
+                    "no leader: no quorum is reachable. If this node's address has changed, update it with `engine \
+                     cluster add`. If the other members are permanently lost, `engine cluster recover` continues with \
+                     one node"
                 );
             } else {
                 tracing::warn!(
                     members = ?lost,
-                    "this node does not know where these members are: start it with --peer NUMBER=HOST:PORT for each"
+                    "the addresses of these members are unknown: start this node with --peer NUMBER=HOST:PORT for each"
                 );
             }
             return;
@@ -317,23 +318,22 @@ impl<S: StateMachine> Driver<S> {
         if let Some(leader) = leader.filter(|id| self.outboxes.address(*id).is_none()) {
             tracing::warn!(
                 leader,
-                "this node has no data, and does not know where the leader is: start it with the present members (--peer)"
+                "this node has no data, and the leader's address is unknown: start it with the current members (--peer)"
             );
         } else if waiting.is_stranger {
             tracing::warn!(
-                "this node has no data, and the cluster does not count it among its members: `engine cluster add` does"
+                "this node has no data and is not a member of the cluster: add it with `engine cluster add`"
             );
         } else if waiting.has_log {
             tracing::warn!(
                 ?silent,
-                "this node has no data; until the leader admits it, which takes a majority of the others, it votes for \
-                 nothing"
+                "this node has no data; it does not vote until the leader admits it, which requires a majority of the other members"
             );
         } else {
             tracing::warn!(
                 ?silent,
                 peers = %self.peers(),
-                "this node has no data; a new cluster begins when all its members have answered once"
+                "this node has no data; a new cluster bootstraps once all its members have responded"
             );
         }
     }
@@ -344,7 +344,7 @@ impl<S: StateMachine> Driver<S> {
         members.into_iter().filter(move |member| *member != own)
     }
 
-    /// The other members and their addresses, as in `--peer`.
+    /// Returns the other members and their addresses in the format of `--peer`.
     fn peers(&self) -> String {
         let placed = self
             .others()
@@ -352,7 +352,7 @@ impl<S: StateMachine> Driver<S> {
         placed.collect::<Vec<_>>().join(" ")
     }
 
-    /// The members whose addresses are not known.
+    /// Returns the members whose addresses are unknown.
     fn unplaced(&self) -> Vec<NodeId> {
         let is_lost = |member: &NodeId| self.outboxes.address(*member).is_none();
         self.others().filter(is_lost).collect()

@@ -1,4 +1,4 @@
-//! The beginning of a snapshot, before the disk machine's file and the state.
+//! The snapshot header, which precedes the disk state machine's file and the state.
 
 use super::ReadError;
 use crate::CorruptSnapshot;
@@ -7,33 +7,34 @@ use holdfast_raft::{Index, SnapshotMeta};
 use std::{io, ops::Range};
 
 const MAGIC: [u8; 8] = *b"HFSNAP\0\x02";
-/// Bytes up to the meta part.
+/// Size of the fixed fields before the metadata.
 const FIXED_BYTES: usize = 20;
-/// Bytes that tell of the disk machine.
+/// Size of the fields that describe the disk state machine.
 const MACHINE_BYTES: usize = 16;
-/// Largest meta part; a membership of 4,000 nodes.
+/// Maximum size of the metadata, enough for a membership of 4,000 nodes.
 const MAX_META_BYTES: usize = 64 * 1024;
 
-/// The beginning of a snapshot.
+/// A snapshot header.
 #[derive(Clone, Debug)]
 pub struct Head {
     /// The replica group's identity.
     pub identity: u64,
     pub meta: SnapshotMeta,
-    /// The last index that the disk machine had applied; 0 without such a machine.
+    /// The disk state machine's last applied index, or 0 if there is no disk state machine.
     pub on_disk: Index,
-    /// The place of the disk machine's file in the snapshot, empty if it is left out. The state follows it.
+    /// The byte range of the disk state machine's file in the snapshot, or an empty range if it is omitted. The state
+    /// follows it.
     pub file: Range<u64>,
 }
 
 impl Head {
-    /// Returns how many bytes a head has that begins like this, or how many it takes to tell.
+    /// Returns the length of the header that starts with `begin`, or the number of bytes needed to determine it.
     pub fn bytes(begin: &[u8]) -> Result<usize, CorruptSnapshot> {
         let Some(fixed) = begin.first_chunk::<FIXED_BYTES>() else {
             return Ok(FIXED_BYTES);
         };
         match u32::from_le_bytes(fixed[16..].try_into().expect("four bytes")) as usize {
-            meta if meta > MAX_META_BYTES => Err(CorruptSnapshot("meta part is too long".into())),
+            meta if meta > MAX_META_BYTES => Err(CorruptSnapshot("metadata is too long".into())),
             meta => Ok(FIXED_BYTES + meta + MACHINE_BYTES),
         }
     }
@@ -50,7 +51,7 @@ impl Head {
         Ok(bytes)
     }
 
-    /// Reads a head from all of its bytes.
+    /// Decodes a complete header.
     pub fn decode(bytes: &[u8]) -> Result<Head, CorruptSnapshot> {
         check_format(bytes)?;
         let meta = bytes.len() - MACHINE_BYTES;
@@ -63,34 +64,34 @@ impl Head {
             meta: postcard::from_bytes(&bytes[FIXED_BYTES..meta])
                 .map_err(|error| CorruptSnapshot(error.to_string()))?,
             on_disk: word(meta),
-            file: begin..end.ok_or_else(|| CorruptSnapshot("longer than any file".into()))?,
+            file: begin..end.ok_or_else(|| CorruptSnapshot("the embedded file's length is out of range".into()))?,
         })
     }
 
-    /// Returns true if nothing of the replica's state is missing.
+    /// Returns true if the snapshot omits none of the disk state machine's data.
     pub fn is_whole(&self) -> bool {
         self.on_disk == 0 || !self.file.is_empty()
     }
 }
 
-/// Checks the first eight bytes.
+/// Checks the magic and format version in the first eight bytes.
 pub fn check_format(begin: &[u8]) -> Result<(), CorruptSnapshot> {
     let version = MAGIC[7];
     match begin[7] {
         _ if begin[..7] != MAGIC[..7] => Err(CorruptSnapshot("not a snapshot".into())),
         found if found != version => Err(CorruptSnapshot(format!(
-            "format version {found}, this program reads {version}"
+            "unsupported format version {found}, expected {version}"
         ))),
         _ => Ok(()),
     }
 }
 
-/// Reads the head of an open snapshot.
+/// Reads and decodes the header of an open snapshot.
 pub fn load(disk: &mut dyn Disk, file: FileId) -> Result<Head, ReadError> {
     Head::decode(&load_bytes(disk, file)?).map_err(ReadError::Corrupt)
 }
 
-/// Reads all bytes of the head of an open snapshot.
+/// Reads the raw header bytes of an open snapshot.
 pub fn load_bytes(disk: &mut dyn Disk, file: FileId) -> Result<Vec<u8>, ReadError> {
     let there = disk.len(file)?;
     let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! A snapshot that arrives from the leader.
+//! Receiving a snapshot from the leader.
 
 use super::{
     ReadError, SnapshotFile, Source, file_name,
@@ -19,44 +19,44 @@ use std::{
     sync::Arc,
 };
 
-/// Most pieces that are kept before their turn.
+/// Maximum number of out-of-order chunks to buffer.
 const MAX_AHEAD: usize = 64;
-/// Bytes that are copied from own files for each piece that comes.
+/// Maximum bytes copied from local files per received chunk.
 const COPIED_AT_ONCE: u64 = 4 << 20;
-/// Bytes that a disk loses or keeps together.
+/// The sector size: the unit in which a disk writes atomically.
 const SECTOR_BYTES: u64 = 512;
 
-/// A snapshot that arrives from the leader piece by piece.
+/// A snapshot that is being received from the leader in chunks.
 ///
-/// Its bytes are in a file that ends with what has come so far, and that is synced at every multiple of the stride: a
-/// process that is started again goes on from the last of those. The disk machine's file, if the snapshot holds one, becomes a
-/// file of its own at once, so that nobody has to copy it afterwards.
+/// Received bytes are appended to a file that is synced at every multiple of the stride, so a restarted process resumes
+/// from the last such offset. If the snapshot includes the disk state machine's file, that part is written directly to
+/// a separate file, which avoids a later copy.
 #[derive(Clone, Debug)]
 pub struct Incoming {
-    /// The snapshot that is being sent.
+    /// The snapshot being received.
     pub file: SnapshotFile,
-    /// The number of bytes that have come.
+    /// The number of bytes received.
     pub received: u64,
-    /// Pieces that came before their turn, by where they begin; at most [`MAX_AHEAD`].
+    /// Out-of-order chunks by offset, at most [`MAX_AHEAD`].
     ahead: BTreeMap<u64, Bytes>,
     stride: u64,
     handle: FileId,
     directory: PathBuf,
     path: PathBuf,
-    /// The snapshot's head, as far as it has come.
+    /// The part of the snapshot header received so far.
     head: Vec<u8>,
     machine: Option<MachinePart>,
     own: Option<OwnParts>,
 }
 
-/// The part of an incoming snapshot that is the disk machine's file.
+/// The part of an incoming snapshot that is the disk state machine's file.
 #[derive(Clone, Debug)]
 struct MachinePart {
     handle: FileId,
     path: PathBuf,
-    /// Its place in the snapshot.
+    /// Its byte range in the snapshot.
     range: Range<u64>,
-    /// The checksum of everything in the snapshot that has come so far.
+    /// The checksum of all snapshot bytes received so far.
     checksum: u32,
 }
 
@@ -65,14 +65,14 @@ impl MachinePart {
         self.range.end - self.range.start
     }
 
-    /// The place of the state in the other file, behind the head. It shares no sector with it.
+    /// Returns the offset of the state in the main file. It follows the header but does not share a sector with it.
     fn state_at(&self) -> u64 {
         self.range.start.next_multiple_of(SECTOR_BYTES)
     }
 }
 
 impl Incoming {
-    /// Begins to receive `file`, or goes on with it. What has come of any other is given up.
+    /// Starts or resumes receiving `file`. Any other partially received snapshot is deleted.
     pub fn begin(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -106,7 +106,7 @@ impl Incoming {
         Ok(incoming)
     }
 
-    /// Finds what an earlier process has received and synced, and cuts off the rest.
+    /// Finds the data that an earlier process received and synced, and truncates the rest.
     fn resume(&mut self, disk: &mut dyn Disk) -> io::Result<()> {
         let head = match head::load_bytes(disk, self.handle) {
             Ok(head) => head,
@@ -128,11 +128,11 @@ impl Incoming {
             false => end + of_state,
         });
         if received < start {
-            // Nothing says that the head is as it was sent.
+            // The header is not known to be synced, so it may differ from what was sent.
             disk.close(machine.handle);
             return disk.set_len(self.handle, 0);
         }
-        // Later writes may have damaged the last sector of the synced bytes.
+        // Later writes may have corrupted the last sector of the synced data.
         let whole_sectors = |bytes: u64| bytes - bytes % SECTOR_BYTES;
         let (of_machine, of_state) = match received > end {
             true => (machine.bytes(), whole_sectors(received - end)),
@@ -157,9 +157,9 @@ impl Incoming {
         Ok(())
     }
 
-    /// Opens the place of the disk machine's file, if this head says that there is one.
+    /// Opens the file for the disk state machine's data, if the header indicates that there is any.
     fn open_machine(&self, disk: &mut dyn Disk, head: &[u8]) -> io::Result<Option<MachinePart>> {
-        // A damaged head is noticed at the end, by the checksum.
+        // A corrupt header is detected at the end by the checksum.
         let is_there = |head: &Head| !head.file.is_empty() && head.file.end <= self.file.bytes;
         let Some(head) = Head::decode(head).ok().filter(is_there) else {
             return Ok(None);
@@ -175,7 +175,7 @@ impl Incoming {
         }))
     }
 
-    /// Adds the piece at `offset`, and what follows it in files that the disk machine has already.
+    /// Adds the chunk at `offset`, and any following data that the disk state machine already has in local files.
     pub fn write(&mut self, disk: &mut dyn Disk, offset: u64, bytes: Bytes) -> io::Result<()> {
         self.take(disk, offset, bytes)?;
         let Some(mut own) = self.own.take() else {
@@ -186,7 +186,7 @@ impl Incoming {
         copied
     }
 
-    /// Copies the next bytes from own files, but not so many that the log would have to wait.
+    /// Copies the next bytes from local files. The amount is limited so that log writes are not delayed.
     fn copy(&mut self, disk: &mut dyn Disk, own: &mut OwnParts) -> io::Result<()> {
         let until = self.received + COPIED_AT_ONCE;
         while self.received < until
@@ -200,8 +200,8 @@ impl Incoming {
         Ok(())
     }
 
-    /// Adds the piece at `offset`. One that is there already is ignored, as is one that would lie behind the end; one
-    /// that comes before its turn is kept if not too many are.
+    /// Adds the chunk at `offset`. Duplicate chunks and chunks past the end are ignored. An out-of-order chunk is
+    /// buffered if there is room.
     fn take(&mut self, disk: &mut dyn Disk, offset: u64, bytes: Bytes) -> io::Result<()> {
         let end = offset.checked_add(bytes.len() as u64);
         let is_wanted = end.is_some_and(|end| end > self.received && end <= self.file.bytes);
@@ -229,7 +229,7 @@ impl Incoming {
             self.place(disk, now)?;
             self.received += now.len() as u64;
             bytes = later;
-            // Before anything behind it is written: the file's length then tells what is synced.
+            // Sync before writing further, so that the file length shows how much is synced.
             if self.received.is_multiple_of(self.stride) && !self.is_complete() {
                 self.sync(disk)?;
                 disk.sync_dir(&self.directory)?;
@@ -238,7 +238,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Reads on in the snapshot's head. At its end it is known whether the disk machine's file follows.
+    /// Accumulates the snapshot header. Once complete, it shows whether the disk state machine's file follows.
     fn learn(&mut self, disk: &mut dyn Disk, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty()
             && let Ok(wanted) = Head::bytes(&self.head)
@@ -258,7 +258,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Writes the next bytes where they belong.
+    /// Writes the next bytes to the main file or the disk state machine's file, according to their offset.
     fn place(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> io::Result<()> {
         let at = self.received;
         let Some(machine) = &mut self.machine else {
@@ -290,13 +290,13 @@ impl Incoming {
         disk.sync(self.handle)
     }
 
-    /// Returns true if all of it has come.
+    /// Returns true if the whole snapshot has been received.
     pub fn is_complete(&self) -> bool {
         self.received == self.file.bytes
     }
 
-    /// Makes the snapshot durable under its final name and reads it. When its checksum does not match it is removed
-    /// and the error says so: it is then sent again from the start.
+    /// Makes the snapshot durable under its final name and reads its state. On a checksum mismatch, removes the file
+    /// and returns an error; the snapshot is then resent from the start.
     pub fn finish<S: StateMachine>(
         self,
         disk: &mut dyn Disk,
@@ -333,7 +333,8 @@ impl Incoming {
         }
     }
 
-    /// Checks a snapshot with the disk machine's file. Returns the last index in that file, and the state beside it.
+    /// Verifies a snapshot that includes the disk state machine's file. Returns that file's last index and the
+    /// in-memory state.
     fn read_beside<S: StateMachine>(
         &self,
         disk: &mut dyn Disk,
@@ -355,7 +356,8 @@ impl Incoming {
         Ok((head.on_disk, state))
     }
 
-    /// Gives the files their final names. The disk machine's comes first, since the snapshot relies on it.
+    /// Renames the files to their final names. The disk state machine's file is renamed first, because the snapshot
+    /// depends on it.
     fn publish<S: StateMachine>(
         &self,
         disk: &mut dyn Disk,
@@ -379,7 +381,7 @@ impl Incoming {
         Ok(file)
     }
 
-    /// Gives up.
+    /// Aborts the transfer and removes its files.
     pub fn abandon(self, disk: &mut dyn Disk) -> io::Result<()> {
         disk.close(self.handle);
         disk.remove(&self.path)?;
@@ -392,10 +394,10 @@ impl Incoming {
 }
 
 fn not_announced() -> CorruptSnapshot {
-    CorruptSnapshot("not the snapshot announced".into())
+    CorruptSnapshot("does not match the snapshot that the leader announced".into())
 }
 
-/// The name under which the disk machine's file of an incoming snapshot grows.
+/// Returns the temporary name of the disk state machine's file in an incoming snapshot.
 fn machine_part_name(part: &str) -> String {
     let name = part.strip_suffix(".part").unwrap_or(part);
     format!("{name}-machine.part")

@@ -1,4 +1,4 @@
-//! The bytes of a state with files. They are made again whenever they are read, so sending them needs no room on the disk.
+//! The serialized form of a file-backed state. It is regenerated on every read, so sending it needs no disk space.
 
 use crate::StateMachine;
 use std::{
@@ -7,12 +7,12 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-/// Makes the piece at a cursor, and tells the cursor of the next.
+/// Generates the chunk at a cursor and returns it with the next cursor.
 type Piece = Box<dyn Fn(u64) -> (Vec<u8>, Option<u64>) + Send + Sync>;
 
 pub struct Made {
     piece: Piece,
-    /// The place at which each piece begins, and its cursor.
+    /// The offset and cursor of each chunk.
     starts: Vec<(u64, u64)>,
     bytes: u64,
     checksum: u32,
@@ -25,7 +25,8 @@ impl fmt::Debug for Made {
 }
 
 impl Made {
-    /// Makes all pieces once, for their places and their checksum. Returns `None` if `stop` is set meanwhile.
+    /// Generates all chunks once to compute their offsets and checksum. Returns `None` if `stop` is set in the
+    /// meantime.
     pub fn of(machine: impl StateMachine, piece_bytes: usize, stop: &AtomicBool) -> Option<Made> {
         let piece = move |cursor| {
             let files = machine.files().expect("it has files");
@@ -54,7 +55,7 @@ impl Made {
         self.bytes
     }
 
-    /// The checksum of some bytes and of these behind them.
+    /// Extends `checksum`, which covers the preceding bytes, to cover these bytes too.
     pub fn append_to(&self, checksum: u32) -> u32 {
         crc32c::crc32c_combine(checksum, self.checksum, self.bytes as usize)
     }

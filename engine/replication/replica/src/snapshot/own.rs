@@ -1,17 +1,18 @@
-//! Parts of an incoming snapshot that the disk machine has in files of its own: they need not be sent.
+//! Parts of an incoming snapshot that the disk state machine already has in local files, and that need not be
+//! transferred.
 
 use crate::{KnownParts, SharedFiles};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
 use std::{io, ops::Range, path::PathBuf, sync::Arc};
 
-/// Bytes that are read at once.
+/// Maximum bytes per read.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The parts, as soon as enough of the snapshot has come to tell them.
+/// The locally available parts, determined once enough of the snapshot has been received.
 #[derive(Clone, Debug)]
 pub struct OwnParts {
     files: Arc<dyn SharedFiles>,
-    /// Bytes of the disk machine's file that it takes to tell.
+    /// The length of the prefix of the disk state machine's file that is needed to determine the parts.
     wanted: usize,
     parts: Option<Vec<(Range<u64>, PathBuf)>>,
 }
@@ -25,8 +26,8 @@ impl OwnParts {
         }
     }
 
-    /// Reads the bytes at `at` of the disk machine's file from one of the own files. `come` is the file as far as it has come.
-    /// Returns `None` if they have to be sent.
+    /// Reads the bytes at offset `at` of the disk state machine's file from a local file. `come` is the partially
+    /// received file. Returns `None` if the bytes must be transferred.
     pub fn read(
         &mut self,
         disk: &mut dyn Disk,

@@ -1,4 +1,5 @@
-//! A snapshot that can be sent although the disk machine's file, or the state machine's files, are no part of it on the disk.
+//! A full snapshot for transfer, assembled from data that the local snapshot file omits: the disk state machine's file
+//! or the state machine's files.
 
 use super::{
     ReadError, SnapshotFile, Source, file_name,
@@ -15,13 +16,13 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
-/// A snapshot put together from the replica's own one and the file that its disk machine holds for it. Nothing is copied:
-/// pieces are read from where they are.
+/// A full snapshot assembled from the replica's local snapshot and the disk state machine's held file. Nothing is
+/// copied; chunks are read from the original files.
 #[derive(Debug)]
 pub struct WholeSnapshot {
     file: SnapshotFile,
     held: HeldFile,
-    /// The parts in their order.
+    /// The parts, in order.
     parts: Vec<Part>,
 }
 
@@ -43,8 +44,8 @@ impl Part {
 }
 
 impl WholeSnapshot {
-    /// Puts a snapshot together, and reads all of it once for its checksum. Returns `None` if the machine has taken its file back
-    /// meanwhile, or if the file is damaged.
+    /// Assembles a snapshot and reads it once to compute its checksum. Returns `None` if the held file is corrupt or
+    /// has been revoked in the meantime.
     pub fn new(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -61,8 +62,9 @@ impl WholeSnapshot {
         })
     }
 
-    /// The same for a state with files, whose bytes are made when they are sent, in pieces of about `piece_bytes`. `beside` is the
-    /// disk machine's last index and its file. Returns `None` also if `stop` is set meanwhile.
+    /// Like `new`, for a file-backed state, which is serialized during the transfer in chunks of about `piece_bytes`.
+    /// `on_disk` and `held` are the disk state machine's last index and file. Also returns `None` if `stop` is set in
+    /// the meantime.
     pub fn of_files<S: StateMachine>(
         disk: &mut dyn Disk,
         (identity, meta): (u64, SnapshotMeta),
@@ -150,7 +152,7 @@ impl WholeSnapshot {
         &self.file
     }
 
-    /// Reads at most `len` bytes from `offset`. Returns `None` if the machine has taken its file back.
+    /// Reads at most `len` bytes at `offset`. Returns `None` if the held file has been revoked.
     pub fn read(
         &self,
         disk: &mut dyn Disk,
@@ -191,7 +193,7 @@ impl WholeSnapshot {
     }
 }
 
-/// Opens a file for reading, for the length of a call.
+/// Opens a file for reading for the duration of a call.
 fn with_file<T>(
     disk: &mut dyn Disk,
     path: &Path,

@@ -3,16 +3,16 @@
 use holdfast_host::Moment;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-/// An error is logged as a warning once a task has failed so many times in a row. Single ones are normal during an election.
+/// The number of consecutive failures after which a warning is logged. Isolated failures are normal during an election.
 const WARN_AFTER: u32 = 3;
 
-/// What a background task is doing.
+/// The state of a background task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TaskState {
-    /// It runs only on the leader, and this member does not lead.
+    /// The task runs only on the leader, and this member is not the leader.
     Standby,
-    /// It waits for its next run.
+    /// The task is waiting for its next run.
     Idle,
     /// A run is in progress.
     Running,
@@ -22,15 +22,15 @@ pub enum TaskState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TaskStatus {
-    /// Its name, such as `invoices-scheduler`.
+    /// The task's name, such as `invoices-scheduler`.
     pub name: String,
-    /// What it is doing.
+    /// The task's current state.
     pub state: TaskState,
     /// The number of completed runs.
     pub runs: u64,
-    /// The end of the last one.
+    /// The time at which the last run ended.
     pub last_run: Option<Moment>,
-    /// The number of runs in a row that have failed, in this term.
+    /// The number of consecutive failed runs in this term.
     pub failures: u32,
     /// The error of the last run, if `failures` is not zero.
     pub error: Option<String>,
@@ -64,7 +64,7 @@ impl Registry {
     }
 }
 
-/// One task's place in the registry, until it is dropped.
+/// A task's registration, which lasts until it is dropped.
 pub(super) struct Entry(Arc<Mutex<TaskStatus>>);
 
 impl Entry {
@@ -72,7 +72,7 @@ impl Entry {
         lock(&self.0).state = state;
     }
 
-    /// Clears the errors, since the next leader does the work.
+    /// Puts the task on standby and clears its errors, since the next leader takes over the work.
     pub fn stand_by(&self) {
         let mut status = lock(&self.0);
         status.state = TaskState::Standby;

@@ -1,4 +1,4 @@
-//! Members give each other the files of their disk machines that never change, so that a damaged one can be replaced.
+//! Fetching a disk state machine's immutable files from other members, to replace corrupt ones.
 
 use super::{Link, call, read_frame};
 use crate::{ReplicaHandle, StateMachine, wire, wire::Hello};
@@ -7,38 +7,38 @@ use serde::{Deserialize, Serialize};
 use std::{io, path::Path, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// The group in the [`Hello`] of a caller that wants a file.
+/// The group identity in the [`Hello`] of a caller that requests a file.
 pub(super) const FETCHING: u64 = u64::MAX - 1;
-/// The byte that answers such a caller. The length of the file follows (8 bytes, little endian), and its content. Zero: it is not
-/// there.
+/// The response byte for a file request. It is followed by the file length (8 bytes, little endian) and the content.
+/// Length zero means that the file was not found.
 const FILE: u8 = 5;
-/// Largest request.
+/// Maximum size of a request, in bytes.
 const MAX_REQUEST_BYTES: usize = 512;
-/// Bytes that are read and written at once.
+/// The chunk size for reading and writing.
 const PIECE_BYTES: u64 = 256 << 10;
-/// The longest time that a caller waits for a piece.
+/// The timeout for receiving one chunk.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// A request for a file.
 #[derive(Serialize, Deserialize)]
 struct Wanted {
-    /// The cluster's identity, recovery included.
+    /// The cluster's identity, including the recovery id.
     cluster: u64,
     name: String,
 }
 
-/// The answer of [`ReplicaHandle::fetch_file`].
+/// The result of [`ReplicaHandle::fetch_file`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fetched {
-    /// The file is there.
+    /// The file was fetched.
     There,
-    /// No other member has it.
+    /// No other member has the file.
     Nowhere,
-    /// Not all members could be asked.
+    /// Not all members could be queried.
     Unknown,
 }
 
-/// Answers a caller that wants a file.
+/// Serves a file request.
 pub(super) async fn give(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -> io::Result<()> {
     let request = read_frame(stream, body, MAX_REQUEST_BYTES);
     let wanted: Wanted = link
@@ -70,7 +70,7 @@ pub(super) async fn give(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -
     }
 }
 
-/// Reads a piece of a file. Returns it with the length of the whole, which is zero if there is no such file.
+/// Reads a chunk of a file. Returns the file's total length, which is zero if it does not exist, and the chunk.
 fn piece(disk: &mut dyn Disk, path: &Path, at: u64) -> io::Result<(u64, Vec<u8>)> {
     let file = match disk.open(path, OpenMode::Read) {
         Ok(file) => file,
@@ -87,8 +87,8 @@ fn piece(disk: &mut dyn Disk, path: &Path, at: u64) -> io::Result<(u64, Vec<u8>)
 }
 
 impl<S: StateMachine> ReplicaHandle<S> {
-    /// Fetches a file of a group's disk machine from another member, and writes it to `target`. The group need not run here. Whoever
-    /// asks compares the file with its name.
+    /// Fetches a file of a group's disk state machine from another member and writes it to `target`. The group need not
+    /// be running on this node. The caller must verify the content against the file name.
     pub async fn fetch_file(&self, group: &str, name: &str, target: &Path) -> Fetched {
         let cluster = self.cluster().borrow().clone();
         let own = self.port.link().id;
@@ -109,7 +109,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 Ok(true) => return Fetched::There,
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::debug!(peer, %error, "a file cannot be fetched");
+                    tracing::debug!(peer, %error, "failed to fetch a file from a peer");
                     answer = Fetched::Unknown;
                 }
             }
@@ -117,7 +117,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         answer
     }
 
-    /// Returns false if the member has no such file.
+    /// Fetches a file from one member. Returns false if the member does not have it.
     async fn fetch_from(
         &self,
         address: &str,
@@ -137,7 +137,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 wire::encode(&wanted, &mut frame);
                 stream.write_all(&frame).await?;
                 stream.flush().await?;
-                // Earlier versions answer otherwise: they have no such files.
+                // Earlier versions send a different response byte. They have no such files.
                 let length = match stream.read_u8().await? {
                     FILE => stream.read_u64_le().await?,
                     _ => 0,

@@ -1,5 +1,5 @@
-//! Short messages between members that are not stored, such as who is here. They have connections of their own, so that they never
-//! hold up Raft, and are lost when a peer is away or slow.
+//! Gossip: short, unlogged messages between members, such as presence updates. They use separate connections so that
+//! they never delay Raft, and are dropped if a peer is down or slow.
 
 use super::{ACKNOWLEDGED, Callable, Link, call, read_frame};
 use crate::{hints::PeerHints, wire, wire::Hello};
@@ -17,20 +17,21 @@ use tokio::{
     sync::{broadcast, mpsc},
 };
 
-/// Marks a connection for gossip: its [`Hello`] has the group's identity combined with this number by exclusive or.
+/// The marker of a gossip connection, whose [`Hello`] has the group's identity XORed with this value.
 const GOSSIP: u64 = 0x676f_7373_6970;
-/// Most messages that wait for a peer, and for a listener here. Above it, some are lost.
+/// Maximum number of messages queued per peer and per local subscriber. Beyond this limit, messages are dropped.
 const WAITING: usize = 256;
-/// Most bytes of one piece of news.
+/// Maximum size of one gossip message, in bytes.
 pub const MAX_GOSSIP_BYTES: usize = 64 << 10;
-/// The pause before a peer that was not reached is called again.
+/// The delay before reconnecting to an unreachable peer.
 const AGAIN: Duration = Duration::from_secs(1);
-/// The pause before a peer is called again that did not want to hear: an earlier version knows no gossip.
+/// The delay before reconnecting to a peer that rejected the connection. Earlier versions do not support gossip.
 const REFUSED: Duration = Duration::from_secs(300);
-/// A connection that is not used for so long is closed.
+/// The idle timeout of a connection.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// The way to tell all other members something at once, and to hear what they tell. Nothing is stored, and news may be lost.
+/// A handle for broadcasting messages to all other members and receiving theirs. Messages are not stored and may be
+/// lost.
 #[derive(Clone)]
 pub struct Gossip(Arc<Shared>);
 
@@ -43,7 +44,7 @@ struct Shared {
 
 struct Peer {
     address: String,
-    /// The way to the task that sends, while there is one.
+    /// The queue of the sending task, while that task is running.
     queue: Option<mpsc::Sender<Bytes>>,
     not_before: Moment,
 }
@@ -58,7 +59,7 @@ impl Gossip {
         }))
     }
 
-    /// A peer is there, from now on or elsewhere.
+    /// Adds a peer or updates its address.
     pub(super) fn meet(&self, peer: NodeId, address: &str) {
         let mut peers = self.0.peers.lock().expect("no panic under this lock");
         let known = peers.entry(peer).or_insert_with(|| Peer {
@@ -69,7 +70,7 @@ impl Gossip {
         address.clone_into(&mut known.address);
     }
 
-    /// Tells all other members something. What is longer than [`MAX_GOSSIP_BYTES`] is not told.
+    /// Broadcasts a message to all other members. A message longer than [`MAX_GOSSIP_BYTES`] is dropped.
     pub fn tell(&self, news: &Bytes) {
         if news.len() > MAX_GOSSIP_BYTES || !self.0.link.standing.borrow().is_upgraded {
             return;
@@ -83,21 +84,21 @@ impl Gossip {
                 self.0.link.host.spawn("replica-gossip", task);
                 queue
             });
-            // A slow peer misses it.
+            // Drop the message if a slow peer's queue is full.
             let _ = queue.try_send(news.clone());
         }
     }
 
-    /// Hears what other members tell from now on.
+    /// Subscribes to future messages from other members.
     pub fn listen(&self) -> broadcast::Receiver<Bytes> {
         self.0.heard.subscribe()
     }
 
-    /// Sends to a peer until it cannot be reached, or nothing is to be told.
+    /// Sends messages to a peer until it becomes unreachable or the connection is idle.
     async fn send(self, id: NodeId, address: String, mut waiting: mpsc::Receiver<Bytes>) {
         let mut is_heard = false;
         let ended = self.talk(id, &address, &mut waiting, &mut is_heard).await;
-        tracing::debug!(peer = id, ?ended, "gossip with a peer ended");
+        tracing::debug!(peer = id, ?ended, "gossip connection to peer ended");
         let pause = match (&ended, is_heard) {
             (Ok(()), _) => Duration::ZERO,
             (Err(error), false) if error.kind() == io::ErrorKind::UnexpectedEof => REFUSED,
@@ -128,7 +129,7 @@ impl Gossip {
         let mut stream = connected.await.map_err(late)??;
         let mut batch = Vec::new();
         loop {
-            // An answer before the first news says that they are welcome, and one after each batch that it was heard.
+            // The peer sends one byte to accept the connection, and one to acknowledge each batch.
             let answer = link.host.timeout(link.patience, stream.read_u8());
             if answer.await.map_err(late)?? != ACKNOWLEDGED {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -149,7 +150,7 @@ impl Gossip {
         }
     }
 
-    /// Whether a caller brings gossip.
+    /// Returns whether the handshake is for a valid gossip connection.
     pub(super) fn is_for(&self, hello: &Hello, callable: &Callable) -> bool {
         let link = &self.0.link;
         hello.cluster == link.cluster ^ GOSSIP
@@ -159,19 +160,19 @@ impl Gossip {
             && callable.has(hello.from)
     }
 
-    /// Passes a peer's news on until its connection ends.
+    /// Forwards a peer's messages to local subscribers until the connection closes.
     pub(super) async fn hear(&self, mut stream: Stream) -> io::Result<()> {
         let mut body = Vec::new();
         loop {
             stream.write_all(&[ACKNOWLEDGED]).await?;
             stream.flush().await?;
             let frame = read_frame(&mut stream, &mut body, wire::MAX_BODY_BYTES);
-            // One that has died says nothing any more.
+            // The timeout detects a dead peer.
             let frame = self.0.link.host.timeout(IDLE * 2, frame).await;
             let news: Vec<Bytes> =
                 frame.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             for one in news {
-                // Nobody needs to listen.
+                // It is not an error if there are no subscribers.
                 let _ = self.0.heard.send(one);
             }
         }

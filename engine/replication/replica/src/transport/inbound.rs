@@ -55,7 +55,7 @@ pub(super) async fn receive(
     if !is_other && link.is_meant(&hello) && link.is_replaced(&hello) {
         first = first_message(link, &mut stream, &mut body).await;
     }
-    // Perhaps it is this replica that has not heard yet who took whose place.
+    // This replica may be the one that has not yet learned of the replacement.
     let is_ahead = first.as_ref().is_some_and(|first| link.is_behind(first));
     let is_member = callable.has(hello.from) && (is_ahead || !link.is_replaced(&hello));
     if is_other || !link.is_meant(&hello) || !is_member {
@@ -63,11 +63,11 @@ pub(super) async fn receive(
             tell_turned_away(link, from, &hello);
         }
         if !is_other && hello.to == link.id {
-            // A caller that means another folder has to look elsewhere.
+            // A caller that expects a different data directory gets no response, so it tries another address.
             if link.is_meant(&hello) {
                 link.write(&mut stream, &[NO_MEMBER]).await?;
             }
-            // A caller with a term has belonged to this group before. A new node has none.
+            // A caller with a nonzero term has belonged to this group before. A new node has term zero.
             if first.is_none() {
                 first = first_message(link, &mut stream, &mut body).await;
             }
@@ -78,7 +78,7 @@ pub(super) async fn receive(
             }
         }
         if is_other && hello.cluster != meeting::ASKING {
-            // A member that works has a term. A new node that waits for this one has none.
+            // A running member has a nonzero term. A new node that is waiting for this one does not.
             if hello.to == link.id
                 && link.may_be_claimed()
                 && let Some(Message::Raft(first)) =
@@ -105,7 +105,7 @@ pub(super) async fn receive(
     match first_of(ended, messages.as_mut()).await {
         First::Other(result) => result,
         First::One(Err(_)) => Err(io::Error::other(
-            "the peer may have another data folder by now",
+            "the peer's data directory may have changed",
         )),
         First::One(Ok(())) => {
             is_over.notify_one();
@@ -115,20 +115,20 @@ pub(super) async fn receive(
     }
 }
 
-/// Reads what a caller says first, if it does so in time.
+/// Reads the caller's first message, or returns `None` on a timeout or error.
 async fn first_message(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -> Option<Message> {
     let first = read_frame(stream, body, wire::MAX_BODY_BYTES);
     link.host.timeout(link.patience, first).await.ok()?.ok()
 }
 
 impl Link {
-    /// Returns true if this node has founded a cluster alone, and has started a moment ago.
+    /// Returns true if this node is its cluster's only initial member and has started recently.
     fn may_be_claimed(&self) -> bool {
         *self.founders == [self.id] && self.host.now() < self.settled_at
     }
 
-    /// Returns true if a message shows that its sender knows more of the log than this replica: it leads, or its log goes
-    /// further. A folder that was replaced knows less than everybody who has heard of that.
+    /// Returns true if a message shows that its sender is ahead of this replica, either as leader or with a more
+    /// up-to-date log. A replaced directory is always behind every node that knows of the replacement.
     fn is_behind(&self, message: &Message) -> bool {
         let term = self.standing.borrow().term;
         match message {
@@ -150,26 +150,26 @@ impl Link {
 fn tell_turned_away(link: &Link, from: SocketAddr, hello: &Hello) {
     let (caller, called) = (hello.from, hello.to);
     let why = match () {
-        () if !link.is_meant(hello) => "it took this node for another one",
+        () if !link.is_meant(hello) => "it was addressed to a different node",
         () if link.is_replaced(hello) => {
-            "its data folder was replaced by another one: give it an empty folder, or stop it"
+            "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
         }
         () if link.is_foreign(hello.birth) => {
-            "it has the data of another cluster with the same name and the same founders"
+            "the caller has the data of another cluster with the same name and initial members"
         }
         () if hello.cluster == link.cluster => {
-            "it is no member of this cluster; `engine cluster add` adds members"
+            "the caller is not a member of this cluster; add it with `engine cluster add`"
         }
         () if link.recovery_of(hello).is_some() => {
-            "it has data from before or after `engine cluster recover`"
+            "the caller has data from before or after `engine cluster recover`"
         }
-        () => "it belongs to another cluster, or was told other founders",
+        () => "the caller belongs to another cluster, or was configured with different initial members",
     };
-    tracing::warn!(%from, caller, called, founders = ?link.founders, "turned away: {why}");
+    tracing::warn!(%from, caller, called, founders = ?link.founders, "rejected a peer connection: {why}");
 }
 
-/// Hands a peer's messages on until its connection, or the replica, ends. When the connection `is_over`, the peer is told
-/// so, and what it has sent until then still arrives.
+/// Forwards a peer's messages until the connection closes or the replica stops. When `is_over` is signaled, the write
+/// side is shut down to notify the peer, and messages that it has already sent are still delivered.
 async fn take_messages(
     link: &Link,
     stream: Stream,
@@ -204,19 +204,19 @@ async fn take_messages(
         }
         let message: Message = wire::decode(&header, &body).map_err(io::Error::other)?;
         if message.from() != hello.from {
-            return Err(io::Error::other("a message in another node's name"));
+            return Err(io::Error::other("the message's sender does not match the handshake"));
         }
         if link.arrivals.send(Arrival::Message(message)).await.is_err() {
             return Ok(());
         }
-        // The batch has been read: one byte says so.
+        // Acknowledge the batch once it has been read completely.
         if stream.buffer().is_empty() && !is_told {
             link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
         }
     }
 }
 
-/// The first frame: from whom nobody knows yet, and so no longer than it ever is.
+/// Reads the handshake frame. The caller is not yet identified, so a strict size limit applies.
 pub(super) async fn read_hello(
     stream: &mut (impl AsyncReadExt + Unpin),
     body: &mut Vec<u8>,
@@ -226,7 +226,8 @@ pub(super) async fn read_hello(
     Hello::decode(&header, body).map_err(io::Error::other)
 }
 
-/// A frame with a body of at most `limit` bytes; a longer one is refused before there is room made for it.
+/// Reads a frame with a body of at most `limit` bytes. A longer frame is rejected before any memory is allocated for
+/// it.
 pub(super) async fn read_frame<T: serde::de::DeserializeOwned>(
     stream: &mut (impl AsyncReadExt + Unpin),
     body: &mut Vec<u8>,
@@ -237,7 +238,7 @@ pub(super) async fn read_frame<T: serde::de::DeserializeOwned>(
     wire::decode(&header, body).map_err(io::Error::other)
 }
 
-/// A frame's header, after which `body` is as long as the body that follows.
+/// Reads a frame header and resizes `body` to the length of the body that follows.
 async fn read_header(
     stream: &mut (impl AsyncReadExt + Unpin),
     body: &mut Vec<u8>,

@@ -1,4 +1,4 @@
-//! Replicas that may belong to different groups tell each other about theirs.
+//! Discovery: replicas that may belong to different groups exchange descriptions of their groups.
 
 use super::{MAX_INBOUND, OTHER_GROUP, call, read_frame, read_hello};
 use crate::{Message, RecoveryId, wire, wire::Hello};
@@ -19,45 +19,46 @@ use tokio::{
     sync::mpsc,
 };
 
-/// The version of the data that this program can write. Programs of older versions ignore commands that came later.
+/// The data version that this build can write. Older versions ignore command types that were added later.
 pub const DATA_VERSION: u32 = 17;
 
-/// The group in the [`Hello`] of a caller that only asks which group it has reached.
+/// The group identity in the [`Hello`] of a caller that only requests a description of the group.
 pub(super) const ASKING: u64 = u64::MAX;
 
-/// The bits of an answer's last byte. Earlier versions write 1 if there is a leader.
+/// The flags in the state byte of a response. Earlier versions write 1 if there is a leader.
 const HAS_LEADER: u8 = 1;
 const IS_SETTLED: u8 = 2;
 const IS_WAITING: u8 = 4;
 const IS_ALONE: u8 = 8;
 
-/// A replica's group, as it describes it to others.
+/// A replica's description of its group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Met {
-    /// The group's identity, recovery included.
+    /// The group's identity, including the recovery id.
     pub group: u64,
-    /// The nodes that founded it.
+    /// The group's initial members.
     pub founders: Vec<NodeId>,
-    /// Its last recovery. The group's identity without it is `group ^ recovery`.
+    /// The id of the group's last recovery. The group's identity without it is `group ^ recovery`.
     pub recovery: RecoveryId,
-    /// Whether the replica knows a leader.
+    /// Whether the replica knows of a leader.
     pub has_leader: bool,
-    /// Whether it has belonged to the group for a while, or has joined members that have.
+    /// Whether the replica has been running in the group for a while, or has joined members that have.
     pub is_settled: bool,
-    /// Whether it was recovered and waits in [`await_members`].
+    /// Whether the replica was recovered and is waiting in [`await_members`].
     pub is_waiting: bool,
-    /// True if the replica is the only member of its group. Earlier versions do not say so.
+    /// Whether the replica is the only member of its group. Earlier versions do not report this.
     pub is_alone: bool,
-    /// The term and index of the last entry of its log. While it waits, of the last one before the recovery.
+    /// The term and index of the last log entry. While the replica is waiting, this is the last entry before the
+    /// recovery.
     pub last: (Term, Index),
-    /// The [birth mark](crate::Members::birth) of its data, zero if it knows none.
+    /// The replica's [cluster id](crate::Members::birth), or zero if it is unknown.
     pub birth: u64,
-    /// The [data version](DATA_VERSION) of its program. Those before 4 do not say it, and have 0.
+    /// The replica's [data version](DATA_VERSION), or 0 for versions before 4, which do not report it.
     pub version: u32,
 }
 
 impl Met {
-    /// Encodes an answer: [`OTHER_GROUP`] and the fields after it.
+    /// Encodes a response: [`OTHER_GROUP`] and the fields after it.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut answer = vec![OTHER_GROUP];
         answer.extend(self.group.to_le_bytes());
@@ -107,10 +108,10 @@ impl Met {
     }
 }
 
-/// Asks the peer at `address`, `host:port`, for its group.
+/// Requests a description of the group from the peer at `address` (`host:port`).
 ///
 /// # Errors
-/// If nobody answers there. Version 1 does not answer.
+/// Returns an error if the peer does not respond. Version 1 never responds.
 pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::Result<Met> {
     let hello = Hello {
         cluster: ASKING,
@@ -128,8 +129,8 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
     }
 }
 
-/// Returns the lowest [data version](DATA_VERSION) among the programs of some members. `from` asks each of the others. One that does
-/// not answer within `patience` counts as 0.
+/// Returns the lowest [data version](DATA_VERSION) among `members`. Node `from` queries each of the others. A member
+/// that does not respond within the timeout `patience` counts as version 0.
 pub async fn lowest_version(
     host: &Host,
     from: NodeId,
@@ -145,12 +146,13 @@ pub async fn lowest_version(
     lowest
 }
 
-/// Waits at `address` for members that still have a leader, before a recovered node `id` takes part, or before it begins a cluster
-/// alone. Members call this node as long as it belongs to their group. Returns the number of the first such member, or `None`
-/// after `patience`. `own` describes this node. If it has no recovery, everybody counts who has belonged to a group.
+/// Listens on `address` for members that still have a leader, before node `id` participates after a recovery or
+/// bootstraps a cluster alone. Members keep connecting to this node as long as it belongs to their group. Returns the
+/// id of the first such member, or `None` after the timeout `patience`. `own` describes this node. If it has never been
+/// recovered, any caller that has belonged to a group counts.
 ///
 /// # Errors
-/// If `address` cannot be listened on.
+/// Returns an error if listening on `address` fails.
 pub async fn await_members(
     host: &Host,
     address: SocketAddr,
@@ -179,7 +181,7 @@ pub async fn await_members(
             Ok(Err(peer)) => return Ok(peer),
             Ok(Ok(Ok((stream, _)))) => stream,
             Ok(Ok(Err(error))) => {
-                tracing::warn!(%error, "cannot accept a peer's connection");
+                tracing::warn!(%error, "failed to accept a peer connection");
                 host.sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -205,7 +207,7 @@ fn left(host: &Host, until: Moment) -> Option<Duration> {
     (!left.is_zero()).then_some(left)
 }
 
-/// Answers one caller. Returns its number if it is a leader of the group as it was before the recovery.
+/// Handles one connection. Returns the caller's id if it is a leader of the group from before the recovery.
 async fn hear(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<NodeId>> {
     let mut body = Vec::new();
     let hello = read_hello(&mut stream, &mut body).await?;
@@ -221,10 +223,10 @@ async fn hear(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<No
     if hello.to != id || !(is_former || own.recovery.is_none()) {
         return Ok(None);
     }
-    // It gets no answer: a member that is told of a newer recovery may stop.
+    // Send no response, because a member that learns of a newer recovery may stop.
     let first: Message = read_frame(&mut stream, &mut body, wire::MAX_BODY_BYTES).await?;
     let counts = match first {
-        // A new node has no term.
+        // A new node has term zero.
         Message::Raft(message) if own.recovery.is_none() => message.term > 0,
         Message::Raft(message) => matches!(
             message.body,

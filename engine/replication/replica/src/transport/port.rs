@@ -1,5 +1,5 @@
-//! The port at which a node listens for its peers. All groups of the node share it, and each has a door of its own: the first
-//! frame of a connection names the group.
+//! The node's peer port, shared by all its groups. Each group has its own endpoint, selected by the first frame of a
+//! connection.
 
 use super::{Callable, Gossip, Link, MAX_INBOUND, receive};
 use crate::{Mutant, wire::Hello};
@@ -17,20 +17,20 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// A node's port for its peers; clones are the same port.
+/// A node's peer port. Clones refer to the same port.
 #[derive(Clone)]
 pub(crate) struct PeerPort(Arc<Shared>);
 
 struct Shared {
     address: SocketAddr,
-    /// The door of the first group, which answers for the node.
+    /// The endpoint of the first group, which also responds on behalf of the node.
     first: Door,
-    /// The others' doors, by their numbers.
+    /// The endpoints of the additional groups, by group number.
     doors: Mutex<BTreeMap<u64, Door>>,
     mutant: Option<Mutant>,
 }
 
-/// The way into one group.
+/// The endpoint that accepts connections for one group.
 #[derive(Clone)]
 pub(crate) struct Door {
     pub link: Link,
@@ -39,21 +39,22 @@ pub(crate) struct Door {
     pub callers: Callers,
 }
 
-/// The newest connection of each peer: who calls again has given the one before up, and its end may never be told here
-/// (a peer that lost power says nothing, and a peer with nothing to say is silent too).
+/// The latest connection from each peer. A new connection supersedes the previous one, whose closure may never be
+/// detected, because a peer that has lost power looks the same as an idle one.
 #[derive(Clone, Default)]
 pub(crate) struct Callers(Arc<Mutex<BTreeMap<NodeId, Caller>>>);
 
 /// A connection from a peer.
 struct Caller {
-    /// The id of the data folder that the peer had when it called.
+    /// The peer's data directory id at the time that it connected.
     folder: u64,
-    /// Ends the connection: at once if this is dropped, and once all is read that was sent if something comes.
+    /// Closes the connection: immediately if dropped, or after all sent data has been read if signaled.
     end: oneshot::Sender<()>,
 }
 
 impl Callers {
-    /// Notes a peer's connection; completes when it is to end, with an error if what comes on it does not count any more.
+    /// Registers a peer's connection. The receiver completes when the connection should close, with an error if its
+    /// remaining messages must be discarded.
     pub fn note(&self, peer: NodeId, folder: u64) -> oneshot::Receiver<()> {
         let (end, ended) = oneshot::channel();
         let before = self.lock().insert(peer, Caller { folder, end });
@@ -63,15 +64,15 @@ impl Callers {
         ended
     }
 
-    /// Ends a peer's connection when all is read that was sent. The peer calls again, and says anew which data folder it
-    /// has.
+    /// Closes a peer's connection after all sent data has been read. The peer then reconnects and resends its data
+    /// directory id.
     fn ask_again(&self, peer: NodeId) {
         if let Some(caller) = self.lock().remove(&peer) {
             let _ = caller.end.send(());
         }
     }
 
-    /// Ends a peer's connection at once.
+    /// Closes a peer's connection immediately.
     fn hang_up(&self, peer: NodeId) {
         self.lock().remove(&peer);
     }
@@ -82,7 +83,7 @@ impl Callers {
 }
 
 impl PeerPort {
-    /// The port at `address`, with the door of the first group.
+    /// Creates the port at `address`, with the first group's endpoint.
     pub fn new(address: SocketAddr, first: Door, mutant: Option<Mutant>) -> PeerPort {
         PeerPort(Arc::new(Shared {
             address,
@@ -92,29 +93,31 @@ impl PeerPort {
         }))
     }
 
-    /// The port's address.
+    /// Returns the port's address.
     pub fn address(&self) -> SocketAddr {
         self.0.address
     }
 
-    /// The first group's part in connections. That of another group differs in its number only.
+    /// Returns the first group's connection state. Other groups present the same node identity, with their own group
+    /// number.
     pub fn link(&self) -> &Link {
         &self.0.first.link
     }
 
-    /// The links of all groups that run.
+    /// Returns the links of all running groups.
     pub fn links(&self) -> Vec<Link> {
         let doors = self.doors();
         let all = std::iter::once(&self.0.first).chain(doors.values());
         all.map(|door| door.link.clone()).collect()
     }
 
-    /// The node's way to tell all others something; the groups share it.
+    /// Returns the node's gossip handle, which all groups share.
     pub fn gossip(&self) -> Gossip {
         self.0.first.gossip.clone()
     }
 
-    /// Takes over the ids of the members' data folders. A member whose id was forgotten has to say it again.
+    /// Updates the members' data directory ids. A member whose id was removed is disconnected, so that it resends the
+    /// id.
     pub fn set_folders(&self, folders: &BTreeMap<NodeId, u64>) {
         let forgotten = self.link().folders.set(folders);
         if planted!(self.0.mutant, FolderNotAsked) {
@@ -124,7 +127,7 @@ impl PeerPort {
         forgotten.into_iter().for_each(|peer| callers.hang_up(peer));
     }
 
-    /// Has a member say again which data folder it has.
+    /// Makes a member resend its data directory id.
     pub fn ask_folder(&self, peer: NodeId) {
         let callers = &self.0.first.callers;
         if planted!(self.0.mutant, MessagesCutOff) {
@@ -134,12 +137,12 @@ impl PeerPort {
         }
     }
 
-    /// Opens the door of another group.
+    /// Registers the endpoint of an additional group.
     pub fn open(&self, door: Door) {
         self.doors().insert(door.link.group, door);
     }
 
-    /// Closes the door of a group that ends.
+    /// Removes the endpoint of a group that is stopping.
     pub fn close(&self, group: u64) {
         self.doors().remove(&group);
     }
@@ -148,7 +151,7 @@ impl PeerPort {
         self.0.doors.lock().expect("no panic under this lock")
     }
 
-    /// The door that a caller wants. `None`: that group does not run here, or not yet.
+    /// Returns the endpoint that a caller requests, or `None` if that group is not running on this node.
     pub fn door_for(&self, hello: &Hello) -> Option<Door> {
         match hello.group {
             0 => Some(self.0.first.clone()),
@@ -157,7 +160,7 @@ impl PeerPort {
         }
     }
 
-    /// Accepts peers' connections until aborted. Who is not callable is turned away.
+    /// Accepts peer connections until aborted. Unknown nodes are rejected.
     pub async fn accept(self, mut listener: Listener) {
         let host = self.link().host.clone();
         let open = Arc::new(AtomicUsize::new(0));
@@ -165,7 +168,7 @@ impl PeerPort {
             let (stream, from) = match listener.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!(%error, "cannot accept a peer's connection");
+                    tracing::warn!(%error, "failed to accept a peer connection");
                     host.sleep(Duration::from_millis(100)).await;
                     continue;
                 }

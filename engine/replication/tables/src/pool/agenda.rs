@@ -2,17 +2,17 @@ use crate::{Effect, End, call::Settled, outbox::Waiting};
 use holdfast_host::Moment;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Lanes that are refilled by one read.
+/// Maximum number of lanes refilled by one read.
 const LANES_AT_ONCE: usize = 16;
 
-/// Bounds on the rows of an outbox that a worker holds in memory.
+/// Limits on the outbox rows that a worker holds in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutboxBounds {
-    /// Rows in memory above which no further ones are read.
+    /// The number of rows in memory at which no more are loaded.
     pub rows: usize,
-    /// Rows of one lane in memory; more of them stay in the table until these are done.
+    /// Maximum rows in memory per lane. Further rows stay in the table until these are done.
     pub rows_of_lane: usize,
-    /// Rows that are read at once.
+    /// Maximum rows per read.
     pub at_once: usize,
 }
 
@@ -26,15 +26,15 @@ impl Default for OutboxBounds {
     }
 }
 
-/// Which rows to read next.
+/// A request to load rows.
 pub(super) struct Wish {
-    /// Of one lane, or of all.
+    /// The lane to read, or `None` for all lanes.
     pub lane: Option<String>,
-    /// Behind this one.
+    /// The id after which to read.
     pub after: i64,
 }
 
-/// A row whose time has come.
+/// A row that is due.
 pub(super) struct Due {
     pub effect: Effect,
 }
@@ -43,23 +43,24 @@ pub(super) struct Due {
 struct Lane {
     ready: VecDeque<Effect>,
     under_way: usize,
-    /// Rows behind this one may be in the table and not here.
+    /// The id after which this lane may have rows in the table that are not loaded.
     left_at: Option<i64>,
-    /// Rows of this lane in memory, in whichever state.
+    /// The number of this lane's rows in memory, in any state.
     rows: usize,
 }
 
-/// The rows of an outbox that a worker has in mind: those that are ready, by lane; those that wait for a time; those
-/// under way. Lanes take turns.
+/// A worker's in-memory queue of outbox rows: ready rows by lane, delayed rows, and rows in flight. Lanes are served
+/// round-robin.
 #[derive(Default)]
 pub(super) struct Agenda {
     lanes: BTreeMap<String, Lane>,
-    /// Lanes that have something ready, in the order in which it is their turn.
+    /// The lanes that have ready rows, in round-robin order.
     turns: VecDeque<String>,
     in_turn: BTreeSet<String>,
     later: BTreeMap<(Moment, i64), Effect>,
     under_way: BTreeMap<i64, Effect>,
-    /// Rows under way that may have been taken back: they were not seen in the table since.
+    /// Rows in flight that may have been revoked, because they have not been seen in the table since the last
+    /// revocation.
     suspects: BTreeSet<i64>,
     rows: usize,
     read_to: i64,
@@ -68,7 +69,7 @@ pub(super) struct Agenda {
 }
 
 impl Agenda {
-    /// An empty one.
+    /// Creates an empty queue.
     pub fn new(bounds: OutboxBounds) -> Agenda {
         Agenda {
             bounds,
@@ -88,18 +89,18 @@ impl Agenda {
         self.under_way.len()
     }
 
-    /// Which attempt of a row is under way.
+    /// Returns the number of a row's attempt in flight.
     pub fn attempt_of(&self, id: i64) -> Option<u32> {
         self.under_way.get(&id).map(|effect| effect.attempts)
     }
 
-    /// Whether rows may be in the table that there is room for by now.
+    /// Returns whether the table may have unloaded rows for which there is now room.
     pub fn wants_more(&self) -> bool {
         let mut lanes = self.lanes.values();
         (!self.has_all && self.rows < self.bounds.rows) || lanes.any(|lane| self.wants_refill(lane))
     }
 
-    /// What to read now.
+    /// Returns the reads to perform next.
     pub fn wishes(&self) -> Vec<Wish> {
         let mut wishes = Vec::new();
         for (name, lane) in self
@@ -124,7 +125,7 @@ impl Agenda {
         wishes
     }
 
-    /// Takes in what was read: fewer than `asked` rows mean that there are no more.
+    /// Adds the rows from a read. Fewer than `asked` rows means that there are no more.
     pub fn add(&mut self, now: Moment, wish: Wish, rows: Vec<Waiting>, asked: usize) {
         let is_all = rows.len() < asked;
         match &wish.lane {
@@ -132,14 +133,14 @@ impl Agenda {
             Some(lane) => {
                 let lane = self.lanes.entry(lane.clone()).or_default();
                 let last = rows.last().map(|row| row.effect.id);
-                // What was read of all lanes ends there: the rest of this one comes with the others.
+                // The scan of all lanes has only reached `read_to`, so it loads this lane's later rows.
                 lane.left_at = last.filter(|last| !is_all && *last < self.read_to);
             }
         }
         for row in rows {
             let id = row.effect.id;
             let is_known = match wish.lane {
-                // Read already with all others and kept, or not kept and read with its lane.
+                // Skip rows that the other kind of read (all lanes or a single lane) is responsible for.
                 Some(_) => id > self.read_to,
                 None => {
                     let is_old = id <= self.read_to;
@@ -171,8 +172,8 @@ impl Agenda {
         }
     }
 
-    /// Forgets every row that is not under way: what is still in the table is read again. A row under way that is not
-    /// seen there is not tried again.
+    /// Discards all rows that are not in flight, so that those still in the table are reloaded. A row in flight is not
+    /// retried unless it is seen in the table again.
     pub fn forget_waiting(&mut self) {
         self.suspects.extend(self.under_way.keys());
         for effect in std::mem::take(&mut self.later).into_values() {
@@ -193,7 +194,7 @@ impl Agenda {
         self.has_all = false;
     }
 
-    /// The next row to begin with, if a lane has one and room for it.
+    /// Returns the next row to start, from a lane that is below its concurrency limit.
     pub fn next(&mut self, now: Moment, per_lane: usize) -> Option<Due> {
         while let Some(first) = self.later.first_entry()
             && first.key().0 <= now
@@ -205,7 +206,7 @@ impl Agenda {
             let name = self.turns.pop_front()?;
             let lane = self.lanes.get_mut(&name).expect("lanes in turn are known");
             if lane.under_way >= per_lane {
-                // It comes back when one of its rows has ended.
+                // The lane rejoins the rotation when one of its rows completes.
                 self.in_turn.remove(&name);
                 continue;
             }
@@ -222,7 +223,7 @@ impl Agenda {
         None
     }
 
-    /// When `next` will have something that it has not now, unless a row ends before.
+    /// Returns the earliest time at which `next` returns a row, unless a row completes before then.
     pub fn next_at(&self, per_lane: usize) -> Option<Moment> {
         let has_turn = self.turns.iter().any(|name| {
             let lane = self.lanes.get(name);
@@ -234,7 +235,7 @@ impl Agenda {
         }
     }
 
-    /// An attempt's end was taken in: the row is gone, or waits for the next.
+    /// Handles a recorded result: the row is either removed or scheduled for its next attempt.
     pub fn settled(&mut self, now: Moment, settled: &Settled) {
         let Some(mut effect) = self.under_way.remove(&settled.id) else {
             return;

@@ -4,8 +4,8 @@ use holdfast_host::{Moment, UnixTime};
 use holdfast_planted::planted;
 use std::time::Duration;
 
-/// A lease that this worker holds. It counts from before it asked, by its own monotonic clock; whoever wants it next
-/// counts from after that, and a quarter longer: clocks may drift, and need not agree on anything else.
+/// A lease held by this worker. The holder measures it on its own monotonic clock, starting before its request. A
+/// contender starts measuring later and waits 25% longer, so clocks may drift and need not be synchronized.
 pub(super) struct Held {
     pub epoch: u64,
     since: Moment,
@@ -38,21 +38,21 @@ impl Held {
     }
 }
 
-/// Looks at a lease that somebody else may hold.
+/// Tracks a lease that another worker may hold.
 #[derive(Default)]
 pub(super) struct Contender {
     seen: Option<(LeaseView, Moment, UnixTime)>,
 }
 
 impl Contender {
-    /// This is how the lease is now.
+    /// Records the current state of the lease.
     pub fn look(&mut self, now: Moment, wall: UnixTime, lease: LeaseView) {
         if self.seen.is_none_or(|(seen, ..)| seen != lease) {
             self.seen = Some((lease, now, wall));
         }
     }
 
-    /// Whether its holder has stopped, for certain.
+    /// Returns whether the lease is free or has certainly expired.
     pub fn may_take(&self, now: (Moment, UnixTime), settings: &PoolSettings) -> bool {
         let Some((lease, since, wall)) = self.seen else {
             return false;
@@ -64,7 +64,7 @@ impl Contender {
         lease.holder == 0 || now.0 >= since.saturating_add(patience(settings))
     }
 
-    /// How long to wait before looking again.
+    /// Returns the delay before the next check.
     pub fn pause(&self, now: Moment, settings: &PoolSettings) -> Duration {
         let whole = patience(settings);
         self.seen.map_or(whole, |(_, since, _)| {

@@ -281,7 +281,7 @@ fn a_vote_without_its_log_is_refused() {
 }
 
 #[test]
-#[should_panic(expected = "entries leave no hole")]
+#[should_panic(expected = "entries must not leave a gap")]
 fn a_hole_within_a_batch_panics() {
     let mut disk = CrashDisk::default();
     let (mut opened, _) = open(&mut disk).unwrap();
