@@ -1,4 +1,4 @@
-//! Reading bodies, within bounds.
+//! Reading response bodies within size limits.
 
 use crate::{
     CodingError, Decoder, FetchError, Head, Limits, Stage, Transferred,
@@ -10,49 +10,50 @@ use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use std::{ops::ControlFlow, time::Duration};
 
-/// Most bytes of a body that nobody wants which are read all the same, so that the connection can be used again.
+/// Maximum number of bytes drained from an unwanted body so that the connection can be reused.
 const DRAIN_BYTES: u64 = 64 * 1024;
-/// How long they may take to come.
+/// Timeout for draining an unwanted body.
 const DRAIN_TIME: Duration = Duration::from_millis(250);
-/// What a body may decode to, however little of it was sent: small bodies of one repeated letter are no bombs.
+/// Decoded size that is allowed regardless of the compression ratio, so that small repetitive bodies are not treated as
+/// decompression bombs.
 const FREE_DECODED_BYTES: u64 = 1 << 20;
 
-/// How much of a body is wanted.
+/// The policy for how much of a body to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyPolicy {
-    /// None of it: the head said enough. Its codings are not looked at.
+    /// Discards the body without checking its content codings.
     Discard,
-    /// All of it, decoded; a body that is larger than `max` bytes is an error.
+    /// Reads and decodes the whole body. A body larger than `max` bytes is an error.
     Collect {
-        /// Most bytes.
+        /// Maximum size in bytes.
         max: u64,
     },
-    /// Its first `max` bytes, decoded; reading stops there and the response says that it is truncated.
+    /// Reads only the first `max` decoded bytes. The response to a longer body is marked as truncated.
     Prefix {
-        /// Most bytes.
+        /// Maximum size in bytes.
         max: u64,
     },
 }
 
-/// What was read of a body.
+/// The result of reading a body.
 pub(crate) struct ReadBody {
     pub bytes: Bytes,
     pub is_truncated: bool,
     pub transferred: Transferred,
-    /// Whether it was read to its end: the connection can then be used again.
+    /// Whether the body was read to its end, so that the connection can be reused.
     pub is_at_end: bool,
 }
 
-/// Bounds and clocks of a client, for its bodies.
+/// A body reader with the client's limits and clock.
 pub(crate) struct Reader<'a> {
     pub host: &'a Host,
     pub limits: &'a Limits,
-    /// How long the next piece may take.
+    /// Timeout for each chunk.
     pub patience: Duration,
 }
 
 impl Reader<'_> {
-    /// Reads as much of `body` as the policy wants.
+    /// Reads as much of `body` as the policy requires.
     pub async fn read(
         &self,
         head: &Head,
@@ -67,7 +68,7 @@ impl Reader<'_> {
         let too_large = FetchError::BodyTooLarge {
             limit: self.limits.max_encoded,
         };
-        // What was announced is refused before a byte of it is read.
+        // Reject a body whose declared length is too large before reading any of it.
         if !is_prefix && body.size_hint().lower() > self.limits.max_encoded {
             return Err(too_large);
         }
@@ -88,7 +89,7 @@ impl Reader<'_> {
                 };
             }
             let pushed = decoder.push(&piece, &mut |piece| output.take(piece));
-            // What has been decoded is not wanted back when the rest of the piece is damaged: the body is.
+            // A corrupt chunk fails the whole body, including the data that is already decoded.
             if pushed?.is_continue() {
                 continue;
             }
@@ -119,7 +120,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads what is left if it is little and comes soon; whether the end was reached.
+    /// Drains the rest of the body if it is small and arrives quickly. Returns whether the end was reached.
     async fn drain(&self, body: &mut Incoming) -> bool {
         if body.is_end_stream() {
             return true;
@@ -143,7 +144,7 @@ impl Reader<'_> {
         self.host.timeout(patience, drained).await.unwrap_or(false)
     }
 
-    /// The next piece of data; `None` at the end. Trailers are skipped.
+    /// Returns the next chunk of data, or `None` at the end. Trailers are skipped.
     async fn next(&self, body: &mut Incoming) -> Result<Option<Bytes>, FetchError> {
         let context = Context {
             stage: Stage::Body,
@@ -175,7 +176,7 @@ impl Reader<'_> {
     }
 }
 
-/// Why the output takes no more.
+/// The reason the output stopped accepting data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stopped {
     Full,

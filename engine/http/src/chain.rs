@@ -1,4 +1,4 @@
-//! Chains of redirects.
+//! Redirect chains.
 
 use crate::{
     BodyPolicy, Client, CookieJar, FetchError, Head, Request, Response, Timings,
@@ -19,30 +19,30 @@ use std::{
 use thiserror::Error;
 use url::Url;
 
-/// How much of a bad `Location` an error tells.
+/// Maximum number of characters of an invalid `Location` to include in an error.
 const MAX_TOLD: usize = 200;
 
-/// Is asked before every hop, the first included; robots.txt is obeyed here.
+/// An admission check that runs before every hop, including the first. This is where robots.txt is enforced.
 ///
-/// Time spent in it is in no timeout: it has its own.
+/// Time spent in the gate does not count towards the client's timeouts; the gate has its own.
 pub trait Gate: Send + Sync {
-    /// Whether `hop` may be fetched.
+    /// Checks whether `hop` may be fetched.
     fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>>;
 
-    /// The least time between the start of the request before and that of a hop, at the hop's origin; asked after
-    /// `admit`. The origin's own gap holds beside it, so the longer of the two.
+    /// Returns the minimum interval between the start of the previous request to the hop's origin and the start of the
+    /// hop. Called after `admit`. If the origin's own gap is longer, that applies instead.
     fn gap(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Whether a redirect that leads somewhere is followed, given the cookies that the chain has by then. If it is not,
-    /// the chain ends with the redirect as its response and as its last hop.
+    /// Returns whether to follow a redirect with a valid target, given the chain's cookies so far. If not, the chain
+    /// ends with the redirect as both its response and its last hop.
     fn follows(&self, _hop: &Hop, _cookies: &CookieJar) -> bool {
         true
     }
 }
 
-/// Admits everything.
+/// A gate that admits every hop.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OpenGate;
 
@@ -52,47 +52,47 @@ impl Gate for OpenGate {
     }
 }
 
-/// Why a gate does not admit a hop.
+/// The reason a gate rejected a hop.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{detail}")]
 pub struct Refusal {
-    /// A stable name for machines.
+    /// A stable, machine-readable name.
     pub name: &'static str,
-    /// For people.
+    /// A human-readable description.
     pub detail: String,
 }
 
 /// A redirect that was followed, or that ended the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hop {
-    /// What was asked for.
+    /// The requested URL.
     pub url: Url,
-    /// What it was answered.
+    /// The response status.
     pub status: StatusCode,
-    /// `Location` as it came; bytes that are no UTF-8 are read as Latin-1.
+    /// The `Location` header as received. Invalid UTF-8 is decoded as Latin-1.
     pub location: String,
-    /// Where that leads, the fragment that is passed on included; `None` when it leads nowhere.
+    /// The resolved target, including any inherited fragment, or `None` if the location is invalid.
     pub target: Option<Url>,
-    /// Whether links should be changed to the target: 301 and 308.
+    /// Whether the redirect is permanent (301 or 308), so that links should be updated to the target.
     pub is_permanent: bool,
     /// The server's address.
     pub remote: SocketAddr,
-    /// How long it took.
+    /// The timings of the request.
     pub timings: Timings,
 }
 
-/// How a chain went.
+/// The result of following a redirect chain.
 #[derive(Clone, Debug)]
 pub struct Fetched {
     /// The redirects, in order.
     pub hops: Vec<Hop>,
-    /// What was asked for last.
+    /// The last URL requested.
     pub url: Url,
-    /// The cookies of the chain.
+    /// The cookies collected along the chain.
     pub cookies: CookieJar,
-    /// The head at its end, also where the body could not be read: the page is there, whatever is wrong with it.
+    /// The final response head. It is set even if the body could not be read, which shows that the page exists.
     pub head: Option<Head>,
-    /// The response at its end, or why there is none.
+    /// The final response, or the error that ended the chain.
     pub outcome: Result<Response, FetchError>,
 }
 
@@ -133,7 +133,7 @@ struct Chain<'a> {
     client: &'a Client,
     hops: Vec<Hop>,
     cookies: CookieJar,
-    /// Method, URL without fragment and cookies of each request: who asks the same again gets the same again.
+    /// The method, URL without fragment, and cookies of each request. A repeated request indicates a redirect loop.
     seen: BTreeSet<(String, String, Option<String>)>,
     method: Method,
     url: Url,
@@ -191,7 +191,8 @@ impl Chain<'_> {
         }
     }
 
-    /// The cookies of the next request, unless the same was asked with the same before.
+    /// Returns the cookies for the next request, or a redirect loop error if the same request was already sent with the
+    /// same cookies.
     fn next_cookies(&mut self) -> Result<Option<String>, FetchError> {
         let now = self.client.host().unix_time();
         let cookies = self.cookies.header(&self.url, now);
@@ -211,11 +212,11 @@ impl Chain<'_> {
         }
     }
 
-    /// Changes the request as the redirect wants it (RFC 9110, section 15.4).
+    /// Updates the request to follow a redirect (RFC 9110, section 15.4).
     fn turn_to(&mut self, target: Url, status: StatusCode) {
         let becomes_get = match status.as_u16() {
             303 => self.method != Method::HEAD,
-            // As user agents have always done it, and the RFC allows.
+            // This is the traditional behavior of user agents, and the RFC allows it.
             301 | 302 => self.method == Method::POST,
             _ => false,
         };
@@ -231,7 +232,7 @@ impl Chain<'_> {
                 self.headers.remove(name);
             }
         }
-        // Conditions were about the page that was asked for first.
+        // Preconditions apply only to the originally requested resource.
         for name in [
             header::IF_MATCH,
             header::IF_NONE_MATCH,
@@ -251,8 +252,8 @@ impl Chain<'_> {
     }
 }
 
-/// The redirect that a head is: its `Location`, when the status makes it one that is followed. Of several the first
-/// counts, as in browsers.
+/// Returns the `Location` of a response whose status is a followable redirect. If there are several, the first is used,
+/// as in browsers.
 fn location(head: &Head) -> Option<String> {
     if !matches!(head.status.as_u16(), 301 | 302 | 303 | 307 | 308) {
         return None;
@@ -272,7 +273,7 @@ fn resolve(base: &Url, location: &str, head: &Head) -> Result<Url, FetchError> {
     let mut all = head.headers.get_all(header::LOCATION).iter();
     let first = all.next();
     if all.any(|other| Some(other) != first) {
-        return Err(bad("there are several that differ".to_owned()));
+        return Err(bad("multiple conflicting `Location` headers".to_owned()));
     }
     let mut target = base
         .join(location)
@@ -282,7 +283,8 @@ fn resolve(base: &Url, location: &str, head: &Head) -> Result<Url, FetchError> {
             scheme: target.scheme().to_owned(),
         });
     }
-    // Else a server could let its visitors sign in elsewhere. On a URL with a host these cannot fail.
+    // Strip credentials, or a server could make clients authenticate to another site. These calls cannot fail on a URL
+    // with a host.
     let _ = target.set_username("");
     let _ = target.set_password(None);
     // RFC 9110, section 10.2.2.

@@ -1,4 +1,4 @@
-//! The client: its pool, its politeness, and single requests.
+//! The HTTP client: connection pool, per-origin rate limiting and single requests.
 
 use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
@@ -14,9 +14,10 @@ use http::{HeaderMap, HeaderValue, Method, header};
 use std::{sync::Arc, time::Duration};
 use url::Url;
 
-/// An HTTP client. Clones share connections, politeness and bounds.
+/// An HTTP client. Clones share connections, per-origin rate limits and resource limits.
 ///
-/// Futures of the client may be dropped at any time: a request that waits gives its turn back, one under way is cut.
+/// The client's futures may be dropped at any time: a queued request releases its slot, and an in-flight request is
+/// aborted.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -27,22 +28,22 @@ struct Inner {
     exchanger: Exchanger,
 }
 
-/// What a client holds at the moment.
+/// A client's current resource usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holdings {
-    /// Connections that are open, idle ones included.
+    /// Number of open connections, including idle ones.
     pub connections: usize,
-    /// Connections that nobody uses.
+    /// Number of idle connections.
     pub idle: usize,
-    /// Origins that are remembered.
+    /// Number of tracked origins.
     pub origins: usize,
 }
 
 impl Client {
-    /// A client that lives on `host` and trusts `roots`.
+    /// Creates a client that runs on `host` and trusts `roots`.
     ///
     /// # Errors
-    /// [`ConfigError`] names the setting that cannot be.
+    /// Returns a [`ConfigError`] that names the invalid setting.
     pub fn new(host: &Host, config: ClientConfig, roots: &Roots) -> Result<Client, ConfigError> {
         let headers = config.check()?;
         let tls = tls::client(host, roots)?;
@@ -68,17 +69,17 @@ impl Client {
         })
     }
 
-    /// The settings.
+    /// Returns the configuration.
     pub fn config(&self) -> &ClientConfig {
         &self.inner.exchanger.config
     }
 
-    /// The host that the client lives on.
+    /// Returns the host that the client runs on.
     pub fn host(&self) -> &Host {
         &self.inner.exchanger.host
     }
 
-    /// What the client holds at the moment.
+    /// Returns the client's current resource usage.
     pub fn holdings(&self) -> Holdings {
         let (idle, connections) = self.inner.exchanger.pool.counts();
         Holdings {
@@ -88,31 +89,31 @@ impl Client {
         }
     }
 
-    /// Sets the least time between the starts of two requests to `origin` (a robots.txt's crawl delay, say), also for
-    /// those that wait already. It is forgotten with the origin, which happens only when
-    /// [`max_origins`](crate::Limits::max_origins) are remembered and this one is idle.
+    /// Sets the minimum interval between the starts of two requests to `origin`, such as a robots.txt crawl delay. It
+    /// also applies to requests that are already queued. The setting is dropped when the origin is evicted, which
+    /// happens only if it is idle and [`max_origins`](crate::Limits::max_origins) origins are tracked.
     ///
     /// # Errors
-    /// [`FetchError::Busy`] when there is no room for another origin.
+    /// Returns [`FetchError::Busy`] if no more origins can be tracked.
     pub fn set_gap(&self, origin: &Origin, gap: Duration) -> Result<(), FetchError> {
         self.inner.origins.set_gap(origin, gap, self.host().now())
     }
 
-    /// Lets no request to `origin` start before `until` by the host's monotonic clock (a `Retry-After`, say). An
-    /// earlier moment than was said before changes nothing.
+    /// Delays all requests to `origin` until the host's monotonic clock reaches `until`, for example to honor
+    /// `Retry-After`. Has no effect if a later time is already set.
     ///
     /// # Errors
-    /// [`FetchError::Busy`] when there is no room for another origin.
+    /// Returns [`FetchError::Busy`] if no more origins can be tracked.
     pub fn block_until(&self, origin: &Origin, until: Moment) -> Result<(), FetchError> {
         self.inner
             .origins
             .block_until(origin, until, self.host().now())
     }
 
-    /// Sends one request and reads its response. Redirects are responses like others, and cookies are not kept.
+    /// Sends one request and reads its response. Does not follow redirects or store cookies.
     ///
     /// # Errors
-    /// [`FetchError`]; never for a status.
+    /// Returns a [`FetchError`] if the request fails. An HTTP error status is not a failure.
     pub fn send<'a>(
         &'a self,
         request: &'a Request,
@@ -134,8 +135,9 @@ impl Client {
         })
     }
 
-    /// Sends one request in its origin's turn. Of `left` is taken what it took from then on. A connection that was kept
-    /// and turns out to be closed is made up for once, in another turn: servers see that as another request.
+    /// Waits for a slot at the origin, sends one request, and subtracts the time after the wait from `left`. If a
+    /// pooled connection turns out to be closed, retries once in a new slot, because the server sees the retry as
+    /// another request.
     pub(crate) async fn hop(
         &self,
         call: &Call<'_>,
@@ -144,7 +146,7 @@ impl Client {
     ) -> Result<Response, FetchError> {
         if *call.method == Method::CONNECT {
             return Err(FetchError::InvalidUrl {
-                detail: "CONNECT asks for no URL".to_owned(),
+                detail: "CONNECT requests are not supported".to_owned(),
             });
         }
         let origin = Origin::of(call.url)?;
@@ -193,8 +195,8 @@ impl Client {
         }
     }
 
-    /// Sends a request and follows its redirects; see [`Fetched`](crate::Fetched). Every hop, the first included, is
-    /// put to `gate`. `choose` is not asked about redirects, whose bodies are not read.
+    /// Sends a request and follows its redirects; see [`Fetched`](crate::Fetched). Every hop, including the first, is
+    /// checked by `gate`. `choose` is not called for redirects, whose bodies are not read.
     pub fn fetch<'a>(
         &'a self,
         request: &'a Request,
@@ -205,14 +207,14 @@ impl Client {
     }
 }
 
-/// Puts a URL's user name and password into an `Authorization` header, where there is none (RFC 7617).
+/// Copies a URL's user name and password into an `Authorization` header, unless that header is already set (RFC 7617).
 pub(crate) fn authorize(headers: &mut HeaderMap, url: &Url) {
     let has_credentials = !url.username().is_empty() || url.password().is_some();
     if !has_credentials || headers.contains_key(header::AUTHORIZATION) {
         return;
     }
     let decode = |text: &str| {
-        // The URL standard has them percent-encoded.
+        // The URL standard percent-encodes credentials.
         percent_encoding::percent_decode_str(text).collect::<Vec<u8>>()
     };
     let mut pair = decode(url.username());

@@ -1,4 +1,4 @@
-//! Content codings, undone piece by piece within bounds (RFC 9110, section 8.4).
+//! Streaming decoders for content codings, with bounded memory (RFC 9110, section 8.4).
 
 mod deflate;
 mod zstd;
@@ -10,23 +10,23 @@ use std::ops::ControlFlow;
 use thiserror::Error;
 use zstd::Zstd;
 
-/// Most codings on top of each other.
+/// Maximum number of stacked codings.
 const MAX_CODINGS: usize = 4;
-/// Bytes that a stage puts out at once: the most that lies between two stages.
+/// Size of a stage's output chunk, and so the maximum buffered between two stages.
 const PIECE_BYTES: usize = 16 * 1024;
 
-/// Why a body cannot be decoded.
+/// An error from decoding a body.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CodingError {
-    /// `Content-Encoding` names a coding that is not known, or more than four.
+    /// `Content-Encoding` lists an unknown coding, or more than four codings.
     #[error("the content coding `{0}` is not supported")]
     Unknown(String),
-    /// The bytes are not in that coding, or end too early.
+    /// The data is truncated or is not valid in the declared coding.
     #[error("the body is not valid {coding}: {detail}")]
     Invalid {
         /// The coding.
         coding: &'static str,
-        /// What is wrong.
+        /// A description of the error.
         detail: String,
     },
 }
@@ -40,27 +40,27 @@ impl CodingError {
     }
 
     fn cut(coding: &'static str) -> Self {
-        Self::invalid(coding, "it ends too early")
+        Self::invalid(coding, "unexpected end of stream")
     }
 }
 
-/// Where a stage's output goes; `Break` ends the decoding, which is no error.
+/// The receiver of a stage's output. Returning `Break` stops decoding without an error.
 type Sink<'a> = dyn FnMut(&[u8]) -> Result<ControlFlow<()>, CodingError> + 'a;
 type Flow = Result<ControlFlow<()>, CodingError>;
 
-/// Undoes the codings of one body, as it comes.
+/// A streaming decoder for the content codings of one body.
 ///
-/// Memory is bounded whatever comes: a window for each coding (32 KiB for gzip and deflate, 16 MiB for br, 8 MiB for
-/// zstd at most, as RFC 9659 wants it) and 16 KiB between two of them. How much may come out is the sink's business:
-/// it sees every piece at once and may stop the decoding.
+/// Memory use is bounded for any input: one window per coding (at most 32 KiB for gzip and deflate, 16 MiB for br, and
+/// 8 MiB for zstd, as RFC 9659 requires) and 16 KiB between stages. The sink is responsible for limiting the output
+/// size: it receives each chunk immediately and may stop the decoding.
 pub struct Decoder {
-    /// In the order of decoding: the last coding that was applied comes first.
+    /// The stages in decoding order: the coding that was applied last comes first.
     stages: Vec<Stage>,
     is_empty: bool,
 }
 
 impl Decoder {
-    /// A decoder for the codings that the headers name; one that passes everything on when they name none.
+    /// Creates a decoder for the codings listed in the headers. If there are none, it passes data through unchanged.
     ///
     /// # Errors
     /// [`CodingError::Unknown`].
@@ -87,10 +87,10 @@ impl Decoder {
         })
     }
 
-    /// Decodes a piece of the body and hands what comes out to `sink`, which may stop it.
+    /// Decodes a chunk of the body and passes the output to `sink`, which may stop the decoding.
     ///
     /// # Errors
-    /// [`CodingError::Invalid`]. The decoder is of no use after that.
+    /// Returns [`CodingError::Invalid`] for invalid data. The decoder must not be used afterwards.
     pub fn push(
         &mut self,
         input: &[u8],
@@ -100,11 +100,11 @@ impl Decoder {
         feed(&mut self.stages, input, &mut |piece| Ok(sink(piece)))
     }
 
-    /// Says that the body has ended.
+    /// Signals the end of the body.
     ///
     /// # Errors
-    /// [`CodingError::Invalid`] when it has not by what the codings say. A body without a byte is fine in any coding:
-    /// servers send it.
+    /// Returns [`CodingError::Invalid`] if the encoded stream is incomplete. An empty body is accepted in any coding,
+    /// because servers do send such bodies.
     pub fn finish(self) -> Result<(), CodingError> {
         match self.is_empty {
             true => Ok(()),
@@ -133,7 +133,7 @@ enum Stage {
 }
 
 impl Stage {
-    /// The names are registered by IANA; `x-gzip` is gzip (RFC 9110, section 8.4.1.3).
+    /// Creates the stage for an IANA-registered coding name. `x-gzip` is an alias for gzip (RFC 9110, section 8.4.1.3).
     fn named(name: &str) -> Result<Stage, CodingError> {
         let is = |known: &str| name.eq_ignore_ascii_case(known);
         if is("gzip") || is("x-gzip") {
@@ -172,7 +172,7 @@ impl Stage {
     }
 }
 
-/// Brotli (RFC 7932) without the large windows that are no part of it.
+/// A Brotli decoder (RFC 7932), without the non-standard large-window extension.
 struct Brotli {
     state: Box<BrotliState<StandardAlloc, StandardAlloc, StandardAlloc>>,
     is_complete: bool,
@@ -190,7 +190,7 @@ impl Brotli {
     fn push(&mut self, input: &[u8], sink: &mut Sink<'_>) -> Flow {
         let mut output = [0; PIECE_BYTES];
         let (mut available_in, mut input_offset) = (input.len(), 0);
-        // Bytes behind the end are nobody's, as with the other codings.
+        // Trailing bytes are ignored, as with the other codings.
         while !self.is_complete {
             let (mut available_out, mut written, mut total) = (output.len(), 0, 0);
             let result = BrotliDecompressStream(
@@ -211,7 +211,7 @@ impl Brotli {
                 BrotliResult::NeedsMoreInput => break,
                 BrotliResult::NeedsMoreOutput => {}
                 BrotliResult::ResultFailure => {
-                    return Err(CodingError::invalid("br", "the stream is damaged"));
+                    return Err(CodingError::invalid("br", "the stream is corrupt"));
                 }
             }
         }

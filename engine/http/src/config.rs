@@ -1,43 +1,43 @@
-//! What a client may be told, with its defaults.
+//! Client configuration and its defaults.
 
 use crate::{Origin, mutant::Mutant, tls::TlsError};
 use http::{HeaderMap, HeaderValue};
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 use thiserror::Error;
 
-/// The `User-Agent` of a client that is told none.
+/// The default `User-Agent` header.
 const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
-/// What a client says it accepts when it is told nothing.
+/// The default `Accept` header.
 const ACCEPT: &str = "*/*";
-/// The codings that are undone, as `Accept-Encoding` says them.
+/// The supported codings, as an `Accept-Encoding` value.
 const ACCEPT_ENCODING: &str = "gzip, deflate, br, zstd";
 /// hyper asserts that its buffer is at least this large.
 const MIN_HEAD_BYTES: usize = 8 * 1024;
 
-/// How a [`Client`](crate::Client) behaves.
+/// Configuration for a [`Client`](crate::Client).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientConfig {
     /// The `User-Agent` header.
     pub user_agent: String,
-    /// The `Accept` header of requests that have none of their own.
+    /// The `Accept` header for requests that do not set one.
     pub accept: String,
-    /// The `Accept-Encoding` header; empty: none is sent. Codings that are listed here and not known end in
+    /// The `Accept-Encoding` header, omitted if empty. Listing an unsupported coding can result in
     /// [`UnknownCoding`](crate::FetchError::UnknownCoding).
     pub accept_encoding: String,
-    /// Headers added to every request to an origin, such as credentials. A header of the request itself wins; cookies
-    /// are joined with those that redirects have set.
+    /// Headers added to every request to an origin, such as credentials. The request's own headers take precedence.
+    /// Cookies are merged with those set by redirects.
     pub own_headers: BTreeMap<Origin, HeaderMap>,
-    /// What is spoken over plain connections.
+    /// The protocol for plaintext connections.
     pub plain: Plain,
-    /// Which addresses may be asked.
+    /// The addresses that the client may connect to.
     pub addresses: Addresses,
-    /// The least time between the starts of two requests to one origin, unless the origin is given its own.
+    /// The default minimum interval between the starts of two requests to one origin.
     pub gap: Duration,
-    /// How long things may take.
+    /// Timeouts.
     pub timeouts: Timeouts,
-    /// How large and how many things may be.
+    /// Size and count limits.
     pub limits: Limits,
-    /// A bug to plant; has an effect only where debug assertions are on.
+    /// A planted bug to enable. Has an effect only with debug assertions.
     pub mutant: Option<Mutant>,
 }
 
@@ -58,7 +58,7 @@ impl Default for ClientConfig {
     }
 }
 
-/// What is spoken over connections without TLS, where nothing is negotiated.
+/// The protocol for connections without TLS, which have no protocol negotiation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Plain {
     /// HTTP/1.1.
@@ -68,14 +68,14 @@ pub enum Plain {
     Http2,
 }
 
-/// Which addresses may be asked. Checked after resolution, at every connection, so that no name leads around it.
+/// The addresses that a client may connect to. Checked for every connection after name resolution, so that DNS cannot
+/// be used to bypass it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Addresses {
-    /// All of them.
+    /// Any address.
     #[default]
     Any,
-    /// Those that the whole internet can reach: a service that fetches what strangers ask for must not be their way
-    /// into its own network.
+    /// Only globally routable addresses. This prevents untrusted URLs from reaching the service's internal network.
     Public,
 }
 
@@ -88,7 +88,7 @@ impl Addresses {
     }
 }
 
-/// Whether the IANA special-purpose registries (RFC 6890) leave the address to the public internet.
+/// Returns whether the address is public according to the IANA special-purpose registries (RFC 6890).
 fn is_public(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => {
@@ -108,7 +108,7 @@ fn is_public(ip: IpAddr) -> bool {
                 || is_protocol)
         }
         IpAddr::V6(ip) => {
-            // Addresses that carry an IPv4 address lead where that one leads.
+            // An address that embeds an IPv4 address is classified by the embedded address.
             if let Some(inner) = ip.to_ipv4_mapped() {
                 return is_public(inner.into());
             }
@@ -121,29 +121,30 @@ fn is_public(ip: IpAddr) -> bool {
             let is_documentation = (s[0] == 0x2001 && s[1] == 0xdb8) || s[0] == 0x3fff;
             let is_protocol = s[0] == 0x2001 && s[1] < 0x200;
             let is_6to4 = s[0] == 0x2002;
-            // Only 2000::/3 is given out as global unicast.
+            // Only 2000::/3 is allocated as global unicast.
             s[0] & 0xe000 == 0x2000 && !is_documentation && !is_protocol && !is_6to4
         }
     }
 }
 
-/// How long things may take, all by the host's monotonic clock.
+/// Client timeouts, measured with the host's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// Waiting for an origin's turn and for a free connection: our own doing, and in no other timeout.
+    /// Timeout for waiting for a slot at the origin and for a free connection. The client causes this wait itself, so
+    /// it counts towards no other timeout.
     pub queue: Duration,
-    /// Name resolution and TCP, all addresses of a name together.
+    /// Timeout for name resolution and the TCP connect, across all addresses of a name.
     pub connect: Duration,
-    /// The TLS handshake.
+    /// Timeout for the TLS handshake.
     pub tls: Duration,
-    /// From sending a request until its response's head is there.
+    /// Timeout from sending a request to receiving its response head.
     pub head: Duration,
-    /// Between two pieces of a body; also how long a write may make no progress.
+    /// Timeout between two chunks of a body, and for a write that makes no progress.
     pub body: Duration,
-    /// A whole chain of redirects with its bodies; time in queues and at the gate is not counted.
+    /// Timeout for a whole redirect chain, including bodies. Time spent in queues and in the gate is not counted.
     pub total: Duration,
-    /// How long an unused connection is kept. Shorter than servers keep theirs, so that few requests meet one that
-    /// was just closed.
+    /// Timeout for idle connections. It is shorter than typical server timeouts, so that few requests use a connection
+    /// that has just been closed.
     pub idle: Duration,
 }
 
@@ -161,30 +162,30 @@ impl Default for Timeouts {
     }
 }
 
-/// How large and how many things may be.
+/// Size and count limits of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Most requests to one origin at a time.
+    /// Maximum number of concurrent requests per origin.
     pub max_per_origin: usize,
-    /// Most requests that wait for one origin; further ones are refused as busy.
+    /// Maximum number of queued requests per origin. Further requests are rejected as busy.
     pub max_waiting: usize,
-    /// Most origins that are remembered; those that are idle and owed nothing are forgotten first.
+    /// Maximum number of tracked origins. Idle origins with no pending delay are evicted first.
     pub max_origins: usize,
-    /// Most connections, used or not.
+    /// Maximum number of connections, active or idle.
     pub max_connections: usize,
-    /// Most unused connections that are kept.
+    /// Maximum number of idle connections.
     pub max_idle: usize,
-    /// Most redirects of one chain.
+    /// Maximum number of redirects in a chain.
     pub max_redirects: usize,
-    /// Largest response head, bytes. At least 8 KiB.
+    /// Maximum size of a response head in bytes. Must be at least 8 KiB.
     pub max_head_bytes: usize,
-    /// Most fields in a response head.
+    /// Maximum number of fields in a response head.
     pub max_head_fields: usize,
-    /// Most bytes of a body as sent.
+    /// Maximum encoded size of a body in bytes.
     pub max_encoded: u64,
-    /// Most bytes of a body once decoded, whatever the body policy allows.
+    /// Maximum decoded size of a body in bytes, regardless of the body policy.
     pub max_decoded: u64,
-    /// How many times as large as sent a body may be when decoded; the first mebibyte is free.
+    /// Maximum ratio of a body's decoded size to its encoded size. The first mebibyte is exempt.
     pub max_ratio: u64,
 }
 
@@ -197,37 +198,39 @@ impl Default for Limits {
             max_connections: 512,
             max_idle: 128,
             max_redirects: 10,
-            // Large cookies and content policies are real; 4 and 8 KiB are what others stumble over.
+            // Large cookies and content security policies occur in practice, and exceed the common limits of 4 and 8
+            // KiB.
             max_head_bytes: 256 * 1024,
             max_head_fields: 512,
             max_encoded: 64 << 20,
             max_decoded: 128 << 20,
-            // What text reaches with the best codings stays below; a bomb of zeros is at 1,000 and more.
+            // Text stays below this ratio even with the best codings; a decompression bomb of zeros reaches 1,000 or
+            // more.
             max_ratio: 200,
         }
     }
 }
 
-/// What is wrong with a [`ClientConfig`].
+/// An error in a [`ClientConfig`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConfigError {
-    /// A header's value has characters that no header may have.
-    #[error("`{0}` cannot be sent as a header")]
+    /// A header value contains invalid characters.
+    #[error("`{0}` is not a valid header value")]
     Header(&'static str),
-    /// A bound is zero where at least one is needed, or too small.
+    /// A limit is below its minimum.
     #[error("`{name}` must be at least {least}")]
     TooSmall {
-        /// The setting.
+        /// The name of the setting.
         name: &'static str,
-        /// The least that it can be.
+        /// The minimum value.
         least: usize,
     },
-    /// The roots cannot be used.
+    /// The root certificates are unusable.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
-/// The headers that a client adds to requests.
+/// The default headers that a client adds to requests.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnHeaders {
     pub user_agent: HeaderValue,

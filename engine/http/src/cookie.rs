@@ -1,4 +1,4 @@
-//! The cookies of one chain of redirects (RFC 6265).
+//! The cookie jar for one redirect chain (RFC 6265).
 
 use holdfast_host::UnixTime;
 use http::{HeaderMap, header};
@@ -6,42 +6,43 @@ use jiff::civil::{Date, DateTime, Time};
 use std::time::Duration;
 use url::{Host, Url};
 
-/// Most cookies of a jar; the oldest goes when another comes.
+/// Maximum number of cookies in a jar. When it is full, the oldest is evicted.
 pub const MAX_COOKIES: usize = 64;
-/// Longest cookie, name and value together; longer ones are ignored (RFC 6265bis, section 5.6).
+/// Maximum combined size of a cookie's name and value. Larger cookies are ignored (RFC 6265bis, section 5.6).
 pub const MAX_COOKIE_BYTES: usize = 4096;
-/// Longest attribute; longer ones are ignored, not their cookie (the same).
+/// Maximum size of an attribute value. Larger attributes are ignored, but the cookie is kept (RFC 6265bis, section
+/// 5.6).
 const MAX_ATTRIBUTE_BYTES: usize = 1024;
-/// Most `Set-Cookie` fields that are read of one response.
+/// Maximum number of `Set-Cookie` fields read from one response.
 const MAX_FIELDS: usize = 64;
-/// The longest life of a cookie: 400 days (RFC 6265bis, section 5.5).
+/// Maximum lifetime of a cookie: 400 days (RFC 6265bis, section 5.5).
 const MAX_AGE: Duration = Duration::from_secs(400 * 86_400);
 
-/// A cookie, as it is kept.
+/// A stored cookie.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cookie {
-    /// Its name; may be empty.
+    /// The name, which may be empty.
     pub name: String,
-    /// Its value.
+    /// The value.
     pub value: String,
-    /// The host it goes to, or above which hosts it goes to.
+    /// The host or parent domain that the cookie is sent to.
     pub domain: String,
-    /// Whether it goes to `domain` alone, not to what is below.
+    /// Whether the cookie is sent only to `domain` and not to its subdomains.
     pub is_host_only: bool,
-    /// Where on the host it goes.
+    /// The path prefix that the cookie applies to.
     pub path: String,
-    /// Whether it travels over TLS only.
+    /// Whether the cookie is sent only over TLS.
     pub is_secure: bool,
-    /// When it ends, by the wall clock; `None`: with the jar.
+    /// The wall-clock expiry time, or `None` if the cookie lasts as long as the jar.
     pub expires: Option<UnixTime>,
-    /// The order of creation.
+    /// The creation sequence number.
     created: u64,
 }
 
-/// Cookies that live as long as one chain of redirects.
+/// A cookie store that lasts for one redirect chain.
 ///
-/// It is no browser's jar: it knows no list of public suffixes, and only refuses a `Domain` without a dot. A cookie
-/// could thus be set for all of `co.uk`, and would be seen by the other hosts of this one chain.
+/// Unlike a browser, it has no public suffix list and only rejects a `Domain` without a dot. A cookie can therefore be
+/// set for all of `co.uk`, and is then sent to the other matching hosts in the same chain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CookieJar {
     cookies: Vec<Cookie>,
@@ -49,18 +50,18 @@ pub struct CookieJar {
 }
 
 impl CookieJar {
-    /// An empty jar.
+    /// Creates an empty jar.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The cookies that are kept, oldest first.
+    /// Returns the stored cookies, oldest first.
     pub fn cookies(&self) -> &[Cookie] {
         &self.cookies
     }
 
-    /// Takes in what a response for `url` sets. What is malformed or not the server's to set is ignored, as the
-    /// standard has it.
+    /// Stores the cookies set by a response for `url`. As the standard requires, ignores cookies that are malformed or
+    /// that the server may not set.
     pub fn store(&mut self, url: &Url, headers: &HeaderMap, now: UnixTime) {
         for value in headers
             .get_all(header::SET_COOKIE)
@@ -73,7 +74,7 @@ impl CookieJar {
         }
     }
 
-    /// Takes in one `Set-Cookie` field (RFC 6265, sections 5.2 and 5.3).
+    /// Stores one `Set-Cookie` field (RFC 6265, sections 5.2 and 5.3).
     pub fn store_one(&mut self, url: &Url, field: &str, now: UnixTime) {
         let Some((cookie, is_dead)) = parse(url, field, now) else {
             return;
@@ -89,7 +90,7 @@ impl CookieJar {
             return;
         }
         match old {
-            // It keeps its age, and with it its place.
+            // A replaced cookie keeps its creation order and therefore its position.
             Some(at) => {
                 let created = self.cookies[at].created;
                 self.cookies[at] = Cookie { created, ..cookie };
@@ -105,7 +106,7 @@ impl CookieJar {
         }
     }
 
-    /// The `Cookie` header for a request of `url`; `None` when there is nothing to send (RFC 6265, section 5.4).
+    /// Returns the `Cookie` header for a request to `url`, or `None` if no cookie matches (RFC 6265, section 5.4).
     pub fn header(&self, url: &Url, now: UnixTime) -> Option<String> {
         let host = url.host_str()?;
         let mut sent: Vec<&Cookie> = self
@@ -135,7 +136,7 @@ impl CookieJar {
     }
 }
 
-/// The cookie of a field, and whether it only ends one that was set before.
+/// Parses a field. Returns the cookie and whether it has already expired, in which case it only deletes an earlier one.
 fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
     let is_control = |c: char| c.is_ascii_control() && c != '\t';
     if field.contains(is_control) {
@@ -166,7 +167,7 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
         if value.len() > MAX_ATTRIBUTE_BYTES {
             continue;
         }
-        // The last of several counts.
+        // If an attribute is repeated, the last one wins.
         match key.to_ascii_lowercase().as_str() {
             "expires" => expires = cookie_date(value).or(expires),
             "max-age" => max_age = seconds(value).or(max_age),
@@ -203,7 +204,8 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
             cookie.is_host_only = true;
         }
     }
-    // RFC 6265bis: only what came over TLS may be kept for TLS, and names that promise something must keep it.
+    // RFC 6265bis: a `Secure` cookie must be set over TLS, and cookies with a name prefix must meet that prefix's
+    // requirements.
     let is_https = url.scheme() == "https";
     let lower = cookie.name.to_ascii_lowercase();
     let is_broken_promise = (cookie.is_secure && !is_https)
@@ -232,7 +234,7 @@ fn add(time: UnixTime, duration: Duration) -> UnixTime {
     UnixTime::from_nanos(time.as_nanos().saturating_add(nanos))
 }
 
-/// A `Max-Age`; zero and less is "at once".
+/// Parses a `Max-Age`. Zero or a negative value means immediate expiry.
 fn seconds(text: &str) -> Option<Duration> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -241,11 +243,12 @@ fn seconds(text: &str) -> Option<Duration> {
     if digits.len() < text.len() {
         return Some(Duration::ZERO);
     }
-    // More digits than fit are a very long time.
+    // On overflow, use the maximum lifetime.
     Some(digits.parse().map_or(MAX_AGE, Duration::from_secs))
 }
 
-/// RFC 6265, section 5.1.3: the host is the domain or below it. Addresses are not below anything.
+/// Returns whether the host is the domain or one of its subdomains (RFC 6265, section 5.1.3). IP addresses must match
+/// exactly.
 fn is_within(url: &Url, domain: &str) -> bool {
     match url.host() {
         Some(Host::Domain(host)) => host
@@ -255,7 +258,7 @@ fn is_within(url: &Url, domain: &str) -> bool {
     }
 }
 
-/// RFC 6265, section 5.1.4.
+/// Returns the default cookie path (RFC 6265, section 5.1.4).
 fn default_path(path: &str) -> &str {
     match path.rfind('/') {
         None | Some(0) => "/",
@@ -268,7 +271,7 @@ fn path_matches(path: &str, cookie_path: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || cookie_path.ends_with('/') || rest.starts_with('/'))
 }
 
-/// A date in any of the shapes that servers write (RFC 6265, section 5.1.1).
+/// Parses a cookie date in any of the formats that servers use (RFC 6265, section 5.1.1).
 fn cookie_date(text: &str) -> Option<UnixTime> {
     let is_delimiter =
         |c: char| !(c.is_ascii_alphanumeric() || c == ':' || !c.is_ascii()) || c == '\x7f';
@@ -310,7 +313,7 @@ fn cookie_date(text: &str) -> Option<UnixTime> {
     Some(UnixTime::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64))
 }
 
-/// The number that a token begins with, of `least` to `most` digits; what follows must not be a digit.
+/// Parses the number at the start of a token. It must have `least` to `most` digits.
 fn leading_number(token: &str, least: usize, most: usize) -> Option<i16> {
     let digits = token.bytes().take_while(u8::is_ascii_digit).count();
     if !(least..=most).contains(&digits) {
@@ -323,7 +326,7 @@ fn time_of_day(token: &str) -> Option<(i16, i16, i16)> {
     let mut fields = token.splitn(3, ':');
     let hour = fields.next()?;
     let minute = fields.next()?;
-    // Nothing but digits before the last field, where other things may follow.
+    // Only the last field may have trailing non-digits.
     let exact = |field: &str| {
         let is_number = (1..=2).contains(&field.len()) && field.bytes().all(|b| b.is_ascii_digit());
         if is_number { field.parse().ok() } else { None }

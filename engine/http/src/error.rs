@@ -1,29 +1,29 @@
-//! Why there is no answer.
+//! Request errors.
 
 use crate::{Refusal, tls::TlsReason};
 use std::{error::Error, fmt, io, net::SocketAddr, time::Duration};
 use thiserror::Error;
 use url::Url;
 
-/// A part of a request's way, as a timeout names it.
+/// The stage of a request in which a timeout occurred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stage {
-    /// Waiting for the origin's turn or for a free connection, at our end.
+    /// Waiting in the client for a slot at the origin or for a free connection.
     Queue,
-    /// Name resolution and TCP.
+    /// Name resolution and the TCP connect.
     Connect,
     /// The TLS handshake.
     Tls,
-    /// From the request until the response's head.
+    /// From sending the request to receiving the response head.
     Head,
-    /// Between two pieces of the body.
+    /// Between two chunks of the body.
     Body,
-    /// The whole chain of redirects, waiting in queues left out.
+    /// The whole redirect chain, excluding time in queues.
     Total,
 }
 
 impl Stage {
-    /// A stable name for machines.
+    /// Returns a stable, machine-readable name.
     pub fn name(self) -> &'static str {
         match self {
             Stage::Queue => "queue",
@@ -42,177 +42,177 @@ impl fmt::Display for Stage {
     }
 }
 
-/// Why a request has no answer, or a chain of redirects no end.
+/// An error from a request or a redirect chain.
 ///
-/// [`name`](FetchError::name) is stable and for machines; `Display` is for people.
+/// [`name`](FetchError::name) is stable and machine-readable; `Display` is human-readable.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum FetchError {
-    /// The URL cannot be asked for.
+    /// The URL cannot be requested.
     #[error("the URL cannot be requested: {detail}")]
     InvalidUrl {
-        /// What is wrong with it.
+        /// The reason the URL is invalid.
         detail: String,
     },
-    /// Neither http nor https.
-    #[error("`{scheme}` is not a scheme that is fetched")]
+    /// The scheme is neither http nor https.
+    #[error("unsupported URL scheme `{scheme}`")]
     UnsupportedScheme {
         /// The scheme.
         scheme: String,
     },
-    /// The name does not exist.
-    #[error("there is no host named {host}")]
+    /// The host name does not exist.
+    #[error("host {host} not found")]
     NameNotFound {
-        /// The name.
+        /// The host name.
         host: String,
     },
-    /// The name could not be looked up; it may exist.
-    #[error("the name {host} could not be looked up: {detail}")]
+    /// Name resolution failed; the name may still exist.
+    #[error("cannot resolve {host}: {detail}")]
     NameLookup {
-        /// The name.
+        /// The host name.
         host: String,
-        /// What the resolver said.
+        /// The resolver's error.
         detail: String,
     },
-    /// Nobody listens there.
+    /// The connection was refused.
     #[error("{address} refused the connection")]
     Refused {
         /// The last address that was tried.
         address: SocketAddr,
     },
-    /// There is no way to that address.
+    /// The address is unreachable.
     #[error("{address} cannot be reached: {detail}")]
     Unreachable {
         /// The last address that was tried.
         address: SocketAddr,
-        /// What the network said.
+        /// The network error.
         detail: String,
     },
-    /// The name leads to addresses that are not to be asked: see
-    /// [`Addresses`](crate::Addresses).
-    #[error("{host} is at {address}, which is not a public address")]
+    /// The name resolves only to disallowed addresses; see [`Addresses`](crate::Addresses).
+    #[error("{host} resolves to {address}, which is not a public address")]
     AddressNotAllowed {
-        /// The name.
+        /// The host name.
         host: String,
         /// One of its addresses.
         address: SocketAddr,
     },
-    /// The far end cut the connection, or the request in it (HTTP/2).
+    /// The server reset the connection or, in HTTP/2, the stream.
     #[error("the server reset the connection: {detail}")]
     Reset {
-        /// What was seen.
+        /// The underlying error.
         detail: String,
     },
-    /// The far end closed the connection before the response was complete.
+    /// The server closed the connection before the response was complete.
     #[error("the server closed the connection before the end of its response")]
     Closed,
-    /// Another failure of the network.
-    #[error("the network failed: {detail}")]
+    /// Any other network error.
+    #[error("network error: {detail}")]
     Network {
-        /// What was seen.
+        /// The underlying error.
         detail: String,
     },
-    /// It took too long.
-    #[error("no {stage} within {} s", after.as_secs_f64())]
+    /// A timeout expired.
+    #[error("{stage} timeout after {} s", after.as_secs_f64())]
     Timeout {
-        /// What took too long.
+        /// The stage that timed out.
         stage: Stage,
-        /// How long it was allowed to take.
+        /// The timeout.
         after: Duration,
     },
     /// TLS failed.
     #[error("TLS failed: {reason}")]
     Tls {
-        /// Why.
+        /// The cause.
         reason: TlsReason,
     },
-    /// What came is not HTTP.
+    /// The response is not valid HTTP.
     #[error("the response is malformed: {detail}")]
     BadResponse {
-        /// What is wrong with it.
+        /// A description of the error.
         detail: String,
     },
-    /// The response's head has too many bytes or too many fields.
-    #[error("the response's head is larger than {max_bytes} bytes or {max_fields} fields")]
+    /// The response head has too many bytes or fields.
+    #[error("the response head exceeds {max_bytes} bytes or {max_fields} fields")]
     HeadTooLarge {
-        /// The bound on its size.
+        /// The size limit in bytes.
         max_bytes: usize,
-        /// The bound on its fields.
+        /// The limit on the number of fields.
         max_fields: usize,
     },
-    /// The body has too many bytes as sent.
-    #[error("the body is larger than {limit} bytes as sent")]
+    /// The encoded body exceeds the size limit.
+    #[error("the body is larger than {limit} bytes before decoding")]
     BodyTooLarge {
-        /// The bound.
+        /// The limit in bytes.
         limit: u64,
     },
-    /// The body has too many bytes once its codings are undone.
+    /// The decoded body exceeds the size limit.
     #[error("the body is larger than {limit} bytes when decoded")]
     DecodedTooLarge {
-        /// The bound.
+        /// The limit in bytes.
         limit: u64,
     },
-    /// The body is far larger than what was sent: a decompression bomb.
-    #[error("{encoded} bytes of the body decode to more than {ratio} times as many")]
+    /// The body exceeds the maximum compression ratio and is treated as a decompression bomb.
+    #[error("decompression bomb: {encoded} bytes of the body expand by a factor of more than {ratio}")]
     Bomb {
-        /// Bytes read until then.
+        /// The number of encoded bytes read so far.
         encoded: u64,
-        /// The bound on the ratio.
+        /// The maximum ratio.
         ratio: u64,
     },
-    /// The body is not in the coding that `Content-Encoding` says.
+    /// The body is not valid in the coding declared by `Content-Encoding`.
     #[error("the body is not valid {coding}: {detail}")]
     BadCoding {
         /// The coding.
         coding: &'static str,
-        /// What is wrong.
+        /// A description of the error.
         detail: String,
     },
-    /// `Content-Encoding` names a coding that is not known, or too many of them.
+    /// `Content-Encoding` lists an unknown coding, or too many codings.
     #[error("the content coding `{coding}` is not supported")]
     UnknownCoding {
-        /// What the header says.
+        /// The value from the header.
         coding: String,
     },
-    /// The chain of redirects is too long.
+    /// The redirect chain is too long.
     #[error("more than {limit} redirects")]
     TooManyRedirects {
-        /// The bound.
+        /// The maximum number of redirects.
         limit: usize,
     },
-    /// The chain asked for the same URL with the same cookies before.
-    #[error("the redirects lead back to {url}")]
+    /// The chain has already requested the same URL with the same cookies.
+    #[error("redirect loop at {url}")]
     RedirectLoop {
-        /// Where they lead back to.
+        /// The repeated URL.
         url: Box<Url>,
     },
-    /// `Location` is no URL that can be fetched.
+    /// `Location` is not a valid URL to fetch.
     #[error("the redirect to `{location}` cannot be followed: {detail}")]
     BadRedirect {
-        /// The header, cut to a readable length.
+        /// The header value, truncated for display.
         location: String,
-        /// Why.
+        /// The reason it is invalid.
         detail: String,
     },
-    /// `Location` leads out of the web, to `mailto:` or the like.
-    #[error("the redirect leads to the scheme `{scheme}`")]
+    /// `Location` has a scheme other than http or https, such as `mailto:`.
+    #[error("redirect to unsupported scheme `{scheme}`")]
     RedirectScheme {
         /// The scheme.
         scheme: String,
     },
-    /// The [`Gate`](crate::Gate) does not admit a hop.
+    /// The [`Gate`](crate::Gate) rejected a hop.
     #[error("not fetched: {0}")]
     NotAdmitted(Refusal),
-    /// More requests wait for this origin, or more origins are remembered, than is allowed.
-    #[error("too much is waiting: {detail}")]
+    /// The limit on queued requests for this origin, or on tracked origins, was reached.
+    #[error("client is busy: {detail}")]
     Busy {
-        /// What is full.
+        /// The limit that was reached.
         detail: &'static str,
     },
 }
 
 impl FetchError {
-    /// A stable name for machines, in kebab case. Timeouts and TLS failures tell more by their own fields.
+    /// Returns a stable, machine-readable name in kebab case. Timeouts and TLS errors carry more detail in their
+    /// fields.
     pub fn name(&self) -> &'static str {
         match self {
             FetchError::InvalidUrl { .. } => "invalid-url",
@@ -243,7 +243,8 @@ impl FetchError {
         }
     }
 
-    /// Whether the failure may be gone at another try: the network's and the server's moods, not what was asked.
+    /// Returns whether a retry may succeed, because the error comes from the state of the network or server and not
+    /// from the request.
     pub fn is_transient(&self) -> bool {
         matches!(
             self,
@@ -259,7 +260,7 @@ impl FetchError {
     }
 }
 
-/// What the reading of a failure needs to know about the client.
+/// The client settings needed to convert a low-level error.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Context {
     pub stage: Stage,
@@ -268,7 +269,7 @@ pub(crate) struct Context {
     pub max_head_fields: usize,
 }
 
-/// Reads a failure of hyper's.
+/// Converts a hyper error.
 pub(crate) fn from_hyper(error: &hyper::Error, context: Context) -> FetchError {
     if error.is_parse_too_large() {
         return FetchError::HeadTooLarge {
@@ -322,13 +323,13 @@ fn from_h2(error: &h2::Error, context: Context) -> FetchError {
     }
 }
 
-/// Reads a failure of a stream that was open.
+/// Converts an I/O error on an open stream.
 pub(crate) fn from_io(error: &io::Error, context: Context) -> FetchError {
     if let Some(inner) = error.get_ref() {
         if let Some(tls) = inner.downcast_ref::<rustls::Error>() {
             return FetchError::Tls { reason: tls.into() };
         }
-        // What hyper's body decoder puts around the stream's own error.
+        // hyper's body decoder wraps the stream's error in another I/O error.
         if let Some(inner) = inner.downcast_ref::<io::Error>() {
             return from_io(inner, context);
         }
@@ -358,7 +359,7 @@ fn timeout(context: Context) -> FetchError {
     }
 }
 
-/// Reads a failure to open a stream to `address`.
+/// Converts an error from connecting to `address`.
 pub(crate) fn from_connect(
     error: &io::Error,
     address: SocketAddr,

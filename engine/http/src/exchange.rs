@@ -1,4 +1,4 @@
-//! One request on one connection, and its response.
+//! A single request and response on one connection.
 
 use crate::{
     BodyPolicy, ClientConfig, FetchError, Head, Origin, Response, Scheme, Stage, Timings,
@@ -16,33 +16,33 @@ use hyper::body::Incoming;
 use std::{sync::Arc, time::Duration};
 use url::Url;
 
-/// Decides by the head how much of a body is wanted.
+/// A callback that chooses the body policy from the response head.
 pub(crate) type Choose<'a> = dyn Fn(&Head) -> BodyPolicy + Sync + 'a;
 
-/// What is sent, the client's own headers left out.
+/// A request to send, without the client's default headers.
 pub(crate) struct Call<'a> {
     pub method: &'a Method,
     pub url: &'a Url,
     pub headers: &'a HeaderMap,
     pub cookies: Option<String>,
     pub body: &'a Bytes,
-    /// The least time after the request before, as far as its origin does not ask for more.
+    /// The minimum interval since the previous request. If the origin's gap is longer, that applies instead.
     pub gap: Duration,
 }
 
-/// Where a call goes, and its right to go there now.
+/// The origin of a request, and the slot that it holds there.
 pub(crate) struct Place<'a> {
     pub origin: &'a Origin,
     pub politeness: &'a OriginState,
     pub turn: Turn,
 }
 
-/// Why an exchange has no response.
+/// The reason an exchange produced no response.
 pub(crate) enum Missed {
-    /// The connection had been kept, and was closed before the request was answered: it may be made again on a new one
-    /// (RFC 9110, section 9.2.2), in a turn of its own.
+    /// A pooled connection was closed before the response arrived. The request may be retried on a new connection (RFC
+    /// 9110, section 9.2.2) after acquiring a new slot.
     Stale(FetchError),
-    /// Anything else.
+    /// Any other error.
     Failed(FetchError),
 }
 
@@ -52,11 +52,11 @@ impl From<FetchError> for Missed {
     }
 }
 
-/// Why there is no head.
+/// The reason no response head was received.
 enum Unanswered {
-    /// Not a byte was written: anybody may send it again.
+    /// Nothing was written, so the request is safe to retry with any method.
     Unsent(FetchError),
-    /// It may have arrived.
+    /// The request may have reached the server.
     Sent(FetchError),
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Exchanger {
 }
 
 impl Exchanger {
-    /// Sends `call` and reads the answer.
+    /// Sends `call` and reads the response.
     pub async fn exchange(
         &self,
         call: &Call<'_>,
@@ -145,7 +145,7 @@ impl Exchanger {
         })
     }
 
-    /// Sends and waits for the head.
+    /// Sends the request and waits for the response head.
     async fn ask(
         &self,
         lease: &mut Lease,
@@ -183,7 +183,7 @@ impl Exchanger {
         }
     }
 
-    /// The request as hyper wants it: for HTTP/1 the path and a `Host` header, for HTTP/2 the whole URL.
+    /// Builds the hyper request: with the path and a `Host` header for HTTP/1, or the absolute URL for HTTP/2.
     fn request(
         &self,
         call: &Call<'_>,
@@ -259,7 +259,8 @@ fn joined(of_origin: &HeaderMap, cookies: Option<String>) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// What of a URL is sent. Where the URL standard leaves characters that HTTP does not (RFC 3986), they are encoded.
+/// Returns the request target of a URL. Percent-encodes characters that the URL standard allows but HTTP does not (RFC
+/// 3986).
 fn path_and_query(url: &Url) -> Result<PathAndQuery, FetchError> {
     let text = &url[url::Position::BeforePath..url::Position::AfterQuery];
     let text = if text.is_empty() { "/" } else { text };

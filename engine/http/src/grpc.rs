@@ -1,4 +1,4 @@
-//! gRPC on messages that are bytes: their framing, statuses, and a client.
+//! gRPC over opaque byte messages: framing, statuses and a client.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::client::{ResponseFuture, SendRequest};
@@ -7,38 +7,38 @@ use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri, header, uri::Author
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode, utf8_percent_encode};
 use std::{fmt::Display, net::SocketAddr, sync::Arc};
 
-/// The bytes before each message: a flag for compression, and the length.
+/// Size of the prefix before each message: a compression flag and the length.
 pub const PREFIX_BYTES: usize = 5;
-/// The media type of calls and their answers.
+/// The media type of requests and responses.
 pub const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/grpc");
 
 const CODE: HeaderName = HeaderName::from_static("grpc-status");
 const MESSAGE: HeaderName = HeaderName::from_static("grpc-message");
 const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
-/// The bytes that a server may send before the client has taken them.
+/// The flow-control window: the number of bytes that a server may send before the client consumes them.
 const WINDOW_BYTES: u32 = 4 << 20;
 
-/// The end of a call that has failed.
+/// The status of a failed call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message} (gRPC code {code})")]
 pub struct Status {
-    /// gRPC's number for the kind of failure.
+    /// The gRPC status code.
     pub code: u16,
-    /// The reason.
+    /// The error message.
     pub message: String,
 }
 
 impl Status {
-    /// A message is over a limit.
+    /// A message exceeds a limit.
     pub const RESOURCE_EXHAUSTED: u16 = 8;
-    /// The server does not have what was asked for.
+    /// The server does not implement the requested operation.
     pub const UNIMPLEMENTED: u16 = 12;
-    /// The other side has broken the protocol.
+    /// The peer violated the protocol.
     pub const INTERNAL: u16 = 13;
-    /// The server cannot be reached, or cannot answer now.
+    /// The server is unreachable or temporarily unable to respond.
     pub const UNAVAILABLE: u16 = 14;
 
-    /// A failure with this code.
+    /// Creates a status with the given code and message.
     pub fn new(code: u16, message: impl Into<String>) -> Status {
         let message = message.into();
         Status { code, message }
@@ -48,7 +48,7 @@ impl Status {
         Status::new(Status::UNAVAILABLE, format!("connection: {error}"))
     }
 
-    /// Writes the end of a call into its trailers.
+    /// Writes the result of a call to its trailers.
     pub fn write(end: Result<(), &Status>, trailers: &mut HeaderMap) {
         let Err(status) = end else {
             trailers.insert(CODE, HeaderValue::from_static("0"));
@@ -59,7 +59,7 @@ impl Status {
         trailers.insert(MESSAGE, message.parse().expect("it is escaped"));
     }
 
-    /// Reads what [`write`](Status::write) wrote, if it is there.
+    /// Reads the result written by [`write`](Status::write), if present.
     fn read(trailers: &HeaderMap) -> Option<Result<(), Status>> {
         let code = trailers.get(CODE)?.to_str().ok()?.parse().ok()?;
         if code == 0 {
@@ -71,13 +71,13 @@ impl Status {
     }
 }
 
-/// Writes what stands before a message of `len` bytes.
+/// Writes the prefix for a message of `len` bytes.
 pub fn put_prefix(len: usize, out: &mut impl BufMut) {
     out.put_u8(0);
     out.put_u32(len as u32);
 }
 
-/// Puts the prefix before a message.
+/// Returns the message with its prefix.
 pub fn framed(message: &[u8]) -> Bytes {
     let mut frame = Vec::with_capacity(PREFIX_BYTES + message.len());
     put_prefix(message.len(), &mut frame);
@@ -85,17 +85,18 @@ pub fn framed(message: &[u8]) -> Bytes {
     frame.into()
 }
 
-/// Cuts the bytes of a body into messages.
+/// A parser that splits a body into messages.
 #[derive(Debug)]
 pub struct Deframer {
     limit: usize,
-    /// The bytes that have come. Only one of the two has any: a message within one piece is not copied.
+    /// The received bytes. At most one of `piece` and `joined` is non-empty, so a message within a single chunk is not
+    /// copied.
     piece: Bytes,
     joined: BytesMut,
 }
 
 impl Deframer {
-    /// Takes messages of at most `limit` bytes.
+    /// Creates a deframer that accepts messages of at most `limit` bytes.
     pub fn new(limit: usize) -> Deframer {
         Deframer {
             limit,
@@ -104,7 +105,7 @@ impl Deframer {
         }
     }
 
-    /// Adds the next bytes of the body.
+    /// Appends the next chunk of the body.
     pub fn push(&mut self, piece: Bytes) {
         if self.is_empty() {
             self.piece = piece;
@@ -115,15 +116,15 @@ impl Deframer {
         self.joined.extend_from_slice(&piece);
     }
 
-    /// Whether no part of a message waits.
+    /// Returns whether no data is buffered.
     pub fn is_empty(&self) -> bool {
         self.piece.is_empty() && self.joined.is_empty()
     }
 
-    /// Takes the next message, if all of it has come.
+    /// Removes and returns the next message, if it is complete.
     ///
     /// # Errors
-    /// If it is compressed or over the limit. That is known from its prefix.
+    /// Fails if the prefix shows that the message is compressed or exceeds the limit.
     pub fn message(&mut self) -> Result<Option<Bytes>, Status> {
         let waiting: &mut dyn Buf = match self.piece.is_empty() {
             true => &mut self.joined,
@@ -134,7 +135,7 @@ impl Deframer {
         };
         let (len, limit) = (u32::from_be_bytes(*len) as usize, self.limit);
         if *flag != 0 {
-            let message = "grpc: compressed messages are not taken";
+            let message = "grpc: compressed messages are not supported";
             return Err(Status::new(Status::UNIMPLEMENTED, message));
         }
         if len > limit {
@@ -149,7 +150,7 @@ impl Deframer {
     }
 }
 
-/// Ends the task of a connection when its last user has gone.
+/// A guard that aborts the connection task when its last user is dropped.
 struct Connection(TaskHandle);
 
 impl Drop for Connection {
@@ -158,7 +159,7 @@ impl Drop for Connection {
     }
 }
 
-/// One connection to a server. Clones share it. It has no timeouts and does not connect again.
+/// A connection to a server, shared between clones. It has no timeouts and does not reconnect.
 #[derive(Clone)]
 pub struct Channel {
     send: SendRequest<Bytes>,
@@ -178,7 +179,7 @@ impl Channel {
                 .handshake(stream);
             let (send, connection) = handshake.await.map_err(Status::broken)?;
             let task = host.spawn("grpc-connection", async move {
-                // Each call learns of the error by itself.
+                // Each call receives the error separately.
                 let _ = connection.await;
             });
             Ok(Channel {
@@ -190,10 +191,10 @@ impl Channel {
         })
     }
 
-    /// The same connection, whose calls carry one more header.
+    /// Returns the channel with an extra header added to every call.
     ///
     /// # Panics
-    /// If the value has a control character.
+    /// Panics if the value contains a control character.
     #[must_use]
     pub fn with(mut self, name: &'static str, value: &str) -> Channel {
         let value = value.parse().expect("a header's value");
@@ -201,7 +202,7 @@ impl Channel {
         self
     }
 
-    /// Sends one message to a method such as `/package.Service/Method`, and returns its answer.
+    /// Makes a unary call to a method such as `/package.Service/Method`, and returns the response.
     pub fn call(
         &self,
         method: &'static str,
@@ -210,17 +211,17 @@ impl Channel {
         let frame = framed(message);
         Box::pin(async move {
             let (mut requests, mut replies) = self.open(method).await?;
-            // If the server has ended the call already, its answer says why.
+            // If the server has already ended the call, the response carries the reason.
             let _ = requests.0.send_data(frame, true);
             let reply = replies.message().await?;
             match (reply, replies.message().await?) {
                 (Some(reply), None) => Ok(reply),
-                _ => Err(Status::new(Status::INTERNAL, "not exactly one answer")),
+                _ => Err(Status::new(Status::INTERNAL, "expected exactly one response message")),
             }
         })
     }
 
-    /// Begins a call in which either side may send many messages. Dropping both halves cancels it.
+    /// Starts a bidirectional streaming call. Dropping both halves cancels it.
     pub fn open(&self, method: &'static str) -> BoxFuture<'_, Result<(Requests, Replies), Status>> {
         Box::pin(async move {
             let uri = Uri::builder().scheme("http");
@@ -246,7 +247,7 @@ impl Channel {
     }
 }
 
-/// The sending half of a call. Messages wait in memory until the server takes them.
+/// The sending half of a call. Messages are buffered in memory until the server accepts them.
 pub struct Requests(h2::SendStream<Bytes>);
 
 impl Requests {
@@ -256,7 +257,7 @@ impl Requests {
         sent.map_err(Status::broken)
     }
 
-    /// Tells the server that no more messages come.
+    /// Closes the request stream.
     pub fn finish(&mut self) -> Result<(), Status> {
         self.0.send_data(Bytes::new(), true).map_err(Status::broken)
     }
@@ -276,7 +277,7 @@ enum Stage {
 }
 
 impl Replies {
-    /// Waits for the next message. `None` is the good end of the call. Dropping the future loses nothing.
+    /// Waits for the next message. Returns `None` when the call ends successfully. This method is cancel safe.
     pub async fn message(&mut self) -> Result<Option<Bytes>, Status> {
         loop {
             if let Some(message) = self.messages.message()? {
@@ -304,7 +305,7 @@ impl Replies {
                 }
                 None => {
                     let end = body.trailers().await?.as_ref().and_then(Status::read);
-                    let cut = || Err(Status::new(Status::INTERNAL, "the answer has no status"));
+                    let cut = || Err(Status::new(Status::INTERNAL, "the response has no status"));
                     self.stage = Stage::Ended(end.unwrap_or_else(cut));
                 }
             },

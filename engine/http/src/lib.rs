@@ -1,11 +1,11 @@
-//! HTTP and TLS over a [`Host`](holdfast_host::Host): what hyper and rustls ask of a runtime, and a client.
+//! HTTP and TLS on a [`Host`](holdfast_host::Host): runtime adapters for hyper and rustls, and a client.
 //!
-//! The types that matter are [`Client`], which sends requests politely and reads answers within bounds, and
-//! [`FetchError`], which says why there is no answer. [`rt`] puts hyper on a host, for servers too; [`tls`] makes
-//! rustls configurations whose time is the host's.
+//! The main types are [`Client`], which rate-limits requests per origin and bounds the size of responses, and
+//! [`FetchError`], which describes a failed request. [`rt`] runs hyper clients and servers on a host; [`tls`] builds
+//! rustls configurations that use the host's clock.
 //!
-//! What this crate is not: a browser. It runs no script, keeps no cache, and its cookies live as long as one chain of
-//! redirects. It obeys no robots.txt by itself: a [`Gate`] is asked before every hop.
+//! The client is not a browser: it runs no scripts, has no cache, and keeps cookies only for one redirect chain. It
+//! does not enforce robots.txt itself, but calls a [`Gate`] before every hop.
 
 mod body;
 mod chain;

@@ -1,8 +1,8 @@
-/// A bug of the zoo, planted in the client. Has an effect only where debug assertions are on.
+/// A planted bug in the client. Has an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A redirect back to a URL is a loop, whatever cookies were set on the way.
+    /// Treats any redirect back to a URL as a loop, ignoring cookies set in between.
     LoopWithoutCookies,
-    /// The gap between two requests to an origin is measured by the wall clock.
+    /// Measures the gap between two requests to an origin with the wall clock.
     GapByWallClock,
 }

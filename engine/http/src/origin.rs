@@ -1,4 +1,4 @@
-//! Origins, and the politeness that each is owed.
+//! Origins and their rate limits.
 
 use crate::{FetchError, Stage, mutant::Mutant};
 use holdfast_host::{Host, Moment, UnixTime};
@@ -15,17 +15,17 @@ use std::{
 use tokio::sync::{Notify, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 use url::Url;
 
-/// How requests travel.
+/// A URL scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scheme {
-    /// In the clear.
+    /// Plaintext HTTP.
     Http,
-    /// Over TLS.
+    /// HTTP over TLS.
     Https,
 }
 
 impl Scheme {
-    /// As a URL says it.
+    /// Returns the scheme as written in a URL.
     pub fn as_str(self) -> &'static str {
         match self {
             Scheme::Http => "http",
@@ -33,7 +33,7 @@ impl Scheme {
         }
     }
 
-    /// The port of a URL that names none.
+    /// Returns the scheme's default port.
     pub fn default_port(self) -> u16 {
         match self {
             Scheme::Http => 80,
@@ -42,7 +42,7 @@ impl Scheme {
     }
 }
 
-/// Scheme, host and port: what connections and politeness go by (RFC 6454, section 4).
+/// A scheme, host and port (RFC 6454, section 4). Connections and rate limits are keyed by origin.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin {
     host: Arc<str>,
@@ -51,10 +51,10 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// The origin of an http or https URL.
+    /// Returns the origin of an http or https URL.
     ///
     /// # Errors
-    /// [`FetchError::UnsupportedScheme`] for any other URL.
+    /// Returns [`FetchError::UnsupportedScheme`] for any other URL.
     pub fn of(url: &Url) -> Result<Origin, FetchError> {
         let scheme = match url.scheme() {
             "http" => Scheme::Http,
@@ -66,7 +66,7 @@ impl Origin {
             }
         };
         let host = url.host_str().ok_or_else(|| FetchError::InvalidUrl {
-            detail: "it names no host".to_owned(),
+            detail: "it has no host".to_owned(),
         })?;
         Ok(Origin {
             host: host.into(),
@@ -75,22 +75,22 @@ impl Origin {
         })
     }
 
-    /// How its requests travel.
+    /// Returns the scheme.
     pub fn scheme(&self) -> Scheme {
         self.scheme
     }
 
-    /// The host as the URL standard writes it: lower case, IPv6 in brackets.
+    /// Returns the host as serialized by the URL standard: in lower case, with IPv6 addresses in brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The port.
+    /// Returns the port.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// The host as resolvers and TLS want it: IPv6 without brackets.
+    /// Returns the host for name resolution and TLS, without the brackets around an IPv6 address.
     pub(crate) fn bare_host(&self) -> &str {
         self.host
             .strip_prefix('[')
@@ -98,7 +98,7 @@ impl Origin {
             .unwrap_or(&self.host)
     }
 
-    /// The `Host` header and HTTP/2's `:authority`: the port only where it is not the scheme's own.
+    /// Returns the value for the `Host` header and HTTP/2's `:authority`. The scheme's default port is omitted.
     pub(crate) fn authority(&self) -> String {
         if self.port == self.scheme.default_port() {
             self.host.to_string()
@@ -117,27 +117,27 @@ impl fmt::Display for Origin {
 /// Whether connections of an origin are shared between requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sharing {
-    /// Not known yet: the first request finds out while the others wait for it.
+    /// Not known yet: the first request connects while the others wait for the result.
     Unknown,
-    /// HTTP/2: one connection serves all.
+    /// HTTP/2: all requests share one connection.
     Shared,
-    /// HTTP/1, or no connection at the last try: nobody waits for another's.
+    /// HTTP/1, or the last connection attempt failed: each request connects independently.
     Single,
 }
 
-/// What is remembered of one origin.
+/// The state of one origin.
 pub(crate) struct OriginState {
     mutant: Option<Mutant>,
     pace: Mutex<Pace>,
-    /// One permit a request under way, and those next in turn.
+    /// One permit for each request that is in flight or next in line.
     slots: Arc<Semaphore>,
-    /// Held by the request that waits for the gap to pass, and until it is sent where there is a gap: the queue behind
-    /// it is first come, first served.
+    /// Held by the request that is waiting for the gap to elapse and, if the gap is non-zero, until it is sent. Other
+    /// requests queue for it in FIFO order.
     first: Arc<tokio::sync::Mutex<()>>,
-    /// The pace was changed.
+    /// Notified when the rate limit changes.
     changed: Notify,
     waiting: AtomicUsize,
-    /// Held while an HTTP/2 connection is made.
+    /// Held while an HTTP/2 connection is being established.
     pub connecting: tokio::sync::Mutex<()>,
 }
 
@@ -145,17 +145,17 @@ pub(crate) struct OriginState {
 struct Pace {
     gap: Duration,
     has_own_gap: bool,
-    /// The longest gap that a request has asked for.
+    /// The longest gap that any request has specified.
     asked: Duration,
     last_start: Option<Moment>,
-    /// The same by the wall clock; kept only for a planted bug.
+    /// The last start time on the wall clock. Used only by a planted bug.
     last_wall_start: Option<UnixTime>,
     blocked_until: Moment,
     sharing: Sharing,
 }
 
 impl Pace {
-    /// When the next request may start, if it asks for a gap of its own.
+    /// Returns the earliest start time for the next request, given that request's own gap.
     fn due(&self, own: Duration) -> Moment {
         let gap = self.gap.max(own);
         let after_gap = self
@@ -165,11 +165,11 @@ impl Pace {
     }
 }
 
-/// How often the planted bug looks at the wall clock.
+/// The interval at which the planted bug polls the wall clock.
 const LOOK_AT_WALL: Duration = Duration::from_millis(20);
 
 impl Pace {
-    /// A planted bug: how long to wait if the wall clock were to be trusted.
+    /// Planted bug: computes the wait from the wall clock.
     fn wait_by_wall_clock(&mut self, host: &Host, own: Duration) -> Duration {
         let now = host.unix_time();
         let due = self.last_wall_start.map_or(0, |start| {
@@ -177,7 +177,7 @@ impl Pace {
             start.as_nanos().saturating_add(gap.as_nanos() as u64)
         });
         let wait = Duration::from_nanos(due.saturating_sub(now.as_nanos()));
-        // Looked at again and again, as who trusts that clock has to.
+        // Poll repeatedly, as any code that relies on the wall clock must.
         let wait = wait.min(LOOK_AT_WALL);
         let wait = wait.max(self.blocked_until.since(host.now()));
         if wait.is_zero() {
@@ -187,24 +187,24 @@ impl Pace {
     }
 }
 
-/// A request's right to run: one of its origin's slots, given back when dropped.
+/// A permit to send a request: one of the origin's slots, released on drop.
 pub(crate) struct Turn {
     origin: Arc<OriginState>,
     _slot: OwnedSemaphorePermit,
-    /// Nobody else's gap begins before this request is sent: what a connection takes to be made does not bring two
-    /// requests closer together.
+    /// Keeps the next request's gap from starting until this request is sent, so that connection setup time cannot
+    /// shorten the interval between the two.
     first: Option<OwnedMutexGuard<()>>,
 }
 
 impl Turn {
-    /// Says that the request is sent now: the gap begins.
+    /// Records that the request is being sent, which starts the gap.
     pub fn start(&mut self, now: Moment) {
         self.origin.pace().last_start = Some(now);
         self.first = None;
     }
 }
 
-/// Counts one that waits for as long as it waits, however that ends.
+/// A guard that decrements the count of waiters when the wait ends for any reason.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl Drop for Waiting<'_> {
@@ -246,9 +246,8 @@ impl OriginState {
         self.pace().sharing = sharing;
     }
 
-    /// Waits for a slot, then for the gap, the origin's or the request's own, whichever is longer; first come, first
-    /// served. A waiter that is dropped leaves the queue, and
-    /// whoever is behind it moves up.
+    /// Waits in FIFO order for a slot, and then for the longer of the origin's gap and the request's gap. Dropping the
+    /// future removes it from the queue.
     pub async fn turn(
         self: &Arc<Self>,
         host: &Host,
@@ -259,7 +258,7 @@ impl OriginState {
         let waiting = Waiting(&self.waiting);
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= max_waiting {
             return Err(FetchError::Busy {
-                detail: "requests for this origin",
+                detail: "too many queued requests for this origin",
             });
         }
         let turn = host
@@ -297,13 +296,13 @@ impl OriginState {
                 }
                 wait
             };
-            // Either way the due time is read again: it may have moved.
+            // Recompute the due time after either outcome, because it may have changed.
             let _ = host.timeout(wait, self.changed.notified()).await;
         }
     }
 }
 
-/// The origins that are remembered, bounded.
+/// A bounded map of tracked origins.
 pub(crate) struct Origins {
     map: Mutex<BTreeMap<Origin, Arc<OriginState>>>,
     max_origins: usize,
@@ -328,7 +327,7 @@ impl Origins {
         }
     }
 
-    /// The state of `origin`, made when there is none.
+    /// Returns the state of `origin`, creating it if necessary.
     pub fn get(&self, origin: &Origin, now: Moment) -> Result<Arc<OriginState>, FetchError> {
         let mut map = self.map.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(state) = map.get(origin) {
@@ -338,7 +337,7 @@ impl Origins {
             evict(&mut map, now);
             if map.len() >= self.max_origins {
                 return Err(FetchError::Busy {
-                    detail: "origins that are owed politeness",
+                    detail: "too many active or rate-limited origins",
                 });
             }
         }
@@ -384,8 +383,8 @@ impl Origins {
     }
 }
 
-/// Forgets origins that nobody uses and that are owed nothing any more: those with the default gap first, so that a
-/// gap that was set is remembered as long as there is room.
+/// Evicts idle origins that have no pending delay. Those with the default gap go first, so that a custom gap is kept as
+/// long as possible.
 fn evict(map: &mut BTreeMap<Origin, Arc<OriginState>>, now: Moment) {
     for may_have_own_gap in [false, true] {
         let before = map.len();

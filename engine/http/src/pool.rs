@@ -1,8 +1,8 @@
-//! Connections, kept for further requests.
+//! The connection pool.
 //!
-//! An HTTP/1 connection is with its request, or idle here. An HTTP/2 connection stays here and is shared. Every
-//! connection holds one of a bounded number of permits until its task has ended; when all are out, idle connections
-//! make room.
+//! An HTTP/1 connection is either leased to a request or idle in the pool. An HTTP/2 connection stays in the pool and
+//! is shared. Each connection holds one of a fixed number of permits until its task ends. When no permits are left,
+//! idle connections are closed to free them.
 
 use crate::{
     ClientConfig, FetchError, Origin, Plain, Scheme, Stage,
@@ -32,30 +32,31 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-/// Most addresses of one name that are tried.
+/// Maximum number of addresses to try for one name.
 const MAX_ADDRESSES: usize = 8;
-/// How long an HTTP/1 connection's task may take to see the end of a response that has been read.
+/// Timeout for an HTTP/1 connection to become ready again after its response has been read.
 const SETTLING: Duration = Duration::from_millis(5);
-/// What a stream may receive before it is read: the most that is thrown away when a body is not wanted.
+/// The flow-control window of a stream. It bounds the data that is discarded for an unwanted body.
 const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
-/// What the streams of one connection may receive together.
+/// The flow-control window of a connection, shared by all its streams.
 const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
-/// Streams of one connection that were reset here and may still receive.
+/// Maximum number of locally reset streams per connection that may still receive frames.
 const MAX_RESET_STREAMS: usize = 128;
-/// How long they are remembered. Long, since the time is the operating system's and not the host's.
+/// The retention time for reset streams. It is long because it is measured with the operating system's clock, not the
+/// host's.
 const RESET_STREAM_TIME: Duration = Duration::from_secs(1000);
-/// After such a silence an HTTP/2 connection in use is asked whether it is there, and given up after another.
+/// An active HTTP/2 connection is pinged after this much silence, and closed if the ping times out.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) type Sender1 = http1::SendRequest<Full<Bytes>>;
 pub(crate) type Sender2 = http2::SendRequest<Full<Bytes>>;
 
-/// What is known of a connection.
+/// Connection metadata.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct About {
     pub remote: SocketAddr,
-    /// How long it took to make; `None` once it has served a request.
+    /// The time taken to connect, or `None` for a reused connection.
     pub connect: Option<Duration>,
     pub tls: Option<Duration>,
 }
@@ -77,15 +78,15 @@ pub(crate) struct Pool {
     tls: TlsConnector,
     state: Mutex<State>,
     permits: Arc<Semaphore>,
-    /// Requests that wait for a permit.
+    /// Number of requests waiting for a permit.
     starved: AtomicUsize,
-    /// For the reaper, which must not keep the pool alive.
+    /// A weak reference for the reaper, which must not keep the pool alive.
     this: Weak<Pool>,
 }
 
 #[derive(Default)]
 struct State {
-    /// Idle HTTP/1 connections, the last used at the end.
+    /// Idle HTTP/1 connections, most recently used last.
     idle: BTreeMap<Origin, Vec<Idle>>,
     shared: BTreeMap<Origin, Shared>,
     next_id: u64,
@@ -103,12 +104,12 @@ struct Shared {
     id: u64,
     sender: Sender2,
     users: usize,
-    /// When the last user left.
+    /// The time at which a user last released the connection.
     since: Moment,
     about: About,
 }
 
-/// What is dropped once the lock is released: senders wake their connections' tasks.
+/// Connections to drop after the lock is released, because dropping a sender wakes its connection task.
 type Dropped = (Option<Idle>, Option<Shared>);
 
 impl State {
@@ -117,7 +118,7 @@ impl State {
         self.idle.values().map(Vec::len).sum::<usize>() + shared.count()
     }
 
-    /// The origin with the connection that is idle for the longest time, since when, and whether it is shared.
+    /// Finds the longest-idle connection. Returns the time it became idle, whether it is shared, and its origin.
     fn oldest(&self) -> Option<(Moment, bool, Origin)> {
         let idle = self
             .idle
@@ -142,7 +143,7 @@ impl State {
     }
 }
 
-/// A connection, for one request.
+/// A connection leased for one request.
 pub(crate) struct Lease {
     pool: Arc<Pool>,
     origin: Origin,
@@ -156,17 +157,17 @@ enum Kind {
     Shared(Sender2, u64),
 }
 
-/// A connection that is kept, or the right to make one.
+/// A pooled connection, or a permit to open a new one.
 pub(crate) enum Reservation<'a> {
     Kept(Lease),
-    /// With the right to connect alone, where what comes of it may be shared.
+    /// A permit, plus the origin's connect lock if the new connection may be shared.
     New(
         OwnedSemaphorePermit,
         Option<tokio::sync::MutexGuard<'a, ()>>,
     ),
 }
 
-/// The part of a lease that sends.
+/// The sending handle of a lease.
 pub(crate) enum Sender<'a> {
     One(&'a mut Sender1),
     Shared(&'a mut Sender2),
@@ -180,10 +181,10 @@ impl Lease {
         }
     }
 
-    /// Gives the connection back after a response that was read to its end, for further requests.
+    /// Returns the connection to the pool for reuse after its response has been fully read.
     pub async fn keep(mut self) {
         if let Some(Kind::One(sender, _)) = &mut self.kind {
-            // It becomes ready once its task has seen the response's end.
+            // The sender becomes ready once its task has processed the end of the response.
             let ready = self.pool.host.timeout(SETTLING, sender.ready()).await;
             if !matches!(ready, Ok(Ok(()))) {
                 return;
@@ -198,7 +199,7 @@ impl Lease {
         }
     }
 
-    /// Gives up a connection that may be broken: an HTTP/2 one serves nobody new.
+    /// Discards a connection that may be broken. An HTTP/2 connection receives no new requests.
     pub fn distrust(self) {
         if let Some(Kind::Shared(_, id)) = &self.kind {
             let dropped = {
@@ -218,7 +219,7 @@ impl Lease {
 impl Drop for Lease {
     fn drop(&mut self) {
         match self.kind.take() {
-            // There may be more of the response on its way, which nobody will read.
+            // Unread response data may still be in flight, so the connection cannot be reused.
             Some(Kind::One(_, task)) => task.abort(),
             Some(Kind::Shared(_, id)) => self.pool.leave(&self.origin, id),
             None => {}
@@ -248,14 +249,14 @@ impl Pool {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Idle connections, and connections in all.
+    /// Returns the numbers of idle and open connections.
     pub fn counts(&self) -> (usize, usize) {
         let open = self.config.limits.max_connections - self.permits.available_permits();
         (self.state().idle_count(), open)
     }
 
-    /// A connection to `origin` that is kept, or the right to make one. Waiting for it is our own doing, and in no
-    /// timeout but the queue's.
+    /// Returns a pooled connection to `origin`, or a permit to open one. The client causes this wait itself, so only
+    /// the queue timeout applies.
     pub async fn reserve<'a>(
         self: &Arc<Self>,
         origin: &Origin,
@@ -269,7 +270,7 @@ impl Pool {
             let may_share = origin.scheme() == Scheme::Https || self.config.plain == Plain::Http2;
             let mut alone = None;
             if may_share && politeness.sharing() != Sharing::Single {
-                // One connects while the others wait for what comes of it: HTTP/2 needs one connection for all.
+                // One request connects while the others wait, because they can all share an HTTP/2 connection.
                 alone = Some(politeness.connecting.lock().await);
                 if let Some(lease) = self.take_kept(origin) {
                     return Reservation::Kept(lease);
@@ -286,7 +287,7 @@ impl Pool {
         })
     }
 
-    /// Makes the connection that was reserved, unless it was there.
+    /// Returns the reserved connection, opening it if it did not come from the pool.
     pub async fn redeem(
         self: &Arc<Self>,
         reservation: Reservation<'_>,
@@ -299,14 +300,14 @@ impl Pool {
         };
         let made = self.connect(permit, origin, politeness).await;
         if made.is_err() {
-            // The others need not fail one after the other.
+            // Let the other requests connect concurrently instead of failing one at a time.
             politeness.set_sharing(Sharing::Single);
         }
         drop(alone);
         made
     }
 
-    /// The right to make a connection, whatever is kept.
+    /// Reserves a permit for a new connection, ignoring pooled ones.
     pub async fn reserve_new<'a>(self: &Arc<Self>) -> Result<Reservation<'a>, FetchError> {
         let patience = self.config.timeouts.queue;
         let reserved = self.host.timeout(patience, self.permit()).await;
@@ -365,7 +366,7 @@ impl Pool {
         })
     }
 
-    /// The right to one more connection; idle ones make room.
+    /// Acquires a connection permit, closing an idle connection if none is available.
     async fn permit(&self) -> OwnedSemaphorePermit {
         if let Ok(permit) = self.permits.clone().try_acquire_owned() {
             return permit;
@@ -384,8 +385,8 @@ impl Pool {
         permit.expect("the semaphore is never closed")
     }
 
-    /// Resolves the name and connects to the first of its addresses that answers. Each gets its share of what is left
-    /// of the time.
+    /// Resolves the name and tries its addresses in order until one connects. Each gets an equal share of the remaining
+    /// timeout.
     async fn open(&self, origin: &Origin) -> Result<(Stream, Duration), FetchError> {
         let patience = self.config.timeouts.connect;
         let began = self.host.now();
@@ -440,7 +441,7 @@ impl Pool {
     ) -> Result<tokio_rustls::client::TlsStream<Stream>, FetchError> {
         let name = ServerName::try_from(origin.bare_host().to_owned());
         let name = name.map_err(|error| FetchError::InvalidUrl {
-            detail: format!("its host cannot be asked for a certificate: {error}"),
+            detail: format!("its host is not a valid TLS server name: {error}"),
         })?;
         let patience = self.config.timeouts.tls;
         let handshake = self.tls.connect(name, stream);
@@ -459,7 +460,7 @@ impl Pool {
         }
     }
 
-    /// What the reading of a failure needs to know.
+    /// Returns the settings needed to convert an error in `stage`.
     pub fn context(&self, stage: Stage) -> Context {
         let timeouts = &self.config.timeouts;
         Context {
@@ -477,7 +478,7 @@ impl Pool {
         }
     }
 
-    /// Puts HTTP on a stream and lets its task hold the permit.
+    /// Performs the HTTP handshake on a stream and spawns the connection task, which holds the permit.
     async fn shake<S>(
         &self,
         stream: S,
@@ -512,7 +513,7 @@ impl Pool {
             let (sender, connection) = shaken.map_err(|_| late)?.map_err(failed)?;
             self.host.spawn("http2-connection", async move {
                 if let Err(error) = connection.await {
-                    tracing::debug!(remote = %about.remote, %error, "an HTTP/2 connection broke");
+                    tracing::debug!(remote = %about.remote, %error, "HTTP/2 connection failed");
                 }
                 drop(permit);
             });
@@ -525,7 +526,7 @@ impl Pool {
         let (sender, connection) = shaken.await.map_err(failed)?;
         let task = self.host.spawn("http1-connection", async move {
             if let Err(error) = connection.await {
-                tracing::debug!(remote = %about.remote, %error, "an HTTP/1 connection broke");
+                tracing::debug!(remote = %about.remote, %error, "HTTP/1 connection failed");
             }
             drop(permit);
         });
@@ -587,14 +588,14 @@ impl Pool {
             since: self.host.now(),
             about,
         };
-        // One that was there serves its users and ends with them.
+        // A replaced connection stays open until its current users finish.
         let replaced = state.shared.insert(origin.clone(), shared);
         drop(state);
         drop(replaced);
         id
     }
 
-    /// A user of a shared connection goes.
+    /// Releases one use of a shared connection.
     fn leave(&self, origin: &Origin, id: u64) {
         let mut state = self.state();
         let mut dropped = None;
@@ -630,13 +631,13 @@ impl Pool {
         drop(evicted);
     }
 
-    /// Somebody waits for a permit: nothing is kept idle meanwhile.
+    /// Returns whether a request is waiting for a permit, in which case released connections are not kept idle.
     fn is_starved(&self) -> bool {
         self.starved.load(Ordering::Relaxed) > 0
     }
 
-    /// Keeps to the bound on idle connections, and sees to it that they end in time. What is returned is to be dropped
-    /// without the lock.
+    /// Enforces the limit on idle connections and starts the reaper if needed. The caller must drop the result after
+    /// releasing the lock.
     fn settle(&self, state: &mut State) -> Option<Dropped> {
         let is_over = state.idle_count() > self.config.limits.max_idle;
         let evicted = if is_over { state.take_oldest() } else { None };
@@ -650,7 +651,7 @@ impl Pool {
     }
 }
 
-/// Ends connections that were idle for too long, until there is none. It ends early with the client.
+/// Closes connections that exceed the idle timeout. Exits when no idle connections remain or the client is dropped.
 async fn reap(host: Host, pool: Weak<Pool>, limit: Duration) {
     let mut next = host.now().saturating_add(limit);
     loop {

@@ -1,4 +1,4 @@
-//! What is asked.
+//! HTTP requests.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
@@ -6,8 +6,8 @@ use std::str::FromStr;
 use thiserror::Error;
 use url::Url;
 
-/// Headers that the client and the protocol write themselves: a caller's would contradict the connection, the framing
-/// or the chain's cookies.
+/// Headers that the client sets itself. A caller's value would conflict with connection management, framing or the
+/// chain's cookies.
 const RESERVED: [HeaderName; 10] = [
     header::HOST,
     header::CONTENT_LENGTH,
@@ -20,48 +20,49 @@ const RESERVED: [HeaderName; 10] = [
     header::COOKIE,
     header::PROXY_AUTHORIZATION,
 ];
-/// The other names of that kind, which are not constants of the `http` crate.
+/// Further reserved headers, for which the `http` crate has no constants.
 const RESERVED_NAMES: [&str; 3] = ["keep-alive", "proxy-connection", "http2-settings"];
-/// Most headers of one request.
+/// Maximum number of headers in a request.
 const MAX_HEADERS: usize = 64;
-/// Most bytes of their names and values.
+/// Maximum total size of header names and values in bytes.
 const MAX_HEADER_BYTES: usize = 32 * 1024;
 
-/// Why a request cannot be made.
+/// An error from building a request.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RequestError {
-    /// Not a header's name.
-    #[error("`{0}` is no header name")]
+    /// The header name is invalid.
+    #[error("`{0}` is not a valid header name")]
     BadName(String),
-    /// Not a header's value.
-    #[error("the value of `{0}` has characters that a header cannot have")]
+    /// The header value is invalid.
+    #[error("the value of header `{0}` contains invalid characters")]
     BadValue(String),
-    /// The client writes this header itself.
-    #[error("`{0}` is written by the client itself")]
+    /// The header is reserved for the client.
+    #[error("header `{0}` is reserved: the client sets it")]
     Reserved(String),
-    /// More than 64 headers, or 32 KiB of them.
-    #[error("there are too many headers")]
+    /// The request has more than 64 headers, or more than 32 KiB of headers.
+    #[error("too many headers")]
     TooMany,
 }
 
-/// One request, by one method, of one URL.
+/// An HTTP request.
 ///
-/// The URL's fragment is not sent; its user name and password are, as basic authentication, unless there is an
-/// `Authorization` header. [`Client::fetch`](crate::Client::fetch) sends neither to another origin.
+/// The URL's fragment is not sent. Its user name and password are sent as basic authentication, unless an
+/// `Authorization` header is set. [`Client::fetch`](crate::Client::fetch) never forwards these credentials to another
+/// origin.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// The method. `CONNECT` is refused.
+    /// The method. `CONNECT` is rejected.
     pub method: Method,
-    /// Where to.
+    /// The target URL.
     pub url: Url,
     pub(crate) headers: HeaderMap,
     header_bytes: usize,
-    /// The body; empty: none.
+    /// The body, or empty for none.
     pub body: Bytes,
 }
 
 impl Request {
-    /// A request without headers of its own and without a body.
+    /// Creates a request with no extra headers and no body.
     pub fn new(method: Method, url: Url) -> Self {
         Request {
             method,
@@ -72,21 +73,21 @@ impl Request {
         }
     }
 
-    /// A GET.
+    /// Creates a GET request.
     pub fn get(url: Url) -> Self {
         Self::new(Method::GET, url)
     }
 
-    /// A HEAD.
+    /// Creates a HEAD request.
     pub fn head(url: Url) -> Self {
         Self::new(Method::HEAD, url)
     }
 
-    /// Adds a header: `Referer`, `If-None-Match`, `If-Modified-Since`, `Authorization`, `Accept-Language` and the
-    /// like. `User-Agent`, `Accept` and `Accept-Encoding` take the place of the client's own.
+    /// Adds a header, such as `Referer`, `If-None-Match`, `If-Modified-Since`, `Authorization` or `Accept-Language`.
+    /// `User-Agent`, `Accept` and `Accept-Encoding` override the client's defaults.
     ///
     /// # Errors
-    /// [`RequestError`] when it is no header, one that the client writes itself, or one too many.
+    /// Returns a [`RequestError`] if the header is invalid or reserved, or exceeds the header limits.
     pub fn header(mut self, name: &str, value: &str) -> Result<Self, RequestError> {
         let parsed = HeaderName::from_str(name).map_err(|_| RequestError::BadName(name.into()))?;
         if RESERVED.contains(&parsed) || RESERVED_NAMES.contains(&parsed.as_str()) {
@@ -109,7 +110,7 @@ impl Request {
         self
     }
 
-    /// The headers that were added.
+    /// Returns the headers that were added.
     pub fn headers(&self) -> &HeaderMap {
         &self.headers
     }

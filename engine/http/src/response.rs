@@ -1,4 +1,4 @@
-//! What is answered.
+//! HTTP responses.
 
 use bytes::Bytes;
 use holdfast_host::UnixTime;
@@ -9,21 +9,21 @@ use std::{
 };
 use url::Url;
 
-/// The first part of a response, by which the reading of its body is decided.
+/// The status line and headers of a response, used to choose the body policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// What was asked for, its fragment included.
+    /// The requested URL, including its fragment.
     pub url: Url,
     /// The status.
     pub status: StatusCode,
-    /// The protocol's version.
+    /// The HTTP version.
     pub version: Version,
     /// The headers.
     pub headers: HeaderMap,
 }
 
 impl Head {
-    /// The media type without its parameters, in lower case; empty when the server does not say.
+    /// Returns the media type in lower case without parameters, or an empty string if the server sent none.
     pub fn media_type(&self) -> String {
         let value = self.headers.get(header::CONTENT_TYPE);
         let text = value.and_then(|value| value.to_str().ok()).unwrap_or("");
@@ -32,60 +32,60 @@ impl Head {
     }
 }
 
-/// A response, with as much of its body as was wanted.
+/// A response, with as much of its body as the body policy allowed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
     /// Status, version and headers.
     pub head: Head,
-    /// The body with its codings undone, as far as it was read.
+    /// The decoded body, as far as it was read.
     pub body: Bytes,
-    /// Whether there was, or may have been, more of the body.
+    /// Whether part of the body may have been left unread.
     pub is_truncated: bool,
-    /// How many bytes came.
+    /// The number of body bytes received.
     pub bytes: Transferred,
-    /// How long things took.
+    /// The timings of the exchange.
     pub timings: Timings,
     /// The server's address.
     pub remote: SocketAddr,
-    /// Whether the connection had served another request before.
+    /// Whether the connection was reused from an earlier request.
     pub is_reused: bool,
 }
 
-/// Bytes of a body.
+/// The byte counts of a body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Transferred {
-    /// As sent, the framing of HTTP not counted.
+    /// The size before decoding, excluding HTTP framing.
     pub encoded: u64,
-    /// Once the codings were undone.
+    /// The size after decoding.
     pub decoded: u64,
 }
 
-/// How long the parts of one exchange took, by the host's monotonic clock.
+/// The durations of the stages of one exchange, measured with the host's monotonic clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timings {
-    /// Waiting for the origin's turn.
+    /// Time spent waiting for a slot at the origin.
     pub queue: Duration,
-    /// Name resolution and TCP; `None` on a connection that was there.
+    /// Time for name resolution and the TCP connect, or `None` for a reused connection.
     pub connect: Option<Duration>,
-    /// The TLS handshake; `None` without one.
+    /// Time for the TLS handshake, or `None` if there was none.
     pub tls: Option<Duration>,
-    /// From sending the request until the head was there.
+    /// Time from sending the request to receiving the response head.
     pub head: Duration,
-    /// Reading the body.
+    /// Time spent reading the body.
     pub body: Duration,
 }
 
-/// The longest wait that [`retry_after`] takes from a server.
+/// The maximum delay that [`retry_after`] returns.
 pub const RETRY_AFTER_LIMIT: Duration = Duration::from_secs(24 * 3600);
 
-/// How long the server asks to wait before the next request (RFC 9110, section 10.2.3): seconds, or a date in one of
-/// the three forms of section 5.6.7, from which the wall clock's reading is taken; at most [`RETRY_AFTER_LIMIT`]. A
-/// date that has passed means no wait. `None` when there is no such header, or one that says neither; the wait is the
-/// caller's choice then.
+/// Returns the delay requested by the `Retry-After` header (RFC 9110, section 10.2.3), capped at [`RETRY_AFTER_LIMIT`].
+/// The value is either a number of seconds or a date in one of the three formats of section 5.6.7, which is compared
+/// with the wall-clock time `now`. A past date gives a zero delay. Returns `None` if the header is missing or invalid,
+/// leaving the delay to the caller.
 pub fn retry_after(headers: &HeaderMap, now: UnixTime) -> Option<Duration> {
     let text = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim();
     let wait = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
-        // More digits than fit are more than the limit.
+        // A value that overflows is above the limit.
         text.parse().map_or(Duration::MAX, Duration::from_secs)
     } else {
         let date = httpdate::parse_http_date(text).ok()?;

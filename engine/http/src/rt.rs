@@ -1,6 +1,6 @@
-//! What hyper asks of a runtime, answered by a [`Host`]: byte streams, timers, tasks.
+//! hyper's runtime traits, implemented on a [`Host`]: byte streams, timers and tasks.
 //!
-//! A hyper connection without a [`HostTimer`] silently has no timeouts; give it one always.
+//! Always give a hyper connection a [`HostTimer`]: without one, its timeouts are silently disabled.
 
 use bytes::{Buf, Bytes};
 use holdfast_host::{Clock, Host, Moment, Sleep, Stream};
@@ -15,13 +15,14 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Bytes read from a stream at once; the most that waits outside hyper's own buffer.
+/// Size of one read from a stream, and so the maximum buffered outside hyper.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
-/// How long the far end may be silent after it was told the end, before the connection is closed.
+/// The idle timeout after shutdown: the connection is closed once the peer has been silent for this long.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// A host's stream, or TLS over one, as hyper wants it: with bytes that were read before hyper came, and with an end
-/// to writes that make no progress (a far end that lost power says nothing, and a watch may be all that is written).
+/// An adapter from a host stream, or TLS over one, to hyper's I/O traits. It replays bytes that were read before hyper
+/// took over, and times out stalled writes. The timeout matters for write-only traffic such as a watch, because a peer
+/// that loses power never closes the connection.
 pub struct HostIo<S = Stream> {
     stream: S,
     before: Bytes,
@@ -30,7 +31,7 @@ pub struct HostIo<S = Stream> {
     write_patience: Duration,
     stalled: Option<Sleep>,
     lingers: bool,
-    /// From when on the far end is only listened to: until when at most, and until when if it says nothing.
+    /// The timers of a lingering close: the overall deadline and the idle deadline.
     leaving: Option<(Sleep, Sleep)>,
 }
 
@@ -50,8 +51,8 @@ impl<S> HostIo<S> {
         }
     }
 
-    /// Makes the end wait until the far end has seen it. Whoever closes while the other side is still sending resets the
-    /// connection, and the last answer may be lost on its way: a client that is refused would never learn why.
+    /// Enables lingering close: shutdown waits for the peer to close. Closing while the peer is still sending resets
+    /// the connection and can lose the last response, so a rejected client would never see the error.
     pub fn lingering(self) -> Self {
         HostIo {
             lingers: true,
@@ -59,12 +60,12 @@ impl<S> HostIo<S> {
         }
     }
 
-    /// The stream, when hyper is done with it. Of `before`, what hyper did not read is lost.
+    /// Returns the underlying stream. Any part of `before` that hyper has not read is lost.
     pub fn into_inner(self) -> S {
         self.stream
     }
 
-    /// Passes a write's progress on, and fails once there has been none for too long.
+    /// Forwards the result of a write, or fails if the write has stalled for longer than the timeout.
     fn watch_progress<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -106,7 +107,7 @@ impl<S: AsyncRead + Unpin> Read for HostIo<S> {
 }
 
 impl<S: AsyncRead + Unpin> HostIo<S> {
-    /// Reads and forgets what still comes, until the far end closes, is silent or has taken too long.
+    /// Reads and discards incoming data until the peer closes, goes idle or exceeds the deadline.
     fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let (clock, patience) = (&self.clock, self.write_patience);
         let after = |time| clock.sleep_until(clock.now().saturating_add(time));
@@ -167,10 +168,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Write for HostIo<S> {
     }
 }
 
-/// hyper's timer on the host's monotonic clock.
+/// A hyper timer that uses the host's monotonic clock.
 ///
-/// hyper speaks of time as `Instant`s, which only the operating system can make. One is taken as an anchor, and every
-/// other is a distance from it by the host's clock: what the anchor reads never matters.
+/// hyper represents time as `Instant`s, which only the operating system can create. The timer takes one as an anchor
+/// and derives all others by adding offsets from the host's clock, so the anchor's actual value is irrelevant.
 #[derive(Clone)]
 pub struct HostTimer {
     clock: Arc<dyn Clock>,
@@ -179,7 +180,7 @@ pub struct HostTimer {
 }
 
 impl HostTimer {
-    /// A timer on `host`'s clock.
+    /// Creates a timer on `host`'s clock.
     #[allow(clippy::disallowed_methods)] // The anchor: see above.
     pub fn new(host: &Host) -> Self {
         HostTimer {
@@ -221,7 +222,7 @@ impl Future for HostSleep {
 
 impl hyper::rt::Sleep for HostSleep {}
 
-/// Runs hyper's HTTP/2 streams as tasks of the host.
+/// An executor that runs hyper's HTTP/2 streams as host tasks.
 #[derive(Clone)]
 pub struct HostExecutor(pub Host);
 

@@ -1,4 +1,4 @@
-//! Events for the servers of others, signed as Standard Webhooks describes it.
+//! Outgoing webhooks, signed according to the Standard Webhooks specification.
 
 use crate::{BodyPolicy, Client, Request};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -6,21 +6,22 @@ use holdfast_host::BoxFuture;
 use http::Method;
 use ring::hmac;
 
-/// The fewest bytes of a key.
+/// Minimum key size in bytes.
 const MIN_KEY_BYTES: usize = 24;
 
-/// Writes random bytes as a secret.
+/// Encodes random bytes as a secret.
 pub fn secret(random: [u8; 32]) -> String {
     format!("whsec_{}", BASE64.encode(random))
 }
 
-/// Returns the key in a secret, which must be `whsec_` and at least 24 bytes in Base64.
+/// Returns the key in a secret, which must be `whsec_` followed by at least 24 bytes in Base64.
 pub fn key(secret: &str) -> Option<Vec<u8>> {
     let key = BASE64.decode(secret.strip_prefix("whsec_")?).ok();
     key.filter(|key| key.len() >= MIN_KEY_BYTES)
 }
 
-/// Makes the request for an event in JSON, dated by the client's clock. Returns `None` if the URL or the secret is unusable.
+/// Builds the signed request for a JSON event, timestamped with the client's clock. Returns `None` if the URL or the
+/// secret is invalid.
 pub fn request(client: &Client, url: &str, secret: &str, id: &str, body: &str) -> Option<Request> {
     let seconds = (client.host().unix_time().as_nanos() / 1_000_000_000).to_string();
     let key = hmac::Key::new(hmac::HMAC_SHA256, &key(secret)?);
@@ -40,15 +41,16 @@ pub fn request(client: &Client, url: &str, secret: &str, id: &str, body: &str) -
     request.ok()
 }
 
-/// Sends such a request.
+/// Sends a webhook request.
 ///
 /// # Errors
-/// The reason why the event may not have arrived. Any answer but 2xx is one, a redirect too.
+/// Returns the reason the event may not have been delivered. Any status other than 2xx is an error, including a
+/// redirect.
 pub fn send<'a>(client: &'a Client, request: &'a Request) -> BoxFuture<'a, Result<(), String>> {
     Box::pin(async move {
         match client.send(request, &|_| BodyPolicy::Discard).await {
             Ok(answer) if answer.head.status.is_success() => Ok(()),
-            Ok(answer) => Err(format!("it answers {}", answer.head.status)),
+            Ok(answer) => Err(format!("the server returned {}", answer.head.status)),
             Err(error) => Err(error.to_string()),
         }
     })

@@ -63,7 +63,7 @@ impl FromStr for Currency {
         iso_currency::Currency::from_code(&text.trim().to_ascii_uppercase())
             .filter(|currency| currency.exponent().is_some())
             .map(Currency)
-            .ok_or_else(|| format!("`{text}` is no currency of ISO 4217, such as EUR (BR-CL-04)"))
+            .ok_or_else(|| format!("`{text}` is not a valid ISO 4217 currency code, such as EUR (BR-CL-04)"))
     }
 }
 
@@ -153,7 +153,7 @@ impl FromStr for Number {
         let is_plain = digits.bytes().all(|b| b"0123456789.+-".contains(&b));
         let number = Decimal::from_str_exact(digits).ok().filter(|_| is_plain);
         number.map(Number).ok_or_else(|| {
-            format!("`{text}` is no number such as 1234.50, with a point and at most 28 digits")
+            format!("`{text}` is not a valid number: expected a decimal point and at most 28 digits, such as 1234.50")
         })
     }
 }
@@ -178,7 +178,7 @@ impl<'de> Deserialize<'de> for Number {
             type Value = Number;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a number such as 19.99, or a text with one")
+                f.write_str("a number such as 19.99, or a string containing one")
             }
 
             fn visit_i64<E>(self, number: i64) -> Result<Number, E> {

@@ -68,7 +68,7 @@ impl FromStr for Date {
             }
             Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
         };
-        read().ok_or_else(|| format!("`{text}` is no date such as 2027-01-31"))
+        read().ok_or_else(|| format!("`{text}` is not a valid date, such as 2027-01-31"))
     }
 }
 
@@ -80,13 +80,13 @@ impl fmt::Display for Date {
 
 as_text!(Date, {"type": "string", "format": "date"});
 
-/// Some days in a row.
+/// A range of consecutive days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Period {
     /// The first day.
     pub start: Date,
-    /// The last day, which belongs to it.
+    /// The last day, inclusive.
     pub end: Date,
 }
 

@@ -154,7 +154,7 @@ impl Table {
             if record.width > header.width && record.cells.len() > header.cells.len() {
                 let (found, named) = (record.cells.len(), header.cells.len());
                 let cause = format!(
-                    "it has {found} cells and the header {named}: put quotes around a value with {separator:?} in it"
+                    "the row has {found} cells but the header has {named}: put quotes around values that contain {separator:?}"
                 );
                 return Err(SheetError::of_row(record.number, cause));
             }
@@ -203,7 +203,7 @@ impl Table {
         };
         match (0..names.len()).find(is_twin) {
             Some(twin) => {
-                let cause = format!("also names column {}: rename one of them", letters(column));
+                let cause = format!("duplicates the name of column {}: rename one of them", letters(column));
                 Err(self.error(&self.header, twin, cause))
             }
             None => Ok(()),
@@ -263,11 +263,11 @@ fn find_header(
     best.ok_or_else(|| {
         if let Some((row, missing)) = nearest {
             return SheetError::of_file(format!(
-                "no row is a header: row {row} has no column for {missing}"
+                "no header row found: row {row} has no column for {missing}"
             ));
         }
         let found = match text.lines().map(str::trim).find(|line| !line.is_empty()) {
-            Some(first) => format!("no row is a header (the file begins with {})", quote(first)),
+            Some(first) => format!("no header row found (the file begins with {})", quote(first)),
             None => "the file is empty".to_owned(),
         };
         SheetError::of_file(format!("{found}: it needs {}", shape.header))

@@ -15,16 +15,16 @@ pub enum Error {
     #[error(transparent)]
     Decode(#[from] DecodeError),
     /// The file has another format, which is named.
-    #[error("this is {0}, which is not read: {1}")]
+    #[error("this is {0}, which is not supported: {1}")]
     Unsupported(&'static str, &'static str),
     /// A zip archive or a workbook is corrupt.
-    #[error("this is an .xlsx or zip file that cannot be read ({0}): save the table as CSV")]
+    #[error("cannot read the .xlsx or zip file ({0}): save the table as CSV")]
     Corrupt(String),
     /// A zip archive has no file, or several.
-    #[error("the zip archive has {0} files: pack only the table, or save it as CSV or .xlsx")]
+    #[error("the zip archive has {0} files: include only the table, or save it as CSV or .xlsx")]
     NotOneFile(usize),
     /// An archive or its content exceeds a limit.
-    #[error("the file exceeds {0} bytes when it is unpacked: split it")]
+    #[error("the file exceeds {0} bytes when decompressed: split it")]
     TooLarge(u64),
     /// The sheet is ambiguous or not found. The text lists those that have cells.
     #[error("the workbook has the sheets {0}: set `sheet` to one of them")]
@@ -34,7 +34,7 @@ pub enum Error {
     OpenQuote(u64),
     /// The row that begins in this line exceeds a limit.
     #[error(
-        "line {0}: the row has more than {MAX_ROW_BYTES} bytes or a million cells; is a quote not closed?"
+        "line {0}: the row has more than {MAX_ROW_BYTES} bytes or a million cells; check for an unclosed quote"
     )]
     RowTooLong(u64),
     /// An option, its invalid value, and the expected values.
@@ -47,6 +47,6 @@ pub enum Error {
     #[error("`columns` names the column `{0}`, which the file does not have")]
     UnknownColumn(String),
     /// `columns` names a field that the importer does not read.
-    #[error("`columns` names the field `{0}`, which is not read: use the name of a known column")]
+    #[error("`columns` names the unknown field `{0}`: use the name of a known column")]
     UnknownField(String),
 }

@@ -12,7 +12,7 @@ pub struct Options {
     /// The encoding of the text.
     #[arg(long, value_name = "LABEL", value_parser = encoding_for, help = help::ENCODING)]
     pub encoding: Option<&'static Encoding>,
-    /// The ASCII character between cells.
+    /// The ASCII character that separates cells.
     #[arg(long, alias = "separator", value_name = "CHARACTER", value_parser = delimiter, help = help::DELIMITER)]
     pub delimiter: Option<u8>,
     /// The decimal mark.
@@ -21,13 +21,13 @@ pub struct Options {
     /// The order of day and month.
     #[arg(long, help = help::DATES)]
     pub dates: Option<DateOrder>,
-    /// Fields, each with the file's name for it.
+    /// Pairs of a field and its column name in the file.
     #[arg(long, value_name = "FIELD=NAME", value_delimiter = ',', value_parser = mapping, help = help::COLUMNS)]
     pub columns: Vec<(String, String)>,
-    /// The sheet of a workbook.
+    /// The workbook sheet to read.
     #[arg(long, value_name = "NAME", help = help::SHEET)]
     pub sheet: Option<String>,
-    /// The limit on the content of a compressed file. An importer that does not stream must set it.
+    /// The maximum decompressed size of a compressed file. An importer that does not stream must set it.
     #[arg(skip)]
     pub max_unpacked_bytes: Option<u64>,
 }

@@ -127,7 +127,7 @@ impl<R: Read> Read for Gzip<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let invalid = |message| io::Error::new(io::ErrorKind::InvalidData, message);
         let read = self.decoder.read(buffer);
-        let read = read.map_err(|error| invalid(format!("gzip cannot be unpacked: {error}")))?;
+        let read = read.map_err(|error| invalid(format!("cannot decompress gzip data: {error}")))?;
 
         self.length += read as u64;
         if self.length > self.limit {
@@ -141,7 +141,7 @@ fn reject_other_formats(begin: &[u8]) -> Result<(), Error> {
     const UNPACK: &str = "unpack it first";
     const EXPORT: &str = "save the table as CSV";
     let (format, remedy) = match begin {
-        _ if is_packed(begin) => ("a compressed file within another", UNPACK),
+        _ if is_packed(begin) => ("a nested compressed file", UNPACK),
         [0xD0, 0xCF, 0x11, 0xE0, ..] => ("an .xls or encrypted workbook", EXPORT),
         [0x28, 0xB5, 0x2F, 0xFD, ..] => ("a zstd file", UNPACK),
         [0xFD, b'7', b'z', b'X', b'Z', ..] => ("an xz file", UNPACK),

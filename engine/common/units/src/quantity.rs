@@ -79,7 +79,7 @@ pub fn parse_bytes(text: &str) -> Result<u64, String> {
         .find(|(name, _)| name.eq_ignore_ascii_case(unit))
         .and_then(|(_, scale)| bytes(*scale))
         .ok_or_else(|| {
-            format!("`{text}` is no size: write a number and one of B, kB, MB, GB, KiB, MiB, GiB, such as \"64MiB\"")
+            format!("`{text}` is not a valid size: write a number and one of B, kB, MB, GB, KiB, MiB, GiB, such as \"64MiB\"")
         })
 }
 

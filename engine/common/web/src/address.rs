@@ -24,7 +24,7 @@ const TLS_PORTS: [&str; 2] = [":443", ":8443"];
 pub fn whole(text: &str) -> Result<String, String> {
     if let Some(meant) = misspelt(text) {
         return Err(format!(
-            "`{text}` is no URL: write {meant} if that is meant"
+            "`{text}` is not a valid URL: did you mean {meant}?"
         ));
     }
     if text.contains("://") {
@@ -41,11 +41,11 @@ pub fn whole(text: &str) -> Result<String, String> {
     };
     let is_word = !host.contains(['.', ':']) && host != "localhost";
     if host.is_empty() || host.starts_with('.') || host == "~" {
-        return Err(format!("there is no file or folder `{text}`"));
+        return Err(format!("file or directory `{text}` not found"));
     }
     if is_file(host) || (is_word && is_file(path)) {
         return Err(format!(
-            "there is no file `{text}`; if it is a site, write https://{text}"
+            "file `{text}` not found; if it is a site, write https://{text}"
         ));
     }
     let scheme = match is_plain(host) {
@@ -117,15 +117,15 @@ mod tests {
     #[test]
     fn what_is_probably_no_site_is_no_site() {
         for (text, part) in [
-            ("README.md", "no file `README.md`"),
-            ("docs/guide.html", "no file"),
-            ("./public", "no file or folder"),
-            ("/srv/www/", "no file or folder"),
-            ("htp://a.org/b", "write http://a.org/b"),
-            ("https//a.org", "write https://a.org"),
-            ("http:/a.org", "write http://a.org"),
-            ("https:a.org", "write https://a.org"),
-            ("htps://a.org", "write https://a.org"),
+            ("README.md", "file `README.md` not found"),
+            ("docs/guide.html", "file `docs/guide.html` not found"),
+            ("./public", "file or directory `./public` not found"),
+            ("/srv/www/", "file or directory `/srv/www/` not found"),
+            ("htp://a.org/b", "did you mean http://a.org/b?"),
+            ("https//a.org", "did you mean https://a.org?"),
+            ("http:/a.org", "did you mean http://a.org?"),
+            ("https:a.org", "did you mean https://a.org?"),
+            ("htps://a.org", "did you mean https://a.org?"),
         ] {
             let fault = whole(text).expect_err(text);
             assert!(fault.contains(part), "{fault}");

@@ -61,7 +61,7 @@ pub enum Problem {
         limit: usize,
     },
     /// More names than [`Limits::fragments`] or [`Limits::fragment_bytes`]; a fragment that is not found may exist.
-    #[error("too many names that fragments can point to")]
+    #[error("too many fragment targets")]
     TooManyFragments,
     /// An attribute is longer than [`Limits::attribute_bytes`]; its end was not looked at.
     #[error("line {line}: an attribute is longer than {limit} bytes")]
@@ -120,19 +120,19 @@ pub enum Problem {
         limit: usize,
     },
     /// An XML document whose outermost element is none that holds links.
-    #[error("unknown kind of document: <{root}>")]
+    #[error("unknown document type: <{root}>")]
     UnknownRoot {
         /// Its outermost element, shortened.
         root: String,
     },
     /// Bytes that do not exist in the document's encoding; each was read as U+FFFD.
-    #[error("bytes that are not {encoding}")]
+    #[error("bytes that are not valid {encoding}")]
     Undecodable {
         /// The encoding.
         encoding: String,
     },
     /// More problems than [`Limits::problems`].
-    #[error("more problems than are kept")]
+    #[error("too many problems; the rest are omitted")]
     TooManyProblems,
 }
 

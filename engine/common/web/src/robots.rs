@@ -89,7 +89,7 @@ impl StatusRule {
 
 /// A name that no `user-agent` line can have (RFC 9309, section 2.2.1).
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("a product token has letters, '-' and '_' only: {token:?}")]
+#[error("a product token may contain only letters, '-' and '_': {token:?}")]
 pub struct InvalidToken {
     /// What was given.
     pub token: String,

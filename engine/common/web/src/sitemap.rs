@@ -197,7 +197,7 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
         start = usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX);
     }
     if !collector.path.is_empty() && collector.problems.is_empty() {
-        collector.malformed(xml.len(), "the document ends within an element".to_owned());
+        collector.malformed(xml.len(), "the document ends inside an element".to_owned());
     }
     collector.finish(Some(document))
 }

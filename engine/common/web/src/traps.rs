@@ -39,13 +39,13 @@ pub enum Trap {
     DeepPath,
     /// The same segments follow each other more than [`MAX_RUN`] times, or one stands in the path more than
     /// [`MAX_SAME`] times.
-    #[error("the path repeats itself")]
+    #[error("the path has repeating segments")]
     RepeatedSegment,
     /// More than [`MAX_PARAMETERS`].
     #[error("the query has too many parameters")]
     ManyParameters,
     /// More than [`MAX_DATES`] URLs that differ only in their dates.
-    #[error("a calendar without end")]
+    #[error("an endless calendar")]
     Calendar,
 }
 

@@ -127,7 +127,7 @@ pub enum UrlProblem {
     #[error("the URL is empty")]
     Empty,
     /// Longer than [`Limits::url_bytes`](crate::Limits::url_bytes).
-    #[error("the URL has {bytes} bytes, more than {limit}")]
+    #[error("the URL has {bytes} bytes, exceeding the limit of {limit}")]
     TooLong {
         /// Its length.
         bytes: usize,
@@ -153,7 +153,7 @@ pub enum UrlProblem {
     #[error("the port is not valid")]
     InvalidPort,
     /// A relative reference, and the base cannot be one.
-    #[error("the reference is relative, and its base cannot have paths")]
+    #[error("the reference is relative, but its base URL cannot have a path")]
     RelativeWithoutBase,
     /// Any other failure of the URL parser.
     #[error("the URL is not valid")]

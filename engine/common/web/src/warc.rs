@@ -106,7 +106,7 @@ impl Record {
         }
         let block = self.field("WARC-Block-Digest");
         if block.is_some_and(|digest| !matches(digest, &self.block)) {
-            return Some("its block digest does not fit".to_owned());
+            return Some("its block digest does not match".to_owned());
         }
         // The payload of these is in other records.
         let is_whole = self.kind() != "revisit" && self.field("WARC-Segment-Number").is_none();
@@ -116,7 +116,7 @@ impl Record {
             Some(message) => matches(digest, message.body) || matches(digest, &message.unchunked()),
             None => matches(digest, &self.block),
         };
-        (!fits).then(|| "its payload digest does not fit".to_owned())
+        (!fits).then(|| "its payload digest does not match".to_owned())
     }
 
     /// Writes it without compression.

@@ -147,7 +147,7 @@ impl<'s> Scanner<'s> {
             |&character: &char| is_legal(character) || (self.lenient && character != '\0');
         let Some(character) = character.filter(is_allowed) else {
             return Err(malformed(format!(
-                "&{}; is not a character that XML knows",
+                "&{}; is not a valid XML entity or character reference",
                 excerpt(name)
             )));
         };
@@ -180,7 +180,7 @@ impl<'s> Scanner<'s> {
                 }
                 Some(b'<') | None => {
                     return Err(malformed(
-                        "the value of an attribute lacks its closing quote",
+                        "the value of an attribute is missing its closing quote",
                     ));
                 }
                 Some(_) => {
@@ -302,7 +302,7 @@ impl<'s> Scanner<'s> {
     pub fn until(&mut self, terminator: &str, construct: &str) -> Parsed<&'s str> {
         let rest = &self.source[self.at..];
         let Some(length) = memchr::memmem::find(rest.as_bytes(), terminator.as_bytes()) else {
-            return Err(malformed(format!("{construct} never ends")));
+            return Err(malformed(format!("{construct} is not terminated")));
         };
         self.at += length + terminator.len();
         Ok(&rest[..length])

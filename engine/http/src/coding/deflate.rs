@@ -1,10 +1,11 @@
-//! gzip (RFC 1952) and what HTTP calls deflate: zlib (RFC 1950), or bare deflate (RFC 1951), which servers send too.
+//! Decoders for gzip (RFC 1952) and the HTTP deflate coding: zlib (RFC 1950), or raw deflate (RFC 1951), which some
+//! servers send instead.
 
 use super::{CodingError, Flow, PIECE_BYTES, Sink};
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 use std::ops::ControlFlow;
 
-/// How much was eaten, and whether the stream is at its end.
+/// The number of bytes consumed, and whether the stream has ended.
 struct Inflated {
     consumed: usize,
     is_end: bool,
@@ -29,10 +30,11 @@ fn inflate(
         consumed += eaten;
         let is_stopped = written > 0 && sink(&output[..written])?.is_break();
         let is_end = status == Status::StreamEnd;
-        // The inflater may hand over what it had before it eats more, and a full buffer may have more behind it.
+        // The inflater may emit buffered output without consuming input, and a full buffer may mean that more output is
+        // pending.
         let is_starved = consumed == input.len() && written < output.len();
         if eaten == 0 && written == 0 && !is_end && !is_starved {
-            return Err(CodingError::invalid(coding, "the stream is damaged"));
+            return Err(CodingError::invalid(coding, "the stream is corrupt"));
         }
         if is_stopped || is_end || is_starved {
             return Ok(Inflated {
@@ -44,7 +46,7 @@ fn inflate(
     }
 }
 
-/// Most bytes of a gzip member's header; file names and comments are in it.
+/// Maximum size of a gzip member's header, which includes the file name and comment.
 const MAX_HEADER_BYTES: usize = 64 * 1024;
 
 const FLAG_HEADER_CRC: u8 = 2;
@@ -53,19 +55,19 @@ const FLAG_NAME: u8 = 8;
 const FLAG_COMMENT: u8 = 16;
 const FLAGS_RESERVED: u8 = 0xe0;
 
-/// One or more gzip members, one behind the other.
+/// A decoder for one or more concatenated gzip members.
 pub struct Gzip {
     part: Part,
     members: usize,
 }
 
 enum Part {
-    /// What came of a header.
+    /// The header bytes received so far.
     Header(Vec<u8>),
     Data(Box<Decompress>, Crc),
-    /// What came of the eight bytes behind the data.
+    /// The bytes of the eight-byte trailer received so far.
     Trailer(Vec<u8>, Crc),
-    /// Behind a member came something else: padding, which is ignored as browsers do.
+    /// Trailing data after a member. It is ignored as padding, as in browsers.
     Padding,
 }
 
@@ -79,7 +81,7 @@ impl Gzip {
 
     pub fn is_complete(&self) -> bool {
         match &self.part {
-            // Less than another header's mark is padding, too.
+            // Trailing data shorter than the gzip magic number is also padding.
             Part::Header(bytes) => self.members > 0 && bytes.len() < 2,
             Part::Data(..) | Part::Trailer(..) => false,
             Part::Padding => true,
@@ -102,7 +104,7 @@ impl Gzip {
                             self.part = Part::Padding;
                         }
                         Header::Incomplete | Header::Invalid => {
-                            return Err(CodingError::invalid("gzip", "it has no gzip header"));
+                            return Err(CodingError::invalid("gzip", "missing gzip header"));
                         }
                     }
                 }
@@ -143,7 +145,7 @@ fn check_trailer(bytes: &[u8], crc: &Crc) -> Result<(), CodingError> {
         u32::from_le_bytes(word)
     };
     if word(0) != crc.sum() || word(4) != crc.amount() {
-        return Err(CodingError::invalid("gzip", "its checksum does not match"));
+        return Err(CodingError::invalid("gzip", "checksum mismatch"));
     }
     Ok(())
 }
@@ -154,7 +156,7 @@ enum Header {
     Invalid,
 }
 
-/// Whether `bytes` are a whole header (RFC 1952, section 2.3). Called with each byte that comes.
+/// Checks whether `bytes` is a complete header (RFC 1952, section 2.3). Called after each received byte.
 fn header_end(bytes: &[u8]) -> Header {
     let mark = [0x1f, 0x8b, 8];
     let common = bytes.len().min(mark.len());
@@ -193,7 +195,7 @@ fn header_end(bytes: &[u8]) -> Header {
     }
 }
 
-/// zlib, or bare deflate where the first two bytes are no zlib header.
+/// A decoder for zlib, or for raw deflate if the first two bytes are not a zlib header.
 pub struct Deflate {
     first: Option<u8>,
     inflater: Option<Box<Decompress>>,
@@ -222,7 +224,7 @@ impl Deflate {
                 self.first = Some(input[0]);
                 return self.push(&input[1..], sink);
             };
-            // Method 8 and a check of the two bytes: RFC 1950, section 2.2.
+            // Compression method 8 and the two-byte header check (RFC 1950, section 2.2).
             let is_zlib =
                 first & 0x0f == 8 && u16::from_be_bytes([first, input[0]]).is_multiple_of(31);
             self.inflater = Some(Box::new(Decompress::new(is_zlib)));

@@ -1,21 +1,21 @@
-//! Zstandard (RFC 8878) with the window that HTTP allows (RFC 9659).
+//! A Zstandard decoder (RFC 8878) with the window limit for HTTP (RFC 9659).
 
 use super::{CodingError, Flow, PIECE_BYTES, Sink};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::{io::Read, ops::ControlFlow};
 
-/// The largest window of the coding (RFC 9659, section 3).
+/// Maximum window size (RFC 9659, section 3).
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
-/// The largest block on the wire.
+/// Maximum block size on the wire.
 const MAX_BLOCK_BYTES: usize = 128 * 1024;
 
 const FRAME_MAGIC: u32 = 0xfd2f_b528;
-/// Frames to skip have any of sixteen magic numbers.
+/// The first of the sixteen magic numbers for skippable frames.
 const SKIPPABLE_MAGIC: u32 = 0x184d_2a50;
 
-/// One or more frames, one behind the other.
+/// A decoder for one or more concatenated frames.
 pub struct Zstd {
-    /// What came and is not a whole header or block yet: at most a block.
+    /// Buffered input that does not yet form a complete header or block. At most one block long.
     waiting: Vec<u8>,
     decoder: FrameDecoder,
     part: Part,
@@ -27,7 +27,7 @@ enum Part {
     Blocks {
         has_checksum: bool,
     },
-    /// Bytes of a skippable frame that are still to come.
+    /// The number of bytes remaining in a skippable frame.
     Skip(u64),
 }
 
@@ -49,7 +49,7 @@ impl Zstd {
     }
 
     pub fn push(&mut self, mut input: &[u8], sink: &mut Sink<'_>) -> Flow {
-        // Taken in by pieces, so that what waits stays below a block and a piece.
+        // Process the input in chunks, so that the buffer stays smaller than one block plus one chunk.
         loop {
             let (piece, rest) = input.split_at(input.len().min(PIECE_BYTES));
             input = rest;
@@ -71,7 +71,7 @@ impl Zstd {
         }
     }
 
-    /// The length of the next part if `bytes` begin with all of it.
+    /// Returns the length of the next part if `bytes` contains all of it.
     fn next_len(&self, bytes: &[u8]) -> Result<Option<usize>, CodingError> {
         let len = match self.part {
             Part::Header => header_len(bytes)?,
@@ -145,7 +145,8 @@ fn magic(bytes: &[u8]) -> Option<u32> {
     Some(u32::from_le_bytes(magic))
 }
 
-/// The length of a frame's header (RFC 8878, section 3.1.1.1), once enough of it is there to know.
+/// Returns the length of a frame header (RFC 8878, section 3.1.1.1), or `None` if more bytes are needed to determine
+/// it.
 fn header_len(bytes: &[u8]) -> Result<Option<usize>, CodingError> {
     let Some(magic) = magic(bytes) else {
         return Ok(None);
@@ -154,7 +155,7 @@ fn header_len(bytes: &[u8]) -> Result<Option<usize>, CodingError> {
         return Ok(Some(8));
     }
     if magic != FRAME_MAGIC {
-        return Err(CodingError::invalid("zstd", "it has no zstd header"));
+        return Err(CodingError::invalid("zstd", "missing zstd header"));
     }
     let Some(&descriptor) = bytes.get(4) else {
         return Ok(None);
@@ -169,7 +170,7 @@ fn header_len(bytes: &[u8]) -> Result<Option<usize>, CodingError> {
     Ok(Some(5 + window + dictionary + content_size))
 }
 
-/// The length of a block with its header, and with the frame's checksum behind the last one (RFC 8878, 3.1.1.2).
+/// Returns the length of a block, including its header and, for the last block, the frame checksum (RFC 8878, 3.1.1.2).
 fn block_len(bytes: &[u8], has_checksum: bool) -> Result<Option<usize>, CodingError> {
     let Some(header) = bytes.get(..3) else {
         return Ok(None);
@@ -177,13 +178,13 @@ fn block_len(bytes: &[u8], has_checksum: bool) -> Result<Option<usize>, CodingEr
     let header = u32::from_le_bytes([header[0], header[1], header[2], 0]);
     let size = (header >> 3) as usize;
     let content = match header >> 1 & 3 {
-        // One byte, repeated.
+        // An RLE block: one repeated byte.
         1 => 1,
         0 | 2 => size,
-        _ => return Err(CodingError::invalid("zstd", "a block is of no known type")),
+        _ => return Err(CodingError::invalid("zstd", "unknown block type")),
     };
     if size > MAX_BLOCK_BYTES {
-        return Err(CodingError::invalid("zstd", "a block is too large"));
+        return Err(CodingError::invalid("zstd", "block too large"));
     }
     let checksum = if has_checksum && header & 1 == 1 {
         4

@@ -1,17 +1,17 @@
-//! Reads the few fields of a certificate that webpki does not tell (RFC 5280, section 4.1).
+//! Parses the few certificate fields that webpki does not expose (RFC 5280, section 4.1).
 
 const SEQUENCE: u8 = 0x30;
 /// The explicit tag of a certificate's version.
 const VERSION: u8 = 0xa0;
-/// The tag of a time whose year has two digits.
+/// The tag of a time with a two-digit year.
 const SHORT_TIME: u8 = 0x17;
 
-/// Whether issuer and subject are the same, byte by byte.
+/// Returns whether the issuer and subject are byte-for-byte equal.
 pub fn is_self_signed(certificate: &[u8]) -> bool {
     fields(certificate).is_some_and(|[issuer, _, subject]| issuer == subject)
 }
 
-/// The end of the validity, as RFC 3339 writes it.
+/// Returns the expiry time in RFC 3339 format.
 pub fn valid_until(certificate: &[u8]) -> Option<String> {
     let [_, validity, _] = fields(certificate)?;
     let (_, _, rest) = element(validity)?;
@@ -30,13 +30,13 @@ pub fn valid_until(certificate: &[u8]) -> Option<String> {
     ))
 }
 
-/// The issuer, the validity and the subject.
+/// Returns the issuer, validity and subject fields.
 fn fields(certificate: &[u8]) -> Option<[&[u8]; 3]> {
     let (_, certificate, _) = element(certificate)?;
     let (_, body, _) = element(certificate)?;
     let (tag, _, rest) = element(body)?;
     let after_version = if tag == VERSION { rest } else { body };
-    // The serial number and the signature's algorithm come first.
+    // Skip the serial number and the signature algorithm.
     let (_, _, rest) = element(after_version)?;
     let (_, _, rest) = element(rest)?;
     let (issuer_tag, issuer, rest) = element(rest)?;
@@ -45,7 +45,7 @@ fn fields(certificate: &[u8]) -> Option<[&[u8]; 3]> {
     (issuer_tag == SEQUENCE && subject_tag == SEQUENCE).then_some([issuer, validity, subject])
 }
 
-/// The first element of `bytes`: its tag, its contents, and what comes after it (X.690, section 8.1).
+/// Parses the first element of `bytes`. Returns its tag, its contents and the remaining bytes (X.690, section 8.1).
 fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&tag, rest) = bytes.split_first()?;
     let (&first, rest) = rest.split_first()?;

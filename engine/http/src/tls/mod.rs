@@ -1,6 +1,6 @@
-//! rustls configurations: the ring provider named explicitly, and the host's wall clock for certificates.
+//! rustls configurations that explicitly use the ring provider and validate certificates against the host's wall clock.
 //!
-//! A way to accept any certificate is not offered. Tests give their own root.
+//! Certificate verification cannot be disabled. Tests supply their own root.
 
 mod der;
 mod mutual;
@@ -22,40 +22,40 @@ use std::{fmt, sync::Arc, time::Duration};
 use thiserror::Error;
 use verifier::Verifier;
 
-/// HTTP/2 and HTTP/1.1, as ALPN names them (RFC 7301), the preferred one first.
+/// The ALPN identifiers of HTTP/2 and HTTP/1.1 (RFC 7301), in order of preference.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// What [`TlsError::Pem`] calls a server's private key.
+/// The label for a server's private key in [`TlsError::Pem`].
 const PRIVATE_KEY: &str = "private key";
 
-/// What an [`https`](crate::Client) client trusts.
+/// The root certificates that an [`https`](crate::Client) client trusts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Roots {
-    /// Mozilla's, as they were when this was built.
+    /// Mozilla's root certificates, bundled at build time.
     #[default]
     Bundled,
-    /// The certificates in this PEM text, and no others.
+    /// Only the certificates in this PEM text.
     Pem(String),
 }
 
-/// Why there is no TLS configuration.
+/// An error from building a TLS configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TlsError {
-    /// The text is not PEM, or there is no certificate or key in it.
+    /// The text is not valid PEM, or contains no certificate or key.
     #[error("the {what} cannot be read: {detail}")]
     Pem {
-        /// Roots, certificate chain or private key.
+        /// The input that failed: the roots, certificate chain or private key.
         what: &'static str,
-        /// What is wrong.
+        /// A description of the error.
         detail: String,
     },
-    /// What was read cannot be used.
-    #[error("the TLS settings do not work: {0}")]
+    /// The input was parsed but cannot be used.
+    #[error("invalid TLS configuration: {0}")]
     Unusable(String),
 }
 
 impl TlsError {
-    /// Whether the private key is what is wrong.
+    /// Returns whether the error concerns the private key.
     pub fn is_of_key(&self) -> bool {
         matches!(
             self,
@@ -71,7 +71,7 @@ impl From<rustls::Error> for TlsError {
     fn from(error: rustls::Error) -> Self {
         TlsError::Unusable(match error {
             rustls::Error::InconsistentKeys(_) => {
-                "the private key belongs to another certificate".to_owned()
+                "the private key does not match the certificate".to_owned()
             }
             rustls::Error::General(what) if what.contains("private key") => {
                 return TlsError::Pem {
@@ -80,17 +80,18 @@ impl From<rustls::Error> for TlsError {
                 };
             }
             error if error.to_string().contains("UnsupportedCertVersion") => {
-                "the certificate is of X.509 version 1. `openssl req -x509` makes version 3, as `openssl x509 -req` does with -extfile".to_owned()
+                "the certificate is X.509 version 1; create a version 3 certificate with `openssl req -x509`, or with \
+                 `openssl x509 -req` and -extfile".to_owned()
             }
             error => error.to_string(),
         })
     }
 }
 
-/// A client that trusts `roots` and offers HTTP/2 and HTTP/1.1.
+/// Builds a client configuration that trusts `roots` and offers HTTP/2 and HTTP/1.1.
 ///
 /// # Errors
-/// [`TlsError`] when the roots cannot be read.
+/// Returns a [`TlsError`] if the roots cannot be parsed.
 pub fn client(host: &Host, roots: &Roots) -> Result<Arc<ClientConfig>, TlsError> {
     let mut store = RootCertStore::empty();
     let mut trusted = Vec::new();
@@ -109,7 +110,8 @@ pub fn client(host: &Host, roots: &Roots) -> Result<Arc<ClientConfig>, TlsError>
         .map_err(|error| TlsError::Unusable(error.to_string()))?;
     let builder = ClientConfig::builder_with_details(provider, HostTime::shared(host));
     let mut config = with_versions(builder)?
-        // It takes a trusted certificate from a server, too, and tells self-signed ones from others.
+        // This verifier also accepts a server that presents a trusted certificate directly, and reports self-signed
+        // certificates separately.
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(Verifier::new(verifier, trusted)))
         .with_no_client_auth();
@@ -117,11 +119,11 @@ pub fn client(host: &Host, roots: &Roots) -> Result<Arc<ClientConfig>, TlsError>
     Ok(Arc::new(config))
 }
 
-/// A server with the certificate chain (its own certificate first) and the private key in these PEM texts, which
-/// offers HTTP/2 and HTTP/1.1.
+/// Builds a server configuration that offers HTTP/2 and HTTP/1.1, from a PEM certificate chain (leaf first) and private
+/// key.
 ///
 /// # Errors
-/// [`TlsError`] when they cannot be read, or do not belong together.
+/// Returns a [`TlsError`] if the chain or key cannot be parsed, or if they do not match.
 pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, TlsError> {
     let chain = certificates("certificate chain", chain)?;
     let key = private_key(key)?;
@@ -130,17 +132,18 @@ pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, 
         .with_no_client_auth()
         .with_single_cert(chain, key)?;
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
-    // All ports of a node share this. PostgreSQL's clients name their protocol from version 17 on.
+    // All of a node's listeners share this configuration. PostgreSQL clients send this ALPN identifier since version
+    // 17.
     config.alpn_protocols.push(b"postgresql".to_vec());
     Ok(Arc::new(config))
 }
 
-/// The end of the first certificate's validity in this PEM text, as RFC 3339 writes it.
+/// Returns the expiry time of the first certificate in this PEM text, in RFC 3339 format.
 pub fn valid_until(chain: &str) -> Option<String> {
     der::valid_until(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?)
 }
 
-/// The earliest end of the validity among all certificates in this PEM text, as RFC 3339 writes it.
+/// Returns the earliest expiry time of all certificates in this PEM text, in RFC 3339 format.
 pub fn all_valid_until(text: &str) -> Option<String> {
     let all = CertificateDer::pem_slice_iter(text.as_bytes()).flatten();
     all.filter_map(|certificate| der::valid_until(&certificate))
@@ -151,7 +154,7 @@ fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| TlsError::Pem {
         what: PRIVATE_KEY,
         detail: match text.contains("ENCRYPTED") {
-            true => "it has a passphrase; `openssl pkey -in FILE` prints it without one".to_owned(),
+            true => "it is protected by a passphrase; `openssl pkey -in FILE` prints it without one".to_owned(),
             false => error.to_string(),
         },
     })
@@ -176,13 +179,13 @@ fn certificates(what: &'static str, text: &str) -> Result<Vec<CertificateDer<'st
     match found.is_empty() {
         true => Err(TlsError::Pem {
             what,
-            detail: "there is no certificate in it".to_owned(),
+            detail: "it contains no certificate".to_owned(),
         }),
         false => Ok(found),
     }
 }
 
-/// The time by which certificates are judged: the host's wall clock.
+/// The time source for certificate validation: the host's wall clock.
 struct HostTime(Arc<dyn Clock>);
 
 impl HostTime {

@@ -1,7 +1,7 @@
-//! TLS 1.3 in which both ends prove that they belong to one cluster: by a shared secret, or by certificates.
+//! Mutual TLS 1.3, in which both peers prove cluster membership with a shared secret or with certificates.
 //!
-//! A secret becomes an Ed25519 key, which is presented as a raw public key (RFC 7250). So the handshake is the usual one, with
-//! forward secrecy, and there is no certificate that could expire.
+//! An Ed25519 key is derived from the secret and presented as a raw public key (RFC 7250). This gives a standard
+//! handshake with forward secrecy, and no certificate that could expire.
 
 use super::{HostTime, TlsError, TlsReason, certificates, private_key, provider};
 use holdfast_host::Host;
@@ -26,31 +26,31 @@ use rustls::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// The shortest secret. Whoever connects learns the public key, and can try to guess the secret from it.
+/// Minimum length of a secret. Any peer that connects learns the public key and can use it to try to guess the secret.
 pub const MIN_SECRET_CHARS: usize = 32;
 /// The PKCS #8 header of an Ed25519 private key. The seed follows it (RFC 8410).
 const ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
-/// Keeps this use of a secret apart from all others.
+/// The domain separation label for deriving a key from a secret.
 const PURPOSE: &[u8] = b"holdfast cluster key 1";
 
 /// The client and server configurations for mutual TLS.
 #[derive(Clone, Debug)]
 pub struct Mutual {
-    /// For connections to others.
+    /// The configuration for outgoing connections.
     pub client: Arc<ClientConfig>,
-    /// For connections from others.
+    /// The configuration for incoming connections.
     pub server: Arc<ServerConfig>,
     trust: Arc<Trust>,
-    /// The certificate chain or raw public key of this end.
+    /// The local certificate chain or raw public key.
     own: Vec<CertificateDer<'static>>,
 }
 
 impl Mutual {
-    /// Proves the secret in the first line of `text`, and accepts those of all lines. Empty lines and lines that begin with `#`
-    /// do not count.
+    /// Creates a configuration that authenticates with the first secret in `text` and accepts all of them, one per
+    /// line. Empty lines and lines that begin with `#` are ignored.
     ///
     /// # Errors
-    /// [`TlsError`] when there is no secret, or one that is too short.
+    /// Returns a [`TlsError`] if there is no secret or a secret is too short.
     pub fn from_secrets(host: &Host, text: &str) -> Result<Mutual, TlsError> {
         let fault = |detail| TlsError::Pem {
             what: "cluster key",
@@ -64,8 +64,8 @@ impl Mutual {
             }
             if secret.len() < MIN_SECRET_CHARS || !secret.bytes().all(|b| b.is_ascii_graphic()) {
                 return Err(fault(format!(
-                    "line {number} is no key. A key is a line of at least {MIN_SECRET_CHARS} random letters and digits, without \
-                     spaces, as `engine cluster key FILE` writes it"
+                    "line {number} is not a valid key: expected at least {MIN_SECRET_CHARS} random letters and digits \
+                     without spaces, as written by `engine cluster key FILE`"
                 )));
             }
             keys.push(key_of(secret)?);
@@ -76,11 +76,11 @@ impl Mutual {
         Mutual::new(host, own, trusted)
     }
 
-    /// Presents `chain`, and accepts the certificates in `roots` and what they have signed; with `name`, only those for that name.
-    /// Both ends present a server's certificate.
+    /// Creates a configuration that presents `chain` and accepts the certificates in `roots` and those signed by them.
+    /// If `name` is set, the peer's certificate must be valid for it. Both peers present a server certificate.
     ///
     /// # Errors
-    /// [`TlsError`] when the PEM texts cannot be read, or do not belong together.
+    /// Returns a [`TlsError`] if the PEM texts cannot be parsed or do not match.
     pub fn from_certificates(
         host: &Host,
         [chain, key, roots]: [&str; 3],
@@ -94,7 +94,7 @@ impl Mutual {
         }
         let name = name.map(|name| {
             ServerName::try_from(name.to_owned())
-                .map_err(|_| TlsError::Unusable(format!("`{name}` is no name of a host")))
+                .map_err(|_| TlsError::Unusable(format!("`{name}` is not a valid host name")))
         });
         let trusted = Trusted::Certificates {
             store,
@@ -131,7 +131,7 @@ impl Mutual {
                 server.with_cert_resolver(both),
             )
         };
-        // A resumed session would skip the check of the other end.
+        // Session resumption would skip verification of the peer.
         client.resumption = Resumption::disabled();
         server.send_tls13_tickets = 0;
         Ok(Mutual {
@@ -142,19 +142,19 @@ impl Mutual {
         })
     }
 
-    /// Checks this end as another member with the same settings would.
+    /// Verifies the local credentials as another member with the same settings would.
     ///
     /// # Errors
-    /// Why that member would refuse it.
+    /// Returns the reason that member would reject them.
     pub fn check_own(&self, host: &Host) -> Result<(), TlsReason> {
         self.check(host, &self.own)
             .map_err(|error| TlsReason::from(&error))
     }
 
-    /// Checks the certificates or the key of the other end, as a handshake would now.
+    /// Verifies a peer's certificates or key as a handshake would at the current time.
     ///
     /// # Errors
-    /// When it is not trusted.
+    /// Fails if the peer is not trusted.
     pub fn check(&self, host: &Host, presented: &[CertificateDer<'_>]) -> Result<(), Error> {
         let (own, others) = presented
             .split_first()
@@ -174,7 +174,7 @@ fn key_of(secret: &str) -> Result<CertifiedKey, TlsError> {
     Ok(CertifiedKey::new(vec![public.into()], key))
 }
 
-/// Verifies the other end of a connection, as client and as server.
+/// The peer verifier for both clients and servers.
 #[derive(Debug)]
 struct Trust {
     trusted: Trusted,
@@ -213,7 +213,8 @@ impl Trust {
         };
         let (parsed, all) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
         match verify_server_cert_signed_by_trust_anchor(&parsed, store, others, now, all) {
-            // The usual tools make a self-signed certificate that of an authority. webpki has checked its validity by then.
+            // Common tools mark self-signed certificates as CA certificates. webpki has already checked the validity
+            // period at this point.
             Err(Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::Other(_),
             )) if pinned.contains(own) => {}
@@ -244,7 +245,7 @@ impl Trust {
     }
 }
 
-/// The methods that the verifiers of both sides have in common.
+/// Defines the methods common to the client and server verifiers.
 macro_rules! signatures {
     () => {
         fn verify_tls12_signature(
@@ -253,7 +254,7 @@ macro_rules! signatures {
             _: &CertificateDer<'_>,
             _: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            Err(Error::General("only TLS 1.3 is offered".to_owned()))
+            Err(Error::General("only TLS 1.3 is supported".to_owned()))
         }
 
         fn verify_tls13_signature(

@@ -1,36 +1,36 @@
-//! What TLS failures are, for people and machines.
+//! Human-readable and machine-readable reasons for TLS failures.
 
 use super::verifier::SelfSigned;
 use rustls::{CertificateError, Error};
 use thiserror::Error;
 
-/// Describes a server's certificate that may sign others. webpki refuses it before it has checked any signature.
+/// The message for a server certificate that is a CA certificate. webpki rejects it before checking any signature.
 const OF_AUTHORITY: &str =
-    "it is an authority's, not a server's. Make it again with `-addext basicConstraints=CA:FALSE`";
+    "it is a CA certificate, not a server certificate; recreate it with `-addext basicConstraints=CA:FALSE`";
 
-/// Why TLS failed.
+/// The reason for a TLS failure.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum TlsReason {
-    /// The certificate's time is over.
+    /// The certificate has expired.
     #[error("the certificate has expired")]
     Expired,
-    /// The certificate's time has not come.
+    /// The certificate is not valid yet.
     #[error("the certificate is not valid yet")]
     NotYetValid,
-    /// The certificate is for other names.
-    #[error("the certificate is not for this host but for {}", or_nobody(names))]
+    /// The certificate is not valid for the requested host.
+    #[error("the certificate is not valid for this host; it covers {}", or_nobody(names))]
     WrongHost {
-        /// The names in it, as far as they are told.
+        /// The names in the certificate, if available.
         names: Vec<String>,
     },
-    /// The certificate is signed by itself, and not trusted.
-    #[error("the certificate is signed by itself")]
+    /// The certificate is self-signed and not trusted.
+    #[error("the certificate is self-signed")]
     SelfSigned,
-    /// Nobody who is trusted signed it, or a certificate in between was not sent.
-    #[error("the certificate's issuer is not known")]
+    /// The issuer is not trusted, or an intermediate certificate is missing.
+    #[error("the certificate's issuer is unknown")]
     UnknownIssuer,
-    /// A signature is wrong.
+    /// A signature is invalid.
     #[error("a signature does not match")]
     BadSignature,
     /// The certificate was revoked.
@@ -40,16 +40,16 @@ pub enum TlsReason {
     #[error("the certificate cannot be used: {0}")]
     BadCertificate(String),
     /// The server sent a fatal alert.
-    #[error("the server refuses with the alert {0}")]
+    #[error("the server sent the fatal alert {0}")]
     Alert(String),
-    /// There is no version, cipher suite or the like that both know.
-    #[error("nothing in common with the server: {0}")]
+    /// The client and server have no protocol version, cipher suite or other required parameter in common.
+    #[error("the server is incompatible: {0}")]
     Incompatible(String),
-    /// What the server says is no TLS, or not what it may say then.
-    #[error("the server does not keep to the protocol: {0}")]
+    /// The server sent data that is not TLS, or an unexpected message.
+    #[error("the server violated the protocol: {0}")]
     Protocol(String),
-    /// The connection ended in the handshake.
-    #[error("the server closed the connection in the handshake")]
+    /// The connection closed during the handshake.
+    #[error("the server closed the connection during the handshake")]
     Closed,
 }
 
@@ -61,7 +61,7 @@ fn or_nobody(names: &[String]) -> String {
 }
 
 impl TlsReason {
-    /// A stable name for machines, in kebab case.
+    /// Returns a stable, machine-readable name in kebab case.
     pub fn name(&self) -> &'static str {
         match self {
             TlsReason::Expired => "certificate-expired",
@@ -117,7 +117,7 @@ impl From<&CertificateError> for TlsReason {
     }
 }
 
-/// rustls writes `DnsName("a.test")`; people read `a.test`.
+/// Converts rustls's `DnsName("a.test")` to `a.test` for display.
 fn bare(name: &str) -> String {
     match name.split_once('(') {
         Some((_, inner)) => inner.trim_end_matches(')').trim_matches('"').to_owned(),

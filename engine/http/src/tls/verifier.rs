@@ -1,4 +1,5 @@
-//! Verifies certificates with webpki, and also accepts trusted self-signed ones as most tools make them.
+//! Certificate verification with webpki, extended to accept trusted self-signed certificates as most tools generate
+//! them.
 
 use super::der::is_self_signed;
 use rustls::{
@@ -13,19 +14,19 @@ use rustls::{
 };
 use std::{fmt, sync::Arc};
 
-/// The certificate's issuer is its subject.
+/// The error for a certificate whose issuer is its own subject.
 #[derive(Debug)]
 pub struct SelfSigned;
 
 impl fmt::Display for SelfSigned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the certificate is signed by itself")
+        f.write_str("the certificate is self-signed")
     }
 }
 
 impl std::error::Error for SelfSigned {}
 
-/// Verifies with webpki. Unlike webpki, it accepts a server that presents one of the trusted certificates itself.
+/// A webpki verifier that also accepts a server that presents one of the trusted certificates directly.
 #[derive(Debug)]
 pub struct Verifier {
     webpki: Arc<WebPkiServerVerifier>,
@@ -55,12 +56,13 @@ impl ServerCertVerifier for Verifier {
             now,
         );
         verdict.or_else(|error| match error {
-            // webpki has looked at its validity by then.
+            // webpki has already checked the validity period at this point.
             Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::Other(_),
             ) if self.trusted.iter().any(|one| one == end_entity) => {
                 match verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name) {
-                    // Plain `openssl req -x509` puts no names into a certificate. It is the very one that is trusted.
+                    // Plain `openssl req -x509` adds no names to a certificate. Accept it, because this exact
+                    // certificate is trusted.
                     Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext {
                         presented,
                         ..
@@ -69,8 +71,8 @@ impl ServerCertVerifier for Verifier {
                 }
                 Ok(ServerCertVerified::assertion())
             }
-            // The latter is how webpki says that a certificate of an authority is used as a server's, which is what
-            // the usual tools make.
+            // webpki returns `Other` for a CA certificate used as a server certificate, which is what common tools
+            // generate.
             Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::Other(_),
             ) if is_self_signed(end_entity) => {

@@ -386,6 +386,6 @@ fn settings_that_cannot_be_are_told() {
         check(server("", &key), "certificate chain");
         check(server(&chain, ""), "private key");
         check(server(&chain, &chain), "private key");
-        check(server(&chain, &other_key), "do not work");
+        check(server(&chain, &other_key), "invalid TLS configuration");
     });
 }

@@ -3,16 +3,16 @@
 use crate::{Document, Id, Place, item::NONE};
 use serde_json::{Value, json};
 
-/// A place beside a character or value, which stays there whatever others write or delete around it.
+/// A position next to a character or value that stays attached to it through concurrent inserts and deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
     place: Place,
-    /// The unit on its right; none at the end.
+    /// The unit to its right, or `None` at the end.
     unit: Option<Id>,
 }
 
 impl Anchor {
-    /// Writes it as Yjs does (`relativePositionToJSON`), for cursors that its clients share.
+    /// Serializes the anchor in the Yjs format (`relativePositionToJSON`), for sharing cursors with Yjs clients.
     pub fn to_json(&self) -> Value {
         let id = |id: &Id| json!({"client": id.client, "clock": id.clock});
         let (kind, name) = match &self.place {
@@ -22,7 +22,7 @@ impl Anchor {
         json!({"type": kind, "tname": name, "item": self.unit.as_ref().map(id), "assoc": 0})
     }
 
-    /// Reads what Yjs has written. None when it is nothing of that kind.
+    /// Parses a Yjs relative position. Returns `None` if the JSON is not one.
     pub fn from_json(json: &Value) -> Option<Anchor> {
         let id = |id: &Value| {
             Some(Id {
@@ -40,7 +40,7 @@ impl Anchor {
 }
 
 impl Document {
-    /// Holds on to a position of a text, an array or an XML node; behind its end it is the end.
+    /// Creates an anchor at a position in a text, array or XML node. Positions past the end are clamped to the end.
     pub fn anchor(&self, place: &Place, position: u32) -> Anchor {
         let list = self
             .find_type(place)
@@ -62,7 +62,7 @@ impl Document {
         }
     }
 
-    /// The position that an anchor has by now. None when what it lies in is not there.
+    /// Returns the current position of an anchor, or `None` if its unit is unknown or its container no longer exists.
     pub fn position(&self, anchor: &Anchor) -> Option<u32> {
         let Some(id) = anchor.unit else {
             return Some(self.length(&anchor.place));

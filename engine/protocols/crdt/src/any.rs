@@ -1,7 +1,7 @@
 use crate::wire::{MAX_DEPTH, Malformed, Reader, put_buffer, put_number};
 use serde_json::{Map, Number, Value, json};
 
-/// A value as JavaScript knows them: JSON's and a few more.
+/// A JavaScript value: any JSON value, plus a few other types.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Any {
     /// `undefined`
@@ -10,17 +10,17 @@ pub enum Any {
     Null,
     /// `true` or `false`
     Bool(bool),
-    /// A number, with 64 bits as in JavaScript.
+    /// A 64-bit floating-point number, as in JavaScript.
     Number(f64),
-    /// A `bigint`, as far as Yjs writes them.
+    /// A `bigint`, within the range that Yjs encodes.
     BigInt(i64),
-    /// A text.
+    /// A string.
     Text(String),
     /// A `Uint8Array`.
     Bytes(Vec<u8>),
     /// An array.
     Array(Vec<Any>),
-    /// An object, in the order in which it was written.
+    /// An object, with its members in encoding order.
     Object(Vec<(String, Any)>),
 }
 
@@ -37,7 +37,7 @@ const OBJECT: u8 = 118;
 const ARRAY: u8 = 117;
 const BYTES: u8 = 116;
 
-/// The largest number that is written as an integer.
+/// The largest number that is encoded as an integer.
 const MAX_INTEGER: f64 = 2_147_483_647.0;
 
 impl Any {
@@ -89,7 +89,7 @@ impl Any {
         })
     }
 
-    /// Goes over a value without making one.
+    /// Skips a value without constructing it.
     pub(crate) fn skip(reader: &mut Reader<'_>) -> Result<(), Malformed> {
         Any::skip_in(reader, 0)
     }
@@ -162,8 +162,8 @@ impl Any {
         }
     }
 
-    /// The value as JSON. What JSON does not know becomes an object with one member, such as `{"$bytes": "aGk="}`,
-    /// which is read back as what it was.
+    /// Converts the value to JSON. A value that JSON cannot represent becomes a single-member object, such as
+    /// `{"$bytes": "aGk="}`, which converts back to the original.
     pub fn to_json(&self) -> Value {
         match self {
             Any::Undefined => json!({"$undefined": true}),
@@ -186,7 +186,7 @@ impl Any {
     }
 }
 
-/// The largest number up to which every whole one is exact.
+/// The largest integer up to which all integers are exactly representable.
 pub(crate) const MAX_EXACT: f64 = 9_007_199_254_740_991.0;
 
 fn number_to_json(number: f64) -> Value {
@@ -223,7 +223,7 @@ impl From<&Value> for Any {
     }
 }
 
-/// The value that JSON does not know, and [`Any::to_json`] writes as an object.
+/// Decodes a non-JSON value from the object that [`Any::to_json`] writes for it.
 fn special(object: &Map<String, Value>) -> Option<Any> {
     let (kind, value) = object.iter().next().filter(|_| object.len() == 1)?;
     match (&kind[..], value) {
@@ -256,7 +256,8 @@ impl From<&str> for Any {
     }
 }
 
-/// Six bits in the first byte, beside the sign, and seven in each that follows. There is a minus zero.
+/// Reads a signed varint: the sign and six bits in the first byte, and seven bits in each later byte. Negative zero is
+/// representable.
 fn read_integer(reader: &mut Reader<'_>) -> Result<f64, Malformed> {
     let first = reader.byte()?;
     let mut number = u64::from(first & 0x3f);
@@ -273,7 +274,8 @@ fn read_integer(reader: &mut Reader<'_>) -> Result<f64, Malformed> {
     Ok(if first & 0x40 == 0 { number } else { -number })
 }
 
-/// As an integer where it is one, else with 32 bits where that loses nothing: as Yjs chooses.
+/// Writes a number in the same encoding as Yjs: as an integer if possible, otherwise as a 32-bit float if that is
+/// lossless, otherwise as a 64-bit float.
 fn write_number(out: &mut Vec<u8>, number: f64) {
     if number.fract() == 0.0 && number.abs() <= MAX_INTEGER {
         out.push(INTEGER);

@@ -1,4 +1,4 @@
-//! Takes in the updates of other copies.
+//! Applies updates from other replicas.
 
 use crate::{
     Mutant,
@@ -9,39 +9,39 @@ use crate::{
 use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Most bytes of updates that wait for others.
+/// Maximum total size of pending updates whose dependencies are missing.
 const MAX_WAITING: usize = 8 << 20;
 
-/// Why an update was not taken in whole.
+/// The reason an update was not fully applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
-    /// It is none. The document is as it was.
-    #[error("this is no update: {0}")]
+    /// The update is malformed. The document is unchanged.
+    #[error("invalid update: {0}")]
     Malformed(#[from] Malformed),
-    /// It builds on units that are not there, and so much waits for such units already that no more is kept.
-    #[error("it builds on edits that are not there, and too much waits for those already")]
+    /// The update depends on missing units, and the buffer for pending updates is full.
+    #[error("the update depends on missing edits, and too many updates are already pending")]
     TooMuchWaits,
 }
 
-/// The clients whose units an update inserts; none when it only deletes.
+/// Returns the clients whose units an update inserts. The set is empty if the update only deletes.
 ///
 /// # Errors
-/// When it is no update.
+/// Fails if the update is malformed.
 pub fn authors(update: &[u8]) -> Result<BTreeSet<u64>, Malformed> {
     let blocks = Update::decode(update)?.blocks.into_iter();
     let authors = blocks.filter(|(_, runs)| !runs.is_empty());
     Ok(authors.map(|(client, _)| client).collect())
 }
 
-/// A part of an update that builds on what is not there.
+/// The part of an update whose dependencies are missing.
 #[derive(Clone, Debug)]
 pub(crate) struct Waiting {
     update: Vec<u8>,
-    /// Units that it lacks. With any of them there, it is worth another try.
+    /// The missing units. The update is retried when any of them arrives.
     lacks: Vec<Id>,
 }
 
-/// Runs of one client that are being taken in.
+/// The runs of one client that are being applied.
 struct Queue<'a> {
     client: u64,
     runs: Vec<Run<'a>>,
@@ -49,10 +49,10 @@ struct Queue<'a> {
 }
 
 impl Document {
-    /// Takes in an update of another copy. What it builds on may come later; it may come twice.
+    /// Applies an update from another replica. Updates may arrive out of order or more than once.
     ///
     /// # Errors
-    /// When it is no update, or too much waits.
+    /// Fails if the update is malformed or the buffer for pending updates is full.
     pub fn apply(&mut self, update: &[u8]) -> Result<(), ApplyError> {
         let update = Update::decode(update)?;
         self.take_in(update)?;
@@ -76,12 +76,12 @@ impl Document {
         Ok(())
     }
 
-    /// Updates that wait for what they build on. They belong to the document when it is stored.
+    /// Returns the pending updates whose dependencies are missing. They must be stored with the document.
     pub fn waiting(&self) -> impl Iterator<Item = &[u8]> {
         self.waiting.iter().map(|one| &one.update[..])
     }
 
-    /// Takes in what can be, and keeps the rest.
+    /// Applies the parts whose dependencies are present, and buffers the rest.
     fn take_in(&mut self, update: Update<'_>) -> Result<(), ApplyError> {
         let mut queues: Vec<Queue<'_>> = Vec::new();
         let mut places = BTreeMap::new();
@@ -102,9 +102,10 @@ impl Document {
                 }
             }
         }
-        // The highest client first: of many who typed at one place, each then finds its own at once.
+        // Process the highest client ID first, so that concurrent inserts at one position each find their position
+        // immediately.
         let mut ready: Vec<usize> = (0..queues.len()).rev().collect();
-        // Who waits for whose units.
+        // The blocked queues, keyed by the client whose units they need.
         let mut waiters: BTreeMap<u64, Vec<(u32, usize)>> = BTreeMap::new();
         while let Some(place) = ready.pop() {
             let queue = &mut queues[place];
@@ -154,7 +155,7 @@ impl Document {
         Ok(())
     }
 
-    /// A unit that must be there before the run, and is not.
+    /// Returns a missing unit that the run depends on, if any.
     fn lacking(&self, client: u64, run: &Run<'_>) -> Option<Id> {
         let before = run.clock.checked_sub(1).map(|clock| Id { client, clock });
         let parent = match run.parent {
@@ -165,7 +166,7 @@ impl Document {
         needed.into_iter().flatten().find(|id| !self.has(*id))
     }
 
-    /// Deletes what is there, and returns the rest.
+    /// Applies the deletions of known units, and returns the remaining deletions.
     fn delete_all(&mut self, deletions: Deletions, lacks: &mut Vec<Id>) -> Deletions {
         let mut rest = Deletions::default();
         for (client, ranges) in deletions.0 {

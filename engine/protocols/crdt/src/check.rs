@@ -1,10 +1,10 @@
 use crate::{document::Document, item::NONE, update::Kind};
 
 impl Document {
-    /// Checks that everything fits together. For tests.
+    /// Checks the document's internal invariants. For tests.
     ///
     /// # Panics
-    /// When it does not.
+    /// Panics if an invariant is violated.
     pub fn check(&self) {
         let mut listed = 0;
         for (number, list) in &self.lists {
@@ -29,7 +29,7 @@ impl Document {
             listed += items as usize;
         }
         let gone = self.items.iter().filter(|(_, item)| item.list == NONE);
-        assert_eq!(self.items.len(), listed + gone.count(), "no item is lost");
+        assert_eq!(self.items.len(), listed + gone.count(), "every item is accounted for");
         let mut held = 0;
         for units in &self.clients {
             let mut clock = 0;

@@ -1,12 +1,12 @@
-//! A B-tree with counts: finds the item at a position, and the position of an item, in a list of any length.
+//! A counted B-tree that maps positions to items and items to positions in a list of any length.
 
-/// No node.
+/// The sentinel for a missing node.
 const NONE: u32 = u32::MAX;
-/// Most children of a node.
+/// Maximum number of children of a node.
 const WIDTH: usize = 32;
 
-/// The order of a list's items and how much each counts. Items are numbers; whoever owns them remembers the leaf of each,
-/// and is told when one moves.
+/// The order and counts of a list's items. Items are indexes. The owner stores each item's leaf and is notified by a
+/// callback when an item moves.
 #[derive(Clone, Debug)]
 pub(crate) struct Counts {
     nodes: Vec<Node>,
@@ -18,9 +18,9 @@ struct Node {
     parent: u32,
     is_leaf: bool,
     width: u8,
-    /// Items in a leaf, else nodes.
+    /// Items in a leaf, or child nodes in an inner node.
     children: [u32; WIDTH],
-    /// How much each child counts, with all below it.
+    /// The total count of each child's subtree.
     counts: [u32; WIDTH],
 }
 
@@ -60,9 +60,9 @@ impl Node {
 }
 
 impl Counts {
-    /// A tree of these items, each with what it counts. `moved` is told of the leaf of each.
+    /// Builds a tree from pairs of an item and its count. Calls `moved` with each item and its leaf.
     pub fn new(items: impl Iterator<Item = (u32, u32)>, mut moved: impl FnMut(u32, u32)) -> Counts {
-        // Room is left in each node, so that the next insertions split none.
+        // Leave free space in each node, so that the next insertions do not split it.
         const FILL: usize = WIDTH * 3 / 4;
         let mut nodes = vec![Node::new(true)];
         for (item, count) in items {
@@ -93,7 +93,7 @@ impl Counts {
         Counts { nodes, root }
     }
 
-    /// Changes what an item counts.
+    /// Sets the count of an item.
     pub fn change(&mut self, leaf: u32, item: u32, count: u32) {
         let node = &mut self.nodes[leaf as usize];
         let place = node.place_of(item);
@@ -101,7 +101,7 @@ impl Counts {
         self.pass_up(leaf, count.wrapping_sub(before));
     }
 
-    /// Adds to the count of a node in all above it. To take away is to add what wraps around.
+    /// Adds `difference` to a node's count in all its ancestors. Subtraction is expressed as wrapping addition.
     fn pass_up(&mut self, mut node: u32, difference: u32) {
         if difference == 0 {
             return;
@@ -118,7 +118,7 @@ impl Counts {
         }
     }
 
-    /// Puts an item behind another, which lies in `leaf`, or before all.
+    /// Inserts an item after another, given as its leaf and index, or at the start if `after` is `None`.
     pub fn insert(
         &mut self,
         after: Option<(u32, u32)>,
@@ -143,8 +143,8 @@ impl Counts {
         node
     }
 
-    /// Puts a child into a node, which is split when it is full. Returns the node that has the child now. Nodes above
-    /// do not count the child yet.
+    /// Inserts a child into a node, splitting the node if it is full. Returns the node that now holds the child. The
+    /// ancestors' counts do not include the child yet.
     fn put(
         &mut self,
         node: u32,
@@ -158,7 +158,7 @@ impl Counts {
             full.insert(place, child, count);
             return node;
         }
-        // At the end of a list, where most is inserted, the left one stays full.
+        // Most insertions append, so keep the left node full when splitting at the end.
         let keep = if place == WIDTH { WIDTH } else { WIDTH / 2 };
         let mut right = Node::new(full.is_leaf);
         let rest = keep..WIDTH;
@@ -201,17 +201,17 @@ impl Counts {
         node
     }
 
-    /// Takes an item out, which counts nothing.
+    /// Removes an item whose count is zero.
     pub fn remove(&mut self, leaf: u32, item: u32) {
         let node = &mut self.nodes[leaf as usize];
         let (place, width) = (node.place_of(item), node.width());
-        debug_assert_eq!(node.counts[place], 0, "it counts");
+        debug_assert_eq!(node.counts[place], 0, "the item's count must be zero");
         node.children.copy_within(place + 1..width, place);
         node.counts.copy_within(place + 1..width, place);
         node.width -= 1;
     }
 
-    /// The item that holds the unit at `position`, and how far into it that is.
+    /// Returns the item that holds the unit at `position`, and the offset within that item.
     pub fn find(&self, mut position: u32) -> Option<(u32, u32)> {
         let mut node = &self.nodes[self.root as usize];
         loop {
@@ -227,7 +227,7 @@ impl Counts {
         }
     }
 
-    /// How much lies before an item.
+    /// Returns the sum of the counts before an item.
     pub fn position(&self, leaf: u32, item: u32) -> u32 {
         let (mut child, mut node, mut before) = (item, leaf, 0);
         while node != NONE {
@@ -238,7 +238,7 @@ impl Counts {
         before
     }
 
-    /// Whether the first item lies before the second; each with its leaf.
+    /// Returns whether the first item precedes the second. Each is given with its leaf.
     pub fn is_before(&self, one: (u32, u32), other: (u32, u32)) -> bool {
         let path = |(leaf, item): (u32, u32)| {
             let (mut child, mut node, mut places) = (item, leaf, Vec::new());

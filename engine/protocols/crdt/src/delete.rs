@@ -1,4 +1,4 @@
-//! Deletes units, and forgets what need not be known of them.
+//! Deletion of units, and garbage collection of their metadata.
 
 use crate::{
     document::Document,
@@ -7,7 +7,7 @@ use crate::{
 };
 
 impl Document {
-    /// Deletes an item, with all that lies in it.
+    /// Deletes an item and everything nested in it.
     pub(crate) fn delete(&mut self, number: u32) {
         let item = self.items[number as usize];
         if item.is_deleted() {
@@ -38,7 +38,7 @@ impl Document {
         }
     }
 
-    /// Notes that the units of an item are deleted.
+    /// Records the deletion of an item's units.
     fn tell(&mut self, item: &Item) {
         self.deleted += u64::from(item.length);
         if let Some(told) = &mut self.told {
@@ -47,7 +47,7 @@ impl Document {
         }
     }
 
-    /// Makes deleted neighbours one item, when they follow each other in everything.
+    /// Merges two adjacent deleted items if their clocks are consecutive and their origins match.
     fn absorb(&mut self, left: u32, right: u32) -> bool {
         let (one, other) = (self.items[left as usize], self.items[right as usize]);
         let follows = one.kind == Kind::Deleted
@@ -75,7 +75,7 @@ impl Document {
         true
     }
 
-    /// Forgets a type and all that lies in it: only how many units there were is kept.
+    /// Garbage-collects a type and everything nested in it. Only the number of units is kept.
     fn forget(&mut self, number: u32) {
         let mut types = vec![number];
         while let Some(number) = types.pop() {
@@ -103,7 +103,7 @@ impl Document {
         }
     }
 
-    /// Makes units that are gone one item with those of the same client beside them.
+    /// Merges garbage-collected units with the adjacent garbage-collected units of the same client.
     fn gather(&mut self, number: u32) {
         let item = self.items[number as usize];
         let client = &mut self.clients[item.first.client as usize];
@@ -129,7 +129,7 @@ impl Document {
         self.items[first.0 as usize].length = end - first.1;
     }
 
-    /// Adds units of which nothing is known but that they were there.
+    /// Appends garbage-collected units, of which only the IDs are known.
     pub(crate) fn bury(&mut self, first: Unit, length: u32) {
         self.inserted += u64::from(length);
         self.deleted += u64::from(length);

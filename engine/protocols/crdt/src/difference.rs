@@ -6,14 +6,14 @@ use crate::{
     update::{Kind, cut},
 };
 
-/// A piece of a text that was compared with an earlier one.
+/// A segment of a diff between two states of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Changed {
-    /// It was there, and is.
+    /// Text that is present in both states.
     Kept(String),
-    /// It is new.
+    /// Text inserted since the earlier state.
     Inserted(String),
-    /// It was deleted since.
+    /// Text deleted since the earlier state.
     Deleted(String),
 }
 
@@ -26,7 +26,7 @@ impl Changed {
 }
 
 impl Document {
-    /// Compares a text with that of an earlier state of this document: not by looks, but by which characters are the same ones.
+    /// Compares a text with an earlier state of this document, by character identity and not by content.
     pub fn changes_since(&self, earlier: &Document, place: &Place) -> Vec<Changed> {
         let mut pieces: Vec<Changed> = Vec::new();
         let Some(list) = self
@@ -69,7 +69,7 @@ impl Document {
         pieces
     }
 
-    /// The item that holds a unit, if it is a text, and the clock up to which the same is true.
+    /// Returns the item that holds a unit, if it is text, and the clock up to which that result holds.
     fn text_at(&self, client: u64, clock: u32) -> (Option<&Item>, u32) {
         let units = self
             .number(client)
@@ -84,7 +84,7 @@ impl Document {
         )
     }
 
-    /// A part of a text item.
+    /// Returns the part of a text item between two clocks.
     fn part(&self, item: &Item, from: u32, to: u32) -> String {
         let (_, rest) = cut(Kind::Text, self.held(item), from - item.first.clock);
         let (part, _) = cut(Kind::Text, &rest, to - from);

@@ -10,45 +10,45 @@ use holdfast_planted::planted;
 use slab::Slab;
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// Content that no item holds any more is kept up to this many bytes, and up to half of all.
+/// Unreferenced content is compacted once it exceeds both this many bytes and half of all content.
 const MAX_GARBAGE: usize = 4 << 10;
-/// Texts up to this length are moved to let the next units join them.
+/// Items up to this many bytes are moved to the end of the content buffer, so that new units can be appended to them.
 const MOVED: u32 = 256;
 
-/// How units find their place that were inserted at the same one.
+/// The ordering rule for concurrent inserts at the same position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// Exactly as Yjs does it. Clients of Yjs that edit the document must not meet another.
+    /// The ordering of Yjs. Required for any document that Yjs clients edit.
     #[default]
     Yjs,
-    /// FugueMax: what two people write at one place is never mixed, whether they write forwards or backwards.
+    /// FugueMax: concurrent inserts at one position never interleave, whether they are typed forwards or backwards.
     FugueMax,
 }
 
-/// A document that many people edit at once, each a copy of their own. Copies that have the same edits are equal.
+/// A replica of a collaboratively edited document. Replicas that have applied the same edits are equal.
 #[derive(Clone, Debug)]
 pub struct Document {
     pub(crate) order: Order,
     pub(crate) items: Slab<Item>,
     pub(crate) lists: Slab<List>,
     pub(crate) types: Slab<Type>,
-    /// Types at the root, by name.
+    /// The root types, by name.
     pub(crate) roots: BTreeMap<Box<str>, u32>,
     pub(crate) clients: Vec<Units>,
-    /// The place of each client in `clients`.
+    /// The index of each client in `clients`.
     pub(crate) numbers: BTreeMap<u64, u32>,
-    /// The client that was asked for last: most often it is asked for again.
+    /// The most recently used client, cached because it is usually the next one needed.
     recent: u32,
-    /// The bytes of all items, one after the other.
+    /// The concatenated bytes of all items.
     pub(crate) content: Vec<u8>,
-    /// How much of the content no item holds any more.
+    /// The number of content bytes that no item references.
     pub(crate) garbage: usize,
     pub(crate) inserted: u64,
     pub(crate) deleted: u64,
     pub(crate) waiting: Vec<Waiting>,
-    /// Deletions to be told to others, while an edit is under way.
+    /// The deletions to include in the update of the edit in progress.
     pub(crate) told: Option<Deletions>,
-    /// Copies of what is deleted, while an edit that can be undone is under way.
+    /// Copies of deleted content, recorded while an undoable edit is in progress.
     pub(crate) removed: Option<Vec<Removed>>,
     pub(crate) mutant: Option<Mutant>,
 }
@@ -60,7 +60,7 @@ impl Default for Document {
 }
 
 impl Document {
-    /// An empty document.
+    /// Creates an empty document.
     pub fn new(order: Order) -> Document {
         Document {
             order,
@@ -82,23 +82,23 @@ impl Document {
         }
     }
 
-    /// Plants a bug.
+    /// Enables a planted bug.
     pub fn plant(&mut self, mutant: Option<Mutant>) {
         self.mutant = mutant;
     }
 
-    /// How many units of each client it has.
+    /// Returns the number of units known from each client.
     pub fn state_vector(&self) -> StateVector {
         let clients = self.clients.iter().filter(|client| client.known > 0);
         StateVector(clients.map(|client| (client.id, client.known)).collect())
     }
 
-    /// How many units were inserted, and how many of them deleted. Every edit that is new changes it.
+    /// Returns the numbers of inserted and deleted units. Every new edit changes the result.
     pub fn edits(&self) -> (u64, u64) {
         (self.inserted, self.deleted)
     }
 
-    /// How many bytes it takes at most when it is written, unless names are long.
+    /// Returns an upper bound on the encoded size in bytes, assuming that names are short.
     pub fn size(&self) -> usize {
         const RUN: usize = 32;
         self.content.len() - self.garbage + self.items.len() * RUN
@@ -108,13 +108,13 @@ impl Document {
         id.clock < self.known(id.client)
     }
 
-    /// How many units there are of a client.
+    /// Returns the number of units known from a client.
     pub(crate) fn known(&self, client: u64) -> u32 {
         let number = self.number(client);
         number.map_or(0, |number| self.clients[number as usize].known)
     }
 
-    /// The place of a client in `clients`.
+    /// Returns the index of a client in `clients`.
     pub(crate) fn number(&self, client: u64) -> Option<u32> {
         let recent = self.clients.get(self.recent as usize);
         match recent.is_some_and(|recent| recent.id == client) {
@@ -123,7 +123,7 @@ impl Document {
         }
     }
 
-    /// The place of a client in `clients`, which it gets if it has none.
+    /// Returns the index of a client in `clients`, adding the client if it is new.
     pub(crate) fn client(&mut self, id: u64) -> u32 {
         self.recent = self.number(id).unwrap_or_else(|| {
             self.clients.push(Units::new(id));
@@ -134,7 +134,7 @@ impl Document {
         self.recent
     }
 
-    /// The item that begins with this unit; one that holds it is cut there.
+    /// Returns the item that begins with this unit, splitting an item if necessary.
     pub(crate) fn beginning_with(&mut self, unit: Unit) -> u32 {
         let number = self.clients[unit.client as usize].find(unit.clock);
         match unit.clock - self.items[number as usize].first.clock {
@@ -143,7 +143,7 @@ impl Document {
         }
     }
 
-    /// The item that ends with this unit; one that holds it is cut there.
+    /// Returns the item that ends with this unit, splitting an item if necessary.
     pub(crate) fn ending_with(&mut self, unit: Unit) -> u32 {
         let number = self.clients[unit.client as usize].find(unit.clock);
         let item = self.items[number as usize];
@@ -153,7 +153,7 @@ impl Document {
         number
     }
 
-    /// Cuts an item after so many units, and returns the second part.
+    /// Splits an item after `units` units, and returns the second part.
     pub(crate) fn split(&mut self, number: u32, units: u32) -> u32 {
         let mut left = self.items[number as usize];
         let mut right = left;
@@ -202,20 +202,20 @@ impl Document {
         new
     }
 
-    /// Adds bytes to the content; where they begin, and how many they are.
+    /// Appends bytes to the content buffer. Returns their offset and length.
     pub(crate) fn store(&mut self, bytes: &[u8]) -> (u32, u32) {
         let begin = self.content.len() as u32;
         self.content.extend_from_slice(bytes);
         (begin, bytes.len() as u32)
     }
 
-    /// The bytes of an item.
+    /// Returns the bytes of an item.
     pub(crate) fn held(&self, item: &Item) -> &[u8] {
         &self.content[item.begin as usize..][..item.bytes as usize]
     }
 
-    /// Puts units of a client behind all others that it has into a list, behind `left`. `item` has everything but its
-    /// place in memory.
+    /// Inserts a client's next units into a list after `left`. `item` must be complete except for its links and content
+    /// offset.
     pub(crate) fn put(&mut self, list: u32, left: u32, mut item: Item, bytes: &[u8]) {
         self.inserted += u64::from(item.length);
         let client = &mut self.clients[item.first.client as usize];
@@ -257,7 +257,7 @@ impl Document {
         }
         self.clients[item.first.client as usize].push(item.first.clock, number);
         if here.key.is_some() {
-            // The last value counts, and only that.
+            // Only the last value of a map entry stays visible.
             let outdated = match item.right {
                 NONE => left,
                 _ if planted!(self.mutant, LastComerWins) => self.lists[list as usize].last,
@@ -269,7 +269,7 @@ impl Document {
         }
     }
 
-    /// Adds units to the item on their left, when they follow it in everything.
+    /// Appends units to the item on their left if the kinds and origins match and the clocks are consecutive.
     fn join(&mut self, left: u32, item: &Item, bytes: &[u8]) -> bool {
         let mut grown = self.items[left as usize];
         let is_member = self.lists[grown.list as usize].key.is_some();
@@ -303,7 +303,7 @@ impl Document {
         true
     }
 
-    /// Makes a type of what is written about its shape.
+    /// Creates a type from its encoded shape.
     fn create(&mut self, shape: &[u8]) -> u32 {
         self.types.insert(Type {
             item: NONE,
@@ -314,7 +314,7 @@ impl Document {
         }) as u32
     }
 
-    /// The type at the root of this name.
+    /// Returns the root type with this name, creating it if necessary.
     pub(crate) fn root(&mut self, name: &str) -> u32 {
         if let Some(known) = self.roots.get(name) {
             return *known;
@@ -325,7 +325,7 @@ impl Document {
         number
     }
 
-    /// The list of a type's units, or that of a member's values.
+    /// Returns the list of a type's units, or of the values of the member `key`, creating it if necessary.
     pub(crate) fn list(&mut self, owner: u32, key: Option<&str>) -> u32 {
         let owned = &mut self.types[owner as usize];
         let known = match key {
@@ -342,7 +342,7 @@ impl Document {
         })
     }
 
-    /// Makes room when too much of the content is held by no item.
+    /// Compacts the content buffer if too much of it is unreferenced.
     pub(crate) fn tidy(&mut self) {
         if self.garbage <= MAX_GARBAGE.max(self.content.len() / 2) {
             return;

@@ -11,15 +11,15 @@ use crate::{
 use serde_json::Value;
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// Lists up to this many items are walked.
+/// Lists with up to this many items are searched linearly.
 const WALKED: u32 = 32;
 
-/// A text, map, array or XML node of a document.
+/// A reference to a text, map, array or XML node in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// The one at the root of this name. It is there as soon as it is asked for.
+    /// The root type with this name. It is created on first use.
     Root(String),
-    /// One that lies in another: the unit that it is.
+    /// A nested type, identified by its unit.
     Unit(Id),
 }
 
@@ -29,40 +29,40 @@ impl From<&str> for Place {
     }
 }
 
-/// Why an edit is not possible.
+/// An error from an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EditError {
-    /// It was deleted, or never was.
-    #[error("there is no such text, map, array or node")]
+    /// The target was deleted or never existed.
+    #[error("text, map, array or node not found")]
     NotThere,
-    /// It is shorter.
-    #[error("it ends at {length}")]
+    /// The position or range is out of bounds.
+    #[error("out of range: the length is {length}")]
     TooFar {
-        /// How long it is.
+        /// The length of the target.
         length: u32,
     },
-    /// A node of a tree would lie under itself.
-    #[error("a node cannot lie under itself")]
+    /// A tree node would become its own descendant.
+    #[error("a node cannot be moved under itself")]
     InItself,
-    /// A counter would leave the whole numbers of JavaScript.
-    #[error("a counter has at most 53 bits")]
+    /// A counter would exceed JavaScript's safe integer range.
+    #[error("a counter cannot exceed 53 bits")]
     TooMuch,
 }
 
-/// Marks of a rich text by name, such as `bold`, with their values.
+/// Rich-text marks, such as `bold`, by name, with their values.
 pub type Marks = BTreeMap<String, Value>;
 
-/// Edits by one client, which become one update.
+/// A group of edits by one client that produces one update.
 pub struct Edit<'a> {
     pub(crate) document: &'a mut Document,
     client: u32,
     /// The clock of the first unit that it inserts.
     pub(crate) begin: u32,
-    /// The tree that was changed last, by name.
+    /// The most recently changed tree, with its name.
     pub(crate) tree: Option<(String, Tree)>,
 }
 
-/// A place in a rich text, and the marks that are on there.
+/// A position in a rich text, and the marks that are active there.
 struct Cursor {
     list: u32,
     left: u32,
@@ -70,8 +70,8 @@ struct Cursor {
 }
 
 impl Document {
-    /// Begins an edit by `client`, a number that nobody else uses. Everything counts from 0; texts are counted in UTF-16
-    /// code units, and a position within a character is the one behind it.
+    /// Starts an edit by `client`, which must be a unique ID. Positions are zero-based. Text positions count UTF-16
+    /// code units, and a position inside a character is rounded up to the end of that character.
     pub fn edit(&mut self, client: u64) -> Edit<'_> {
         let client = self.client(client);
         self.told = Some(Deletions::default());
@@ -83,7 +83,7 @@ impl Document {
         }
     }
 
-    /// The type at a place, if there is one.
+    /// Returns the type that `place` refers to, if it exists.
     pub(crate) fn find_type(&self, place: &Place) -> Option<u32> {
         match place {
             Place::Root(name) => self.roots.get(&name[..]).copied(),
@@ -98,7 +98,7 @@ impl Document {
         }
     }
 
-    /// Makes sure that a list's positions are counted.
+    /// Builds the position index of a list if it has none.
     pub(crate) fn count(&mut self, list: u32) {
         if self.lists[list as usize].counts.is_some() {
             return;
@@ -117,7 +117,7 @@ impl Document {
         self.lists[list as usize].counts = Some(Box::new(counts));
     }
 
-    /// The item behind which `position` is, cut there.
+    /// Returns the item that ends at `position`, splitting an item if necessary.
     fn before(&mut self, list: u32, position: u32) -> Result<u32, EditError> {
         let here = &self.lists[list as usize];
         let length = here.length;
@@ -145,7 +145,7 @@ impl Document {
         Ok(found)
     }
 
-    /// Cuts an item after so many units, or after the character that they end in. Returns how many units that is.
+    /// Splits an item after `units` units, rounded up to a character boundary. Returns the length of the first part.
     fn cut_at(&mut self, number: u32, units: u32) -> u32 {
         let item = self.items[number as usize];
         if units >= item.length {
@@ -162,23 +162,23 @@ impl Document {
 }
 
 impl Edit<'_> {
-    /// The document as it is by now.
+    /// Returns the document, including the changes made so far.
     pub fn document(&self) -> &Document {
         self.document
     }
 
-    /// Writes a text; it gets the marks that are on at its place.
+    /// Inserts text, which inherits the marks that are active at its position.
     ///
     /// # Errors
-    /// When there is no such place.
+    /// Fails if the target does not exist or the position is out of range.
     pub fn write(&mut self, place: &Place, position: u32, text: &str) -> Result<(), EditError> {
         self.insert_at(place, position, Kind::Text, units(text), text.as_bytes())
     }
 
-    /// Writes a text with these marks and no others.
+    /// Inserts text with exactly the given marks.
     ///
     /// # Errors
-    /// When there is no such place.
+    /// Fails if the target does not exist or the position is out of range.
     pub fn write_marked(
         &mut self,
         place: &Place,
@@ -207,10 +207,10 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Puts a mark on a piece of a text, or takes it off: that is the value `null`.
+    /// Sets a mark on a range of text. The value `null` removes the mark.
     ///
     /// # Errors
-    /// When there is no such piece.
+    /// Fails if the target does not exist or the range is out of bounds.
     pub fn mark(
         &mut self,
         place: &Place,
@@ -255,20 +255,20 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Puts something into a text that is no text, such as `{"image": "cat.png"}`.
+    /// Inserts an embedded object, such as `{"image": "cat.png"}`, into a text.
     ///
     /// # Errors
-    /// When there is no such place.
+    /// Fails if the target does not exist or the position is out of range.
     pub fn embed(&mut self, place: &Place, position: u32, value: &Value) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         put_buffer(&mut bytes, value.to_string().as_bytes());
         self.insert_at(place, position, Kind::Embed, 1, &bytes)
     }
 
-    /// Puts values into an array.
+    /// Inserts values into an array.
     ///
     /// # Errors
-    /// When there is no such place.
+    /// Fails if the target does not exist or the position is out of range.
     pub fn push(&mut self, place: &Place, position: u32, values: &[Any]) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         for value in values {
@@ -277,10 +277,10 @@ impl Edit<'_> {
         self.insert_at(place, position, Kind::Any, values.len() as u32, &bytes)
     }
 
-    /// Puts a new text, map, array or XML node into an array or an XML node.
+    /// Inserts a new text, map, array or XML node into an array or an XML node.
     ///
     /// # Errors
-    /// When there is no such place.
+    /// Fails if the target does not exist or the position is out of range.
     pub fn push_type(
         &mut self,
         place: &Place,
@@ -294,10 +294,10 @@ impl Edit<'_> {
         Ok(Place::Unit(new))
     }
 
-    /// Takes units out of a text, an array or an XML node.
+    /// Deletes a range of units from a text, an array or an XML node.
     ///
     /// # Errors
-    /// When there are fewer.
+    /// Fails if the range is out of bounds.
     pub fn delete(&mut self, place: &Place, position: u32, length: u32) -> Result<(), EditError> {
         let list = self.reach(place, position, length)?;
         let mut cursor = Cursor {
@@ -321,17 +321,17 @@ impl Edit<'_> {
     /// Sets a member of a map, or an attribute of an XML element.
     ///
     /// # Errors
-    /// When there is no such map.
+    /// Fails if the map does not exist.
     pub fn set(&mut self, place: &Place, key: &str, value: &Any) -> Result<(), EditError> {
         let mut bytes = Vec::new();
         value.write(&mut bytes);
         self.set_member(place, key, Kind::Any, &bytes)
     }
 
-    /// Makes a member of a map a new text, map or array.
+    /// Sets a member of a map to a new text, map or array.
     ///
     /// # Errors
-    /// When there is no such map.
+    /// Fails if the map does not exist.
     pub fn set_type(
         &mut self,
         place: &Place,
@@ -345,10 +345,10 @@ impl Edit<'_> {
         Ok(Place::Unit(new))
     }
 
-    /// Takes a member out of a map.
+    /// Removes a member from a map.
     ///
     /// # Errors
-    /// When there is no such map.
+    /// Fails if the map does not exist.
     pub fn unset(&mut self, place: &Place, key: &str) -> Result<(), EditError> {
         let owner = self.owner(place)?;
         if let Some(list) = self.document.types[owner as usize].members.get(key) {
@@ -358,7 +358,7 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Ends the edit. Returns the update that others need; none when nothing changed.
+    /// Finishes the edit. Returns the update for other replicas, or `None` if nothing changed.
     pub fn finish(self) -> Option<Vec<u8>> {
         let mut deletions = self.document.told.take().expect("an edit is under way");
         self.document.removed = None;
@@ -373,7 +373,7 @@ impl Edit<'_> {
         Some(writer.end(&deletions))
     }
 
-    /// The unit that is inserted next.
+    /// Returns the ID of the next unit to be inserted.
     pub(crate) fn next_unit(&self) -> Id {
         let client = &self.document.clients[self.client as usize];
         Id {
@@ -383,7 +383,7 @@ impl Edit<'_> {
     }
 
     fn owner(&mut self, place: &Place) -> Result<u32, EditError> {
-        // It may be about to change.
+        // Invalidate the cached tree, which this edit may change.
         self.tree = None;
         match (place, self.document.find_type(place)) {
             (_, Some(known)) => Ok(known),
@@ -392,7 +392,7 @@ impl Edit<'_> {
         }
     }
 
-    /// The list of a place that has so many units behind a position.
+    /// Returns the list of `place`, after checking that it has at least `units` units after `position`.
     fn reach(&mut self, place: &Place, position: u32, units: u32) -> Result<u32, EditError> {
         let owner = self.owner(place)?;
         let list = self.document.list(owner, None);
@@ -433,7 +433,7 @@ impl Edit<'_> {
         Ok(())
     }
 
-    /// Inserts units behind an item; the item that holds them.
+    /// Inserts units after an item. Returns the item that holds them.
     pub(crate) fn insert(
         &mut self,
         list: u32,
@@ -454,7 +454,7 @@ impl Edit<'_> {
         let mut right_origin = NOTHING;
         if right != NONE {
             let right = &document.items[right as usize];
-            // FugueMax looks at the right neighbour only where both were typed behind the same unit.
+            // FugueMax uses the right neighbour only if both were inserted after the same unit.
             if document.order == Order::Yjs || right.origin == origin {
                 right_origin = right.first;
             }
@@ -468,7 +468,7 @@ impl Edit<'_> {
         document.clients[self.client as usize].last()
     }
 
-    /// Deletes an item; the one that holds its units from now on.
+    /// Deletes an item. Returns the item that holds its units afterwards.
     fn delete_item(&mut self, number: u32) -> u32 {
         let first = self.document.items[number as usize].first;
         self.document.delete(number);
@@ -483,7 +483,7 @@ impl Edit<'_> {
         (next != NONE).then(|| (next, self.document.items[next as usize]))
     }
 
-    /// The marks at a position are those that began before it and did not end.
+    /// Returns a cursor at a position, with the marks that start before it and have not ended.
     fn cursor(&mut self, place: &Place, position: u32) -> Result<Cursor, EditError> {
         let list = self.reach(place, position, 0)?;
         let left = self.document.before(list, position)?;
@@ -501,7 +501,7 @@ impl Edit<'_> {
         Ok(cursor)
     }
 
-    /// Goes on over what is deleted and over marks that say what is wanted anyway.
+    /// Advances the cursor past deleted items and marks that already have the wanted value.
     fn pass_marks(&mut self, cursor: &mut Cursor, wanted: &Marks) {
         while let Some((number, item)) = self.next(cursor) {
             let mark = (item.kind == Kind::Format).then(|| self.document.mark_of(&item));
@@ -515,7 +515,7 @@ impl Edit<'_> {
         }
     }
 
-    /// Puts the marks that are not on. Returns what was there before.
+    /// Inserts the wanted marks that are not already active. Returns their previous values.
     fn put_marks(&mut self, cursor: &mut Cursor, wanted: &Marks) -> Marks {
         let mut before = Marks::new();
         for (name, value) in wanted {
@@ -528,7 +528,7 @@ impl Edit<'_> {
         before
     }
 
-    /// Ends marks: what was there before holds again, unless the text says so anyway.
+    /// Ends marks by restoring their previous values, unless the marks that follow already do so.
     fn end_marks(&mut self, cursor: &mut Cursor, mut before: Marks) {
         while !before.is_empty()
             && let Some((number, item)) = self.next(cursor)
@@ -584,7 +584,7 @@ impl Cursor {
 }
 
 impl Document {
-    /// The name and the value of a mark.
+    /// Returns the name and value of a mark.
     pub(crate) fn mark_of(&self, item: &Item) -> (String, Value) {
         let mut reader = Reader(self.held(item));
         let name = reader.text().expect("it was read before").to_owned();

@@ -1,4 +1,4 @@
-//! Writes updates for other copies.
+//! Encodes updates for other replicas.
 
 use crate::{
     Mutant,
@@ -9,7 +9,7 @@ use crate::{
 use holdfast_planted::planted;
 
 impl Document {
-    /// Everything that is not in `known`, as an update for others. Deletions are told in full.
+    /// Encodes everything that is not in `known` as an update. The update always includes all deletions.
     pub fn encode(&self, known: &StateVector) -> Vec<u8> {
         let mut writer = Writer::default();
         let mut deletions = Deletions::default();
@@ -30,7 +30,7 @@ impl Document {
         writer.end(&deletions)
     }
 
-    /// Writes the units of a client from `clock` on.
+    /// Writes the units of a client, starting at `clock`.
     pub(crate) fn write(&self, writer: &mut Writer, client: u32, clock: u32) {
         let units = &self.clients[client as usize];
         if clock >= units.known {

@@ -1,10 +1,10 @@
 use crate::{counts::Counts, update::Kind};
 use std::collections::BTreeMap;
 
-/// No item, list or type.
+/// The sentinel for a missing item, list or type.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// A unit, by the number that the document gave its client; [`NOTHING`] where there is none.
+/// A unit, identified by the document's index for its client and by its clock. [`NOTHING`] means no unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Unit {
     pub client: u32,
@@ -16,32 +16,32 @@ pub(crate) const NOTHING: Unit = Unit {
     clock: 0,
 };
 
-/// Units that one client inserted one after the other, and that lie side by side.
+/// A run of adjacent units that one client inserted consecutively.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Item {
-    /// Its first unit.
+    /// The first unit.
     pub first: Unit,
-    /// How many units.
+    /// The number of units.
     pub length: u32,
-    /// The unit that was to the left of the first one.
+    /// The unit to the left of the first unit at insertion time.
     pub origin: Unit,
-    /// The unit that was to the right of all.
+    /// The unit to the right of the run at insertion time.
     pub right_origin: Unit,
-    /// Its neighbours in the list.
+    /// The neighbours in the list.
     pub left: u32,
     pub right: u32,
-    /// The list that it lies in; none when it is [`Kind::Gone`].
+    /// The containing list, or `NONE` for [`Kind::Gone`].
     pub list: u32,
-    /// Its leaf in the list's [`Counts`], where there are any.
+    /// The item's leaf in the list's [`Counts`], if the list has them.
     pub leaf: u32,
-    /// Where its bytes begin in the document's content; the number of the type, when it is one.
+    /// The offset of the item's bytes in the document's content, or the type index if the item is a type.
     pub begin: u32,
     pub bytes: u32,
     pub kind: Kind,
 }
 
 impl Item {
-    /// An item that lies nowhere yet, and whose content is not stored.
+    /// Creates an item that is not yet in a list and has no stored content.
     pub fn new(kind: Kind, first: Unit, length: u32, origin: Unit, right_origin: Unit) -> Item {
         Item {
             first,
@@ -58,7 +58,7 @@ impl Item {
         }
     }
 
-    /// The clock after its last unit.
+    /// Returns the clock after the last unit.
     pub fn end(&self) -> u32 {
         self.first.clock + self.length
     }
@@ -74,7 +74,7 @@ impl Item {
         matches!(self.kind, Kind::Deleted | Kind::Gone)
     }
 
-    /// The units that count in the length of its list: none for deleted ones and marks.
+    /// Returns the item's contribution to the length of its list: zero for deleted items and marks.
     pub fn count(&self) -> u32 {
         match self.kind {
             Kind::Deleted | Kind::Gone | Kind::Format => 0,
@@ -82,7 +82,7 @@ impl Item {
         }
     }
 
-    /// Whether units of another item may join it, when they follow its own in everything.
+    /// Returns whether this kind of item can be extended with consecutive units.
     pub fn can_grow(&self) -> bool {
         matches!(
             self.kind,
@@ -91,23 +91,23 @@ impl Item {
     }
 }
 
-/// A list of items: what a text or an array holds, or all values that a member of a map ever had, of which the last one
-/// counts.
+/// A list of items: the content of a text or array, or the history of a map member's values, of which the last is
+/// current.
 #[derive(Clone, Debug)]
 pub(crate) struct List {
-    /// The type that it belongs to.
+    /// The type that owns the list.
     pub owner: u32,
     /// The member's name.
     pub key: Option<Box<str>>,
     pub first: u32,
     pub last: u32,
-    /// How many items there are.
+    /// The number of items.
     pub items: u32,
-    /// How many of them are marks.
+    /// The number of items that are marks.
     pub marks: u32,
-    /// How much all items count.
+    /// The sum of all items' counts.
     pub length: u32,
-    /// Made when a position is looked for.
+    /// The position index, built on the first lookup that needs it.
     pub counts: Option<Box<Counts>>,
 }
 
@@ -129,11 +129,11 @@ impl List {
 /// A text, map, array or XML node.
 #[derive(Clone, Debug)]
 pub(crate) struct Type {
-    /// The item that it is; none for one at the root.
+    /// The item that holds this type, or `NONE` for a root type.
     pub item: u32,
-    /// The name of one at the root.
+    /// The name of a root type.
     pub name: Box<str>,
-    /// Its shape, as it is written; nothing is known of those at the root.
+    /// The encoded shape. It is unknown for root types.
     pub shape: Box<[u8]>,
     /// The list of its units.
     pub list: u32,

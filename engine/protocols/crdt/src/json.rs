@@ -1,15 +1,16 @@
-//! Reads the JSON texts that Yjs clients put into a document: embeds, marks and member names.
+//! Parses the JSON that Yjs clients store in a document: embeds, marks and member names.
 //!
-//! `JSON.parse` accepts more than [`Value`] can hold. The stored text is never changed; only its reading is approximate.
+//! `JSON.parse` accepts more than [`Value`] can represent. The stored text is never changed; only the parsed value is
+//! approximate.
 
 use crate::{Any, wire::MAX_DEPTH};
 use serde_json::{Value, value::RawValue};
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// Parses any JSON text; `None` if it is not JSON.
+/// Parses any JSON text. Returns `None` if it is not valid JSON.
 ///
-/// A lone surrogate becomes U+FFFD, and a number beyond the range of `f64` infinity. If the text is nested too deeply for
-/// `serde_json`, values below [`MAX_DEPTH`] become `null`.
+/// A lone surrogate becomes U+FFFD, and a number outside the range of `f64` becomes infinity. If the text is nested too
+/// deeply for `serde_json`, values deeper than [`MAX_DEPTH`] become `null`.
 pub(crate) fn parse(text: &str) -> Option<Value> {
     let text = well_formed(text);
     let lenient = || Some(approximate(serde_json::from_str(&text).ok()?, 0));
@@ -35,7 +36,7 @@ fn approximate(raw: &RawValue, depth: usize) -> Value {
     serde_json::from_str(text).unwrap_or_else(out_of_range)
 }
 
-/// Replaces each escaped lone surrogate by U+FFFD, as Yjs does with the strings that it writes as UTF-8.
+/// Replaces each escaped lone surrogate with U+FFFD, as Yjs does when it encodes strings as UTF-8.
 pub(crate) fn well_formed(text: &str) -> Cow<'_, str> {
     let unit_at = |at: usize| {
         let digits = text.get(at..at + 6)?.strip_prefix("\\u")?;

@@ -1,11 +1,13 @@
-//! Documents that many people edit at once and that come out equal everywhere, without a server that decides.
+//! CRDT documents for collaborative editing. Replicas converge without a coordinating server.
 //!
-//! - [`Document`] holds texts, rich texts, maps, arrays and XML. [`Document::apply`] takes the edits of others, in any order
-//!   and any number of times; [`Document::edit`] makes new ones; [`Document::encode`] tells another copy what it lacks.
-//! - Counters, flags, registers, sets and trees lie in maps of the document, so that clients of Yjs can use them, too.
-//! - The format is that of Yjs (updates of version 1), whose clients edit the same documents. What this engine does not
-//!   know of a value is kept as it came.
-//! - An edit costs as much as the logarithm of the document's length: positions are found in a B-tree with counts.
+//! - [`Document`] holds plain text, rich text, maps, arrays and XML. [`Document::apply`] applies remote updates, in any
+//!   order and idempotently; [`Document::edit`] makes local edits; [`Document::encode`] encodes the updates that
+//!   another replica is missing.
+//! - Counters, flags, registers, sets and trees are stored in the document's maps, so that Yjs clients can use them
+//!   too.
+//! - The format is Yjs update format version 1, so Yjs clients can edit the same documents. Content that this engine
+//!   does not interpret is preserved unchanged.
+//! - An edit takes time logarithmic in the document's length, because positions are found in a counted B-tree.
 
 mod anchor;
 mod any;

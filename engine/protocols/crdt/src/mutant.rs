@@ -1,31 +1,31 @@
-/// A bug that engines for documents had, planted in a [`Document`](crate::Document). Has an effect only where debug assertions
-/// are on.
+/// A planted bug in a [`Document`](crate::Document), modelled on bugs in real CRDT engines. Has an effect only with
+/// debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// Of two texts typed at one place the one that comes first stays first.
+    /// Orders concurrent inserts at one position by arrival.
     OrderOfArrival,
-    /// The units to the right of which something was typed are not compared.
+    /// Ignores right origins when ordering concurrent inserts.
     RightIgnored,
-    /// A deletion that comes before what it deletes is forgotten.
+    /// Drops a deletion that arrives before the units it deletes.
     DeletionsDropped,
-    /// An update that builds on one that is not there is forgotten.
+    /// Drops an update whose dependencies are missing.
     LateDropped,
-    /// A run whose beginning is known passes for known.
+    /// Skips a whole run if its beginning is already known.
     OverlapSkipped,
-    /// The value of a member that comes last counts.
+    /// Lets the value of a map member that arrives last win.
     LastComerWins,
-    /// A difference leaves out the first unit that the other lacks.
+    /// Omits the first missing unit when encoding a diff.
     ShortDifference,
-    /// A deletion takes the whole run that it ends in.
+    /// Extends a deletion to the end of the run in which it ends.
     WrongRange,
-    /// All authors of a counter, flag, register or set write the same member.
+    /// Makes all authors of a counter, flag, register or set write the same member.
     SharedMembers,
-    /// Nodes of a tree that lie in each other stay so.
+    /// Leaves cycles in a tree unrepaired.
     CirclesLeft,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 10] = [
         Mutant::OrderOfArrival,
         Mutant::RightIgnored,

@@ -1,4 +1,4 @@
-//! Finds the place of each unit that others inserted.
+//! Determines the position of remotely inserted units.
 
 use crate::{
     Mutant,
@@ -10,7 +10,7 @@ use holdfast_planted::planted;
 use std::collections::BTreeMap;
 
 impl Document {
-    /// Takes in a run whose neighbours, parent and earlier units are there. A part of it may be known.
+    /// Integrates a run whose origins, parent and preceding units are present. Part of the run may already be known.
     pub(crate) fn integrate(&mut self, id: u64, run: &Run<'_>) {
         if run.kind == Kind::Skip {
             return;
@@ -63,7 +63,7 @@ impl Document {
         })
     }
 
-    /// The list that a run lies in; none when that was deleted with all in it.
+    /// Returns the list that a run belongs to, or `None` if that list was deleted with all its content.
     fn list_of(&mut self, run: &Run<'_>, left: u32, right: u32) -> Option<u32> {
         if run.kind == Kind::Gone {
             return None;
@@ -86,10 +86,11 @@ impl Document {
         }
     }
 
-    /// The item behind which another finds its place that was inserted between `left` and `right`.
+    /// Returns the item after which to place an item that was inserted between `left` and `right`, using the Yjs
+    /// ordering.
     fn place_as_yjs(&self, item: &Item, mut left: u32, right: u32) -> u32 {
         let mut next = self.behind(item.list, left);
-        // The items that were passed, and since when they were passed for good.
+        // The scanned items, by scan order. The first `settled` of them definitely precede the new item.
         let mut passed = BTreeMap::new();
         let mut settled = 0;
         while next != NONE && next != right {
@@ -120,7 +121,7 @@ impl Document {
         left
     }
 
-    /// The same by the rule of FugueMax.
+    /// Returns the item after which to place an item, using the FugueMax ordering.
     fn place_as_fugue(&mut self, item: &Item, mut left: u32, right: u32) -> u32 {
         let mut next = self.behind(item.list, left);
         let mut passed = BTreeMap::new();
@@ -159,12 +160,12 @@ impl Document {
         self.clients[unit.client as usize].id
     }
 
-    /// The item that holds a unit.
+    /// Returns the item that holds a unit.
     fn holder(&self, unit: Unit) -> Option<u32> {
         (unit != NOTHING).then(|| self.clients[unit.client as usize].find(unit.clock))
     }
 
-    /// Whether a unit lies before another in the same list. No unit is the end.
+    /// Returns whether a unit precedes another in the same list. `NOTHING` stands for the end of the list.
     fn is_before(&mut self, list: u32, one: Unit, other: Unit) -> bool {
         let (Some(left), Some(right)) = (self.holder(one), self.holder(other)) else {
             return one != NOTHING && other == NOTHING;

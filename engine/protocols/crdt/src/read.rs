@@ -10,24 +10,24 @@ use crate::{
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The content at a place of a document.
+/// The content at a location in a document.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Held {
     /// A value.
     Value(Any),
-    /// A text, in pieces with equal marks.
+    /// A text, split into spans with the same marks.
     Text(Vec<Piece>),
-    /// A map, and its members.
+    /// A map with its members.
     Map(BTreeMap<String, Held>),
     /// An array.
     Array(Vec<Held>),
-    /// XML nodes, written.
+    /// XML nodes, serialized.
     Xml(String),
-    /// Another document.
+    /// A subdocument.
     Document {
-        /// Its name.
+        /// The subdocument's ID.
         guid: String,
-        /// Its options.
+        /// The subdocument's options.
         options: Any,
     },
 }
@@ -45,17 +45,17 @@ impl Held {
     }
 }
 
-/// A piece of a rich text.
+/// A span of rich text.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Piece {
-    /// A text, or what lies in it.
+    /// A string or an embedded object.
     pub held: Held,
-    /// Its marks.
+    /// The marks on the span.
     pub marks: Marks,
 }
 
 impl Document {
-    /// A text without its marks.
+    /// Returns a text without its marks.
     pub fn text(&self, place: &Place) -> String {
         let Some(number) = self.find_type(place) else {
             return String::new();
@@ -69,7 +69,7 @@ impl Document {
         String::from_utf8(text).expect("texts are UTF-8")
     }
 
-    /// The length of a text, an array or an XML node.
+    /// Returns the length of a text, an array or an XML node.
     pub fn length(&self, place: &Place) -> u32 {
         let list = self
             .find_type(place)
@@ -78,14 +78,14 @@ impl Document {
         list.map_or(0, |list| self.lists[list as usize].length)
     }
 
-    /// The types at the root by name, each with the shape that it seems to have: the format does not say it.
+    /// Returns the name and inferred shape of each root type. The format does not record root shapes.
     pub fn roots(&self) -> impl Iterator<Item = (&str, Shape<'_>)> {
         self.roots
             .iter()
             .map(|(name, number)| (&name[..], self.guess(*number)))
     }
 
-    /// Guesses the shape of the type at the root of this name; none when it is empty.
+    /// Infers the shape of the root type with this name. Returns `None` if it is empty.
     pub fn shape_of(&self, name: &str) -> Option<Shape<'_>> {
         let number = *self.roots.get(name)?;
         let known = &self.types[number as usize];
@@ -132,10 +132,11 @@ impl Document {
         std::iter::successors(get(first), move |item| get(item.right))
     }
 
-    /// Everything at a place, to a depth of 100 types in each other. `shape` says what one at the root is; else it is guessed.
+    /// Reads the content at `place`, to a nesting depth of 100. `shape` gives the shape of a root type, which is
+    /// otherwise inferred.
     pub fn read(&self, place: &Place, shape: Option<Shape<'_>>) -> Option<Held> {
         let Some(number) = self.find_type(place) else {
-            // Those at the root need not be made.
+            // A root type that was never created reads as empty.
             return shape
                 .filter(|_| matches!(place, Place::Root(_)))
                 .map(Held::empty);
@@ -181,9 +182,9 @@ impl Document {
         members
     }
 
-    /// Tells the values that an item holds.
+    /// Calls `tell` with each value in an item.
     fn read_item(&self, item: &Item, depth: usize, tell: &mut impl FnMut(Held)) {
-        const READ: &str = "it was read before";
+        const READ: &str = "it was validated when it was decoded";
         let mut reader = match item.kind {
             Kind::Deleted | Kind::Gone | Kind::Format | Kind::Skip => return,
             Kind::Type => {
@@ -253,7 +254,7 @@ impl Document {
         pieces
     }
 
-    /// Writes nodes as Yjs does, without escapes.
+    /// Serializes XML nodes as Yjs does, without escaping.
     fn write_xml(&self, number: u32, shape: Shape<'_>, depth: usize, out: &mut String) {
         if depth > MAX_DEPTH {
             return;
@@ -287,7 +288,7 @@ impl Document {
     }
 }
 
-/// A marked text in XML: each mark is an element around it.
+/// Serializes a span as XML, wrapping it in one element per mark.
 fn write_piece(piece: &Piece, out: &mut String) {
     for (name, value) in &piece.marks {
         *out += &format!("<{name}");
@@ -302,7 +303,7 @@ fn write_piece(piece: &Piece, out: &mut String) {
     }
 }
 
-/// A value as a text between others.
+/// Returns a value as inline text.
 fn plain(held: &Held) -> String {
     match held {
         Held::Value(Any::Text(text)) | Held::Xml(text) => text.clone(),

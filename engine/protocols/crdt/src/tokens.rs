@@ -1,7 +1,7 @@
 //! Counters, flags, registers and sets.
 //!
-//! Each kind lies in a map at the root, where clients of Yjs read and change them, too. Everybody writes members of their own,
-//! so that nothing that is written at the same time is lost. A member's name is a JSON array:
+//! Each kind is stored in a root map, which Yjs clients can also read and change. Each author writes separate members,
+//! so concurrent writes are never lost. A member's name is a JSON array:
 //!
 //! | map | member | its value |
 //! |---|---|---|
@@ -10,8 +10,8 @@
 //! | `$registers` | `[name, author]` | what was written |
 //! | `$sets`, `$strict_sets` | `[name, element, author]` | whether the element is in |
 //!
-//! A write to a flag, a register or a set first deletes the members about the same thing. So several remain only after writes at
-//! the same time. Counters keep them all.
+//! A write to a flag, register or set first deletes the existing members for the same entry, so several members remain
+//! only after concurrent writes. Counters keep all members.
 
 use crate::{
     Any, Document, Edit, EditError, Mutant, Place, any::MAX_EXACT, item::NONE, json, update::Kind,
@@ -24,13 +24,13 @@ use std::ops::Bound;
 const COUNTERS: &str = "$counters";
 const REGISTERS: &str = "$registers";
 
-/// The change that wins when one author adds something and another one removes it at the same time.
+/// The operation that wins when an addition and a removal are concurrent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Wins {
-    /// It is in, or on.
+    /// Add wins: the element is present, or the flag is on.
     #[default]
     Addition,
-    /// It is out, or off.
+    /// Remove wins: the element is absent, or the flag is off.
     Removal,
 }
 
@@ -49,14 +49,14 @@ impl Wins {
         }
     }
 
-    /// Whether something is in, by what its authors say.
+    /// Resolves the authors' values to whether the element is present or the flag is on.
     fn judge(self, said: &[Any]) -> bool {
         let says = |wanted: bool| said.contains(&Any::Bool(wanted));
         says(true) && (self == Wins::Addition || !says(false))
     }
 }
 
-/// The beginning that the names of all members about something have.
+/// Returns the name prefix shared by all members for `path`.
 fn beginning(path: &[Value]) -> String {
     let mut name = Value::from(path).to_string();
     name.pop();
@@ -65,7 +65,7 @@ fn beginning(path: &[Value]) -> String {
 }
 
 impl Document {
-    /// The members of a map at the root whose names begin like this. U+FFFD also matches a lone surrogate.
+    /// Returns the members of a root map whose names start with `beginning`. U+FFFD also matches a lone surrogate.
     pub(crate) fn members_from<'a>(
         &'a self,
         map: &str,
@@ -86,7 +86,7 @@ impl Document {
         members.filter_map(|(name, list)| Some((&name[..], self.value_of(*list)?)))
     }
 
-    /// The plain value that a member has.
+    /// Returns a member's current value, if it is a plain value.
     fn value_of(&self, list: u32) -> Option<Any> {
         let last = self.lists[list as usize].last;
         let item = self.items.get(last as usize).filter(|_| last != NONE)?;
@@ -101,13 +101,13 @@ impl Document {
             .collect()
     }
 
-    /// Everything that authors say in a map, with what it is about.
+    /// Returns all authors' values in a map, grouped by path.
     fn all_said(&self, map: &str) -> Vec<(Vec<Value>, Vec<Any>)> {
         let mut all = Vec::<(Vec<Value>, Vec<Any>)>::new();
-        // Those about one thing lie side by side.
+        // Members with the same path are adjacent.
         for (name, value) in self.members_from(map, "") {
             let path = serde_json::from_str::<Vec<Value>>(&json::well_formed(name));
-            // A client of Yjs may have put something there that is not by an author. It is about its own name.
+            // A Yjs client may have written a member without an author. Its whole name is then the path.
             let mut path = path.unwrap_or_else(|_| vec![name.into(), Value::Null]);
             path.pop();
             match all.last_mut().filter(|(about, _)| *about == path) {
@@ -118,28 +118,28 @@ impl Document {
         all
     }
 
-    /// The sum of all that was added to a counter.
+    /// Returns the value of a counter.
     pub fn counter(&self, name: &str) -> i64 {
         sum(&self.said(COUNTERS, &[name.into()]))
     }
 
-    /// Whether a flag is on.
+    /// Returns whether a flag is on.
     pub fn flag(&self, name: &str, wins: Wins) -> bool {
         wins.judge(&self.said(wins.flags(), &[name.into()]))
     }
 
-    /// The values of a register: several when they were written at the same time.
+    /// Returns the values of a register. There are several after concurrent writes.
     pub fn register(&self, name: &str) -> Vec<Value> {
         let said = self.said(REGISTERS, &[name.into()]);
         said.iter().map(Any::to_json).collect()
     }
 
-    /// Whether a set has an element.
+    /// Returns whether a set contains an element.
     pub fn has_element(&self, set: &str, element: &Value, wins: Wins) -> bool {
         wins.judge(&self.said(wins.sets(), &[set.into(), plain(element)]))
     }
 
-    /// The counters, flags, registers, sets or trees in a map at the root, as JSON. None for other maps.
+    /// Returns the counters, flags, registers, sets or trees in a root map as JSON, or `None` for any other map.
     pub fn shared(&self, map: &str) -> Option<Value> {
         let wins = match map {
             "$strict_flags" | "$strict_sets" => Wins::Removal,
@@ -148,7 +148,7 @@ impl Document {
         };
         let read: fn(Wins, &[Any]) -> Value = match map {
             COUNTERS => |_, said| match said {
-                // Somebody has put something else there.
+                // A client stored a non-numeric value here.
                 [other] if !matches!(other, Any::Number(_)) => other.to_json(),
                 _ => sum(said).into(),
             },
@@ -184,16 +184,16 @@ fn sum(said: &[Any]) -> i64 {
     said.iter().map(number).fold(0, i64::saturating_add)
 }
 
-/// An element as JavaScript writes it: 1.0 is 1.
+/// Normalizes an element to its JavaScript form, in which 1.0 is 1.
 fn plain(element: &Value) -> Value {
     Any::from(element).to_json()
 }
 
 impl Edit<'_> {
-    /// Adds to a counter; a negative number takes away.
+    /// Adds to a counter. A negative number decrements it.
     ///
     /// # Errors
-    /// When the sum of this author would be no whole number of JavaScript any more.
+    /// Fails if this author's sum would exceed JavaScript's safe integer range.
     pub fn count(&mut self, counter: &str, by: i64) -> Result<(), EditError> {
         let name = self.own_member(&[counter.into()]);
         let own: Vec<_> = self.document().members_from(COUNTERS, &name).collect();
@@ -211,18 +211,18 @@ impl Edit<'_> {
         self.say(wins.flags(), &[flag.into()], Some(&Any::Bool(is_on)));
     }
 
-    /// Writes into a register, in the place of all that is there.
+    /// Sets a register, replacing all its current values.
     pub fn assign(&mut self, register: &str, value: &Value) {
         self.say(REGISTERS, &[register.into()], Some(&Any::from(value)));
     }
 
-    /// Puts an element into a set.
+    /// Adds an element to a set.
     pub fn add(&mut self, set: &str, element: &Value, wins: Wins) {
         let path = [set.into(), plain(element)];
         self.say(wins.sets(), &path, Some(&Any::Bool(true)));
     }
 
-    /// Takes an element out of a set.
+    /// Removes an element from a set.
     pub fn remove(&mut self, set: &str, element: &Value, wins: Wins) {
         let path = [set.into(), plain(element)];
         let said = (wins == Wins::Removal).then_some(Any::Bool(false));
@@ -238,7 +238,7 @@ impl Edit<'_> {
         format!("{}{author}]", beginning(path))
     }
 
-    /// Takes out what is there about something, and says the new.
+    /// Removes the existing members for `path`, and writes this author's new value, if any.
     fn say(&mut self, map: &str, path: &[Value], value: Option<&Any>) {
         let (own, beginning) = (self.own_member(path), beginning(path));
         let known = self.document().members_from(map, &beginning);
@@ -251,7 +251,8 @@ impl Edit<'_> {
         }
     }
 
-    /// The name under which a member is stored: a Yjs client may have written a lone surrogate where `name` has U+FFFD.
+    /// Returns the name under which a member is stored. A Yjs client may have written a lone surrogate where `name` has
+    /// U+FFFD.
     fn stored_name(&self, map: &str, name: &str) -> String {
         let mut members = self.document().members_from(map, name);
         let stored = name

@@ -1,9 +1,8 @@
-//! Trees whose nodes can be moved. The nodes under one are in an order, so a tree without branches is a list whose elements can
-//! be moved.
+//! Trees with movable nodes. Siblings are ordered, so a flat tree is a list with movable elements.
 //!
-//! They lie in the map `$trees` at the root. The member `[tree, node]` is the node's value, and `[tree, node, "place"]` says
-//! where it is: `{"under": node or null, "at": [numbers], "before": the same about where it was moved from}`. The nodes under one are
-//! in the order of `at`, compared number by number.
+//! Trees are stored in the root map `$trees`. The member `[tree, node]` is the node's value, and
+//! `[tree, node, "place"]` is its position: `{"under": node or null, "at": [numbers], "before": previous position}`.
+//! Siblings are ordered lexicographically by `at`.
 
 use crate::{Any, Document, Edit, EditError, Mutant, json::well_formed};
 use holdfast_planted::planted;
@@ -11,21 +10,22 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TREES: &str = "$trees";
-/// Rounds in which nodes of a tree go back to where they were moved from. After them, they go to the root.
+/// Maximum number of rounds in which nodes in a cycle revert to their previous position. After that, they move to the
+/// root.
 const MAX_ROUNDS: u32 = 100;
 
 /// A node of a tree.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
-    /// Its name in the tree.
+    /// The node's ID in the tree.
     pub id: String,
-    /// The node that it lies under; none at the root.
+    /// The parent, or `None` at the root.
     pub under: Option<String>,
-    /// Its value.
+    /// The node's value.
     pub value: Value,
 }
 
-/// A place in a tree: under which node, and where among those there. Places under one node are in the order of their numbers.
+/// A position in a tree: the parent, and a sort key that orders the node among its siblings.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Spot {
     under: Option<String>,
@@ -35,17 +35,17 @@ struct Spot {
 struct Known {
     value: Any,
     spot: Spot,
-    /// The place from which it was moved.
+    /// The position before the last move.
     before: Option<Spot>,
-    /// Whether it is elsewhere than was written.
+    /// Whether a repair has moved the node away from its stored position.
     is_mended: bool,
 }
 
-/// The nodes of a tree with the places that hold.
+/// The nodes of a tree with their effective positions.
 #[derive(Default)]
 pub(crate) struct Tree {
     nodes: BTreeMap<String, Known>,
-    /// The nodes under each one that has any, in order.
+    /// The ordered children of each parent.
     branches: BTreeMap<Option<String>, Vec<String>>,
 }
 
@@ -70,7 +70,7 @@ impl Spot {
     }
 }
 
-/// The parts of a member's name.
+/// Parses a member's name into its components.
 fn path(member: &str) -> Option<Vec<String>> {
     serde_json::from_str(&well_formed(member)).ok()
 }
@@ -115,8 +115,8 @@ impl Tree {
         tree
     }
 
-    /// Makes a tree of what authors have moved at the same time. A node whose parent is gone is at the root. Of nodes that lie in each
-    /// other, the first by name goes back to where it was moved from.
+    /// Repairs the tree after concurrent moves. A node whose parent is missing moves to the root. In each cycle, the
+    /// node with the lowest ID reverts to its previous position.
     fn mend(&mut self) {
         for round in 0.. {
             let is_known = |id: &String| self.nodes.contains_key(id);
@@ -134,13 +134,13 @@ impl Tree {
             }
             for id in circles {
                 let before = self.nodes.get_mut(&id).and_then(|node| node.before.take());
-                // At the root, a node makes no new circle: so it ends soon, whatever somebody has written.
+                // A node at the root cannot form a new cycle, so this terminates quickly for any input.
                 self.put(&id, before.filter(|_| round < MAX_ROUNDS));
             }
         }
     }
 
-    /// Puts a node elsewhere than was written; without a spot that is the root.
+    /// Overrides a node's stored position. `None` moves it to the root.
     fn put(&mut self, id: &str, spot: Option<Spot>) {
         let node = self.nodes.get_mut(id).expect("it is there");
         node.is_mended = true;
@@ -150,7 +150,7 @@ impl Tree {
         }
     }
 
-    /// The first node of each circle.
+    /// Returns the node with the lowest ID in each cycle.
     fn circles(&self) -> Vec<String> {
         let (mut done, mut circles) = (BTreeSet::new(), Vec::new());
         for start in self.nodes.keys() {
@@ -167,12 +167,12 @@ impl Tree {
         circles
     }
 
-    /// The nodes under one, in order.
+    /// Returns the children of a node, in order.
     fn under(&self, parent: Option<String>) -> &[String] {
         self.branches.get(&parent).map_or(&[], |nodes| nodes)
     }
 
-    /// All that lies under a node, or everything: each before those under it.
+    /// Returns the descendants of a node, or all nodes, in pre-order.
     fn below(&self, root: Option<String>) -> Vec<&String> {
         let mut found = Vec::new();
         let mut next: Vec<_> = self.under(root).iter().rev().collect();
@@ -183,7 +183,7 @@ impl Tree {
         found
     }
 
-    /// Takes a node from among its neighbours.
+    /// Removes a node from its parent's list of children.
     fn lift(&mut self, id: &str) {
         if let Some(node) = self.nodes.get(id)
             && let Some(beside) = self.branches.get_mut(&node.spot.under)
@@ -192,7 +192,7 @@ impl Tree {
         }
     }
 
-    /// Whether a node is another one, or lies under it.
+    /// Returns whether a node is `other` or one of its descendants.
     fn is_in(&self, id: &str, other: &str) -> bool {
         let under = |id: &&str| self.nodes.get(*id)?.spot.under.as_deref();
         let way = std::iter::successors(Some(id), under);
@@ -200,8 +200,8 @@ impl Tree {
     }
 }
 
-/// Numbers between those of two neighbours. They end with their author and a time that only rises, so that no two places are the
-/// same, and nodes that one author puts side by side stay so.
+/// Returns a sort key between those of two siblings. The key ends with the author and a monotonic time, so that keys
+/// are unique and nodes that one author places next to each other stay adjacent.
 fn between(left: Option<&[f64]>, right: Option<&[f64]>, (author, time): (f64, f64)) -> Vec<f64> {
     let beside = |near: Option<&[f64]>, time: f64| match near? {
         [rest @ .., by, _] if *by == author => Some([rest, &[author, time]].concat()),
@@ -242,7 +242,7 @@ fn between(left: Option<&[f64]>, right: Option<&[f64]>, (author, time): (f64, f6
 }
 
 impl Document {
-    /// The nodes of a tree, each before those under it.
+    /// Returns the nodes of a tree in pre-order.
     pub fn tree(&self, name: &str) -> Vec<Node> {
         let tree = Tree::read(self, name);
         let node = |id: &String| Node {
@@ -253,7 +253,7 @@ impl Document {
         tree.below(None).into_iter().map(node).collect()
     }
 
-    /// All trees as JSON.
+    /// Returns all trees as JSON.
     pub(crate) fn trees(&self) -> Value {
         let names = self
             .members_from(TREES, "")
@@ -272,18 +272,18 @@ impl Document {
 }
 
 impl Edit<'_> {
-    /// The node that another one lies under. The outer value is none when there is no such node, the inner one at the root.
+    /// Returns the parent of a node: `None` if the node does not exist, or `Some(None)` if it is at the root.
     pub fn parent(&mut self, tree: &str, id: &str) -> Option<Option<String>> {
         self.with_tree(tree, |_, known| {
             Some(known.nodes.get(id)?.spot.under.clone())
         })
     }
 
-    /// Puts a node under another one, or at the root; `position` counts the nodes there without it, and without one it is the
-    /// end. A node that is there is moved.
+    /// Inserts or moves a node under a parent, or at the root. `position` is its index among the other children, and
+    /// defaults to the end.
     ///
     /// # Errors
-    /// When there is no such parent, or it lies under the node, or there is no such position.
+    /// Fails if the parent does not exist, the move would create a cycle, or the position is out of range.
     pub fn place(
         &mut self,
         tree: &str,
@@ -323,7 +323,7 @@ impl Edit<'_> {
         let beside = tree.under(under.clone());
         let at = |number: Option<u32>| Some(&tree.nodes[beside.get(number? as usize)?].spot.at[..]);
         let next = self.next_unit();
-        // A part of the author's number, which takes less room, is as good.
+        // The low bits of the client ID are sufficient, and encode in less space.
         let author = ((next.client & 0x3fff_ffff) as f64, f64::from(next.clock));
         let at = between(at(position.checked_sub(1)), at(Some(position)), author);
         let spot = Spot {
@@ -342,7 +342,8 @@ impl Edit<'_> {
             place["before"] = before.write();
         }
         self.write_place(name, id, &place);
-        // What the author sees stays so: without this, the move could bring others back to where they were written.
+        // Persist the repaired positions that the author sees. Otherwise this move could return other nodes to their
+        // stored positions.
         for (other, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_mended) {
             self.write_place(name, other, &node.spot.write());
             node.is_mended = false;
@@ -364,10 +365,10 @@ impl Edit<'_> {
         self.write_member(TREES, &member, &Any::from(place));
     }
 
-    /// Gives a node of a tree a value.
+    /// Sets the value of a tree node.
     ///
     /// # Errors
-    /// When there is no such node.
+    /// Fails if the node does not exist.
     pub fn label(&mut self, tree: &str, id: &str, value: &Value) -> Result<(), EditError> {
         self.with_tree(tree, |edit, known| {
             let node = known.nodes.get_mut(id).ok_or(EditError::NotThere)?;
@@ -377,10 +378,10 @@ impl Edit<'_> {
         })
     }
 
-    /// Deletes a node with all that lies under it.
+    /// Deletes a node and all its descendants.
     ///
     /// # Errors
-    /// When there is no such node.
+    /// Fails if the node does not exist.
     pub fn prune(&mut self, tree: &str, id: &str) -> Result<(), EditError> {
         self.with_tree(tree, |edit, known| {
             if !known.nodes.contains_key(id) {
@@ -398,7 +399,8 @@ impl Edit<'_> {
         })
     }
 
-    /// Changes a tree, which is read once in an edit: to read it takes as long as it is large.
+    /// Runs `change` on a tree. The tree is cached during the edit, because reading it takes time proportional to its
+    /// size.
     fn with_tree<T>(&mut self, name: &str, change: impl FnOnce(&mut Self, &mut Tree) -> T) -> T {
         let known = self.tree.take().filter(|(known, _)| known == name);
         let mut tree = known.map_or_else(|| Tree::read(self.document(), name), |known| known.1);

@@ -1,4 +1,4 @@
-//! Undo for one author, whatever others have written meanwhile.
+//! Per-author undo that preserves other authors' edits.
 
 use crate::{
     Document, Edit, Id,
@@ -6,18 +6,18 @@ use crate::{
     update::Kind,
 };
 
-/// An edit that can be undone. What others have written since stays.
+/// The data needed to undo an edit. Undoing preserves later edits by other authors.
 #[derive(Clone, Debug, Default)]
 pub struct Undo {
-    /// The units that it inserted: the first, and the clock after the last.
+    /// The inserted units: the first ID, and the clock after the last unit.
     inserted: Option<(Id, u32)>,
     removed: Vec<Removed>,
 }
 
-/// A run that was deleted.
+/// A deleted run.
 #[derive(Clone, Debug)]
 pub(crate) struct Removed {
-    /// Its last unit. Where that was, the run comes back.
+    /// The run's last unit, which marks the position at which to restore it.
     last: Id,
     kind: Kind,
     length: u32,
@@ -25,12 +25,12 @@ pub(crate) struct Removed {
 }
 
 impl Document {
-    /// Keeps a copy of an item that is about to be deleted, if the edit can be undone.
+    /// Saves a copy of an item that is about to be deleted, if the edit is undoable.
     pub(crate) fn remember(&mut self, item: &Item) {
         let Some(mut removed) = self.removed.take() else {
             return;
         };
-        // Only texts, marks and values come back.
+        // Only text, marks and values can be restored.
         if item.kind != Kind::Type {
             let last = item.last();
             removed.push(Removed {
@@ -48,13 +48,14 @@ impl Document {
 }
 
 impl Edit<'_> {
-    /// Remembers from now on what [`finish_undoable`](Self::finish_undoable) needs.
+    /// Starts recording the deletions that [`finish_undoable`](Self::finish_undoable) needs.
     pub fn remember(&mut self) {
         self.document.removed.get_or_insert_default();
     }
 
-    /// Ends the edit. Returns the update that others need, and the way to undo it; none when nothing changed. Texts, marks and values
-    /// that were deleted since [`remember`](Self::remember) come back, but no texts, maps or arrays that lay in others.
+    /// Finishes the edit. Returns the update for other replicas and the data to undo it, or `None` if nothing changed.
+    /// Undoing restores the text, marks and values deleted since [`remember`](Self::remember), but not nested texts,
+    /// maps or arrays.
     pub fn finish_undoable(self) -> Option<(Vec<u8>, Undo)> {
         let removed = self.document.removed.take().unwrap_or_default();
         let end = self.next_unit();
@@ -66,7 +67,7 @@ impl Edit<'_> {
         Some((self.finish()?, Undo { inserted, removed }))
     }
 
-    /// Undoes an earlier edit. To undo that in turn is to do it again.
+    /// Undoes an earlier edit. Undoing the undo redoes the edit.
     pub fn undo(&mut self, undo: &Undo) {
         if let Some((first, end)) = undo.inserted {
             let client = self.document.client(first.client);
@@ -93,14 +94,14 @@ impl Edit<'_> {
         };
         let mut left = self.document.ending_with(unit);
         let list = self.document.items[left as usize].list;
-        // What it lay in may be gone.
+        // The container may have been deleted.
         if list == NONE {
             return;
         }
         let known = &self.document.lists[list as usize];
         if known.key.is_some() {
             left = known.last;
-            // Somebody has set the member since.
+            // The member has been set again since the deletion.
             if !self.document.items[left as usize].is_deleted() {
                 return;
             }

@@ -1,16 +1,16 @@
 use crate::item::NONE;
 
-/// Most items in one piece.
+/// Maximum number of items in a chunk.
 const PIECE: usize = 512;
 
-/// The units of one client: which item holds each.
+/// An index from one client's units to the items that hold them.
 #[derive(Clone, Debug)]
 pub(crate) struct Units {
-    /// The client's number in the format.
+    /// The client ID in the wire format.
     pub id: u64,
-    /// How many units there are.
+    /// The number of known units.
     pub known: u32,
-    /// The first clock of each item and its number, in order and in pieces, so that an insertion moves few.
+    /// The first clock and index of each item, sorted and split into chunks so that an insertion moves few entries.
     pieces: Vec<Vec<(u32, u32)>>,
 }
 
@@ -23,17 +23,17 @@ impl Units {
         }
     }
 
-    /// Where the item lies that holds the unit.
+    /// Returns the chunk and offset of the item that holds the unit.
     fn place(&self, clock: u32) -> (usize, usize) {
         let piece = self.pieces.partition_point(|piece| piece[0].0 <= clock) - 1;
         let within = self.pieces[piece].partition_point(|one| one.0 <= clock) - 1;
         (piece, within)
     }
 
-    /// The item that holds a known unit.
+    /// Returns the item that holds a known unit.
     pub fn find(&self, clock: u32) -> u32 {
-        debug_assert!(clock < self.known, "it is known");
-        // Most often it is the last one.
+        debug_assert!(clock < self.known, "the unit must be known");
+        // Fast path: it is usually the last item.
         if let Some((first, item)) = self.pieces.last().and_then(|piece| piece.last())
             && *first <= clock
         {
@@ -43,13 +43,13 @@ impl Units {
         self.pieces[piece][within].1
     }
 
-    /// The item of the last unit.
+    /// Returns the item that holds the last unit.
     pub fn last(&self) -> u32 {
         let last = self.pieces.last().and_then(|piece| piece.last());
         last.map_or(NONE, |one| one.1)
     }
 
-    /// Adds an item whose units follow the last one.
+    /// Appends an item whose units follow the last known unit.
     pub fn push(&mut self, clock: u32, item: u32) {
         match self.pieces.last_mut() {
             Some(last) if last.len() < PIECE => last.push((clock, item)),
@@ -57,7 +57,7 @@ impl Units {
         }
     }
 
-    /// Adds an item whose units another one held.
+    /// Inserts an item that was split off another.
     pub fn insert(&mut self, clock: u32, item: u32) {
         let (piece, within) = self.place(clock);
         let full = &mut self.pieces[piece];
@@ -68,7 +68,7 @@ impl Units {
         }
     }
 
-    /// Takes an item out whose units another one holds from now on.
+    /// Removes an item that was merged into another.
     pub fn remove(&mut self, clock: u32) {
         let (piece, within) = self.place(clock);
         debug_assert_eq!(self.pieces[piece][within].0, clock);
@@ -78,7 +78,7 @@ impl Units {
         }
     }
 
-    /// The items from the one on that holds this unit.
+    /// Returns the items in clock order, starting with the one that holds this unit.
     pub fn from(&self, clock: u32) -> impl Iterator<Item = u32> + '_ {
         let (piece, within) = match clock < self.known {
             true => self.place(clock),

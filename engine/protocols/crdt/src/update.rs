@@ -1,4 +1,4 @@
-//! Updates as Yjs writes them (format v1): what was inserted, and what was deleted.
+//! Updates in the Yjs format (v1): insertions and deletions.
 
 use crate::{
     any::Any,
@@ -6,29 +6,29 @@ use crate::{
 };
 use std::{borrow::Cow, collections::BTreeMap, fmt};
 
-/// One of the units of a document: the one that `client` inserted after `clock` others.
+/// The ID of a unit in a document: its client and that client's sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id {
-    /// The client that inserted it. Yjs draws a new number for each session.
+    /// The client that inserted the unit. Yjs picks a new random ID for each session.
     pub client: u64,
-    /// How many units the client had inserted before.
+    /// The number of units that the client had inserted before this one.
     pub clock: u32,
 }
 
-/// How many units of each client a document has.
+/// The number of units that a document has from each client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StateVector(pub BTreeMap<u64, u32>);
 
 impl StateVector {
-    /// How many units there are of a client.
+    /// Returns the number of units from a client.
     pub fn get(&self, client: u64) -> u32 {
         self.0.get(&client).copied().unwrap_or(0)
     }
 
-    /// Reads a state vector.
+    /// Decodes a state vector.
     ///
     /// # Errors
-    /// When it is none.
+    /// Fails if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<StateVector, Malformed> {
         let mut reader = Reader(bytes);
         let mut clocks = BTreeMap::new();
@@ -40,7 +40,7 @@ impl StateVector {
         Ok(StateVector(clocks))
     }
 
-    /// Writes it as Yjs does.
+    /// Encodes the state vector in the Yjs format.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_number(&mut out, self.0.len() as u64);
@@ -52,26 +52,26 @@ impl StateVector {
     }
 }
 
-/// The kind of content of a run.
+/// The content type of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Units that were deleted together with the type that held them. Nothing is known about their place.
+    /// Units that were deleted together with their containing type. Their position is unknown.
     Gone,
     Deleted,
-    /// Values of old documents, each a JSON text.
+    /// Legacy values, each stored as JSON text.
     Json,
     Binary,
     /// Counted in UTF-16 code units.
     Text,
     Embed,
-    /// The beginning or end of a mark in a rich text.
+    /// The start or end of a mark in a rich text.
     Format,
     /// A text, map, array or XML node, which holds further units.
     Type,
     Any,
-    /// Another document that this one names.
+    /// A reference to a subdocument.
     Document,
-    /// A hole: units that somebody else may have.
+    /// A gap: units that are not in this update, but that another replica may have.
     Skip,
 }
 
@@ -89,42 +89,42 @@ const KINDS: [Kind; 11] = [
     Kind::Skip,
 ];
 
-/// The bits of a run's first byte that are no kind.
+/// The flag bits in a run's first byte. The other bits hold the kind.
 const ORIGIN: u8 = 0x80;
 const RIGHT_ORIGIN: u8 = 0x40;
 const KEY: u8 = 0x20;
 
-/// Where a run lies that has no neighbours.
+/// The parent of a run, which is explicit only if the run has no origins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Parent<'a> {
-    /// In the same as its neighbours.
+    /// The same parent as the run's origins.
     OfNeighbours,
     Root(&'a str),
     Unit(Id),
 }
 
-/// Units that one client inserted one after the other.
+/// Units that one client inserted consecutively.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Run<'a> {
     pub clock: u32,
-    /// How many units.
+    /// The number of units.
     pub length: u32,
-    /// The unit that was to the left of the first one.
+    /// The unit to the left of the first unit at insertion time.
     pub origin: Option<Id>,
-    /// The unit that was to the right of all.
+    /// The unit to the right of the run at insertion time.
     pub right_origin: Option<Id>,
     pub parent: Parent<'a>,
-    /// The member of a map, or the attribute, whose value it is.
+    /// The map key or attribute name, if the run is its value.
     pub key: Option<&'a str>,
     pub kind: Kind,
-    /// Its content as it is written, without the count or length before it.
+    /// The encoded content, without its count or length prefix.
     pub bytes: &'a [u8],
 }
 
-/// The units of one client, in their order.
+/// The runs of one client, in clock order.
 pub(crate) type Block<'a> = (u64, Vec<Run<'a>>);
 
-/// Units that were deleted: for each client, where each range begins, and how many there are.
+/// The delete set: for each client, ranges given as a start clock and a length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Deletions(pub BTreeMap<u64, Vec<(u32, u32)>>);
 
@@ -142,7 +142,7 @@ impl<'a> Update<'a> {
             let count = reader.number()?;
             let client = reader.number()?;
             let mut clock = reader.count()?;
-            // Each takes two bytes at least.
+            // Each run takes at least two bytes.
             let mut runs = Vec::with_capacity((count as usize).min(reader.0.len() / 2));
             for _ in 0..count {
                 let run = Run::read(&mut reader, clock)?;
@@ -158,7 +158,7 @@ impl<'a> Update<'a> {
         Ok(Update { blocks, deletions })
     }
 
-    /// Writes it. Runs may overlap and leave gaps.
+    /// Encodes the update. Runs may overlap or leave gaps.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         for (client, runs) in &self.blocks {
@@ -185,7 +185,7 @@ impl<'a> Update<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// A hole.
+    /// Creates a run that represents a gap.
     fn skip(clock: u32, length: u32) -> Run<'a> {
         Run {
             clock,
@@ -199,7 +199,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The run without its first units; `bytes` is the content of the others.
+    /// Returns the run without its first `before` units. `bytes` is the content of the remaining units.
     pub fn behind(self, client: u64, before: u32, bytes: &'a [u8]) -> Run<'a> {
         let clock = self.clock + before;
         let last = Id {
@@ -296,7 +296,7 @@ fn read_json(reader: &mut Reader<'_>) -> Result<(), Malformed> {
     parsed.map(drop).map_err(|_| Malformed::NotJson)
 }
 
-/// UTF-16 code units of a text.
+/// Returns the length of a string in UTF-16 code units.
 pub(crate) fn units(text: &str) -> u32 {
     match text.is_ascii() {
         true => text.len() as u32,
@@ -304,8 +304,8 @@ pub(crate) fn units(text: &str) -> u32 {
     }
 }
 
-/// Cuts what a run holds after so many units. A character of two UTF-16 units that is cut in the middle becomes two
-/// replacement characters, as it does in JavaScript.
+/// Splits a run's content after `after` units. Splitting a surrogate pair produces two replacement characters, as in
+/// JavaScript.
 pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'_, [u8]>) {
     let whole = |place: usize| {
         let (left, right) = bytes.split_at(place);
@@ -348,22 +348,22 @@ pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'
 
 const REPLACEMENT: &[u8] = "\u{fffd}".as_bytes();
 
-/// The kind of a type.
+/// The kind of a shared type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape<'a> {
     /// A list of values.
     Array,
-    /// Values by name.
+    /// A map from names to values.
     Map,
-    /// A text, which may be rich.
+    /// Plain or rich text.
     Text,
-    /// An XML element of this name.
+    /// An XML element with this name.
     XmlElement(&'a str),
     /// A list of XML nodes.
     XmlFragment,
-    /// An XML element that a hook of this name draws.
+    /// An XML element that is rendered by the hook with this name.
     XmlHook(&'a str),
-    /// A text between XML elements.
+    /// An XML text node.
     XmlText,
 }
 
@@ -429,7 +429,7 @@ impl Deletions {
         Ok(Deletions(all))
     }
 
-    /// Adds a range. One that begins where the last one ends makes that longer.
+    /// Adds a range, extending the last range if the two are contiguous.
     pub fn add(&mut self, client: u64, clock: u32, length: u32) {
         let ranges = self.0.entry(client).or_default();
         match ranges.last_mut() {
@@ -438,7 +438,7 @@ impl Deletions {
         }
     }
 
-    /// Puts the ranges in order, and makes neighbours one.
+    /// Sorts the ranges and merges contiguous ones.
     pub fn join(&mut self) {
         for (client, mut ranges) in std::mem::take(&mut self.0) {
             ranges.sort_unstable();
@@ -449,7 +449,7 @@ impl Deletions {
     }
 }
 
-/// Writes an update. Runs that continue each other become one.
+/// An update encoder that merges consecutive runs.
 #[derive(Default)]
 pub(crate) struct Writer {
     out: Vec<u8>,
@@ -457,25 +457,25 @@ pub(crate) struct Writer {
     runs: u64,
     client: u64,
     clock: u32,
-    /// The runs of the present block.
+    /// The encoded runs of the current block.
     body: Vec<u8>,
-    /// The last run, which the next one may continue: without its bytes, which are in `content`.
+    /// The last run, which the next run may extend. Its bytes are in `content`.
     last: Option<Held>,
     content: Vec<u8>,
 }
 
-/// A run whose bytes are elsewhere.
+/// A pending run whose bytes are stored separately.
 struct Held {
     clock: u32,
     length: u32,
     right_origin: Option<Id>,
     kind: Kind,
-    /// Its first byte, neighbours and parent, written.
+    /// The encoded info byte, origins and parent.
     head: Vec<u8>,
 }
 
 impl Writer {
-    /// Begins the units of another client.
+    /// Starts the block of another client.
     pub fn begin(&mut self, client: u64, clock: u32) {
         self.close();
         (self.client, self.clock) = (client, clock);
@@ -520,7 +520,7 @@ impl Writer {
                         put_number(&mut head, id.client);
                         put_number(&mut head, id.clock.into());
                     }
-                    Parent::OfNeighbours => unreachable!("it has no neighbours"),
+                    Parent::OfNeighbours => unreachable!("a run without origins has an explicit parent"),
                 }
                 if let Some(key) = run.key {
                     put_buffer(&mut head, key.as_bytes());
@@ -539,7 +539,7 @@ impl Writer {
         self.content.extend_from_slice(run.bytes);
     }
 
-    /// Writes the last run.
+    /// Writes the pending run.
     fn flush(&mut self) {
         let Some(last) = self.last.take() else { return };
         self.runs += 1;

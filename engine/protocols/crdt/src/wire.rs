@@ -1,40 +1,40 @@
-//! The basic values of Yjs' format: variable-length numbers, buffers and texts.
+//! The primitives of the Yjs format: varints, buffers and strings.
 
-/// Why bytes are no update, state vector or value.
+/// An error from decoding an update, state vector or value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// They end in the middle of something.
-    #[error("it ends early")]
+    /// The input is truncated.
+    #[error("unexpected end of input")]
     EndsEarly,
-    /// There are more than were announced.
-    #[error("{0} bytes are left over")]
+    /// The input has trailing bytes.
+    #[error("{0} trailing bytes")]
     LeftOver(usize),
-    /// A number is larger than any that Yjs writes, or than this engine counts.
+    /// A number exceeds the range of Yjs or of this engine.
     #[error("a number is too large")]
     TooLarge,
-    /// A text is not UTF-8.
-    #[error("a text is not UTF-8")]
+    /// A string is not valid UTF-8.
+    #[error("a string is not valid UTF-8")]
     NotUtf8,
-    /// A kind of content, type or value that nobody knows. How long it is cannot be known either.
-    #[error("{what} {number} is unknown")]
+    /// An unknown content, type or value tag. Its length is unknown too, so it cannot be skipped.
+    #[error("unknown {what} tag {number}")]
     Unknown {
-        /// What it is a kind of.
+        /// The category of the tag.
         what: &'static str,
-        /// Its number.
+        /// The tag.
         number: u64,
     },
-    /// Values lie in each other too deeply.
-    #[error("values lie in each other more than {MAX_DEPTH} deep")]
+    /// Values are nested too deeply.
+    #[error("values are nested more than {MAX_DEPTH} levels deep")]
     TooDeep,
-    /// A JSON text is none.
-    #[error("a text is not JSON")]
+    /// A JSON string is malformed.
+    #[error("a string is not valid JSON")]
     NotJson,
 }
 
-/// How deep values may lie in each other.
+/// Maximum nesting depth of values.
 pub const MAX_DEPTH: usize = 100;
 
-/// Reads values from the front of a slice.
+/// A reader that consumes values from the front of a slice.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a>(pub &'a [u8]);
 
@@ -45,10 +45,10 @@ impl<'a> Reader<'a> {
         Ok(*first)
     }
 
-    /// Reads a number.
+    /// Reads an unsigned varint.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if the varint is truncated or too large.
     pub fn number(&mut self) -> Result<u64, Malformed> {
         let mut number = 0;
         for shift in (0..56).step_by(7) {
@@ -61,7 +61,7 @@ impl<'a> Reader<'a> {
         Err(Malformed::TooLarge)
     }
 
-    /// A number of units or bytes, of which this engine counts no more than 32 bits hold.
+    /// Reads a count of units or bytes, which this engine limits to 32 bits.
     pub(crate) fn count(&mut self) -> Result<u32, Malformed> {
         let number = self.number()?;
         u32::try_from(number).map_err(|_| Malformed::TooLarge)
@@ -76,24 +76,24 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    /// Reads bytes with their length before them.
+    /// Reads a length-prefixed buffer.
     ///
     /// # Errors
-    /// When there are fewer.
+    /// Fails if the input is too short.
     pub fn buffer(&mut self) -> Result<&'a [u8], Malformed> {
         let length = self.count()?;
         self.bytes(length as usize)
     }
 
-    /// Reads a text.
+    /// Reads a length-prefixed string.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if the input is too short or is not valid UTF-8.
     pub fn text(&mut self) -> Result<&'a str, Malformed> {
         std::str::from_utf8(self.buffer()?).map_err(|_| Malformed::NotUtf8)
     }
 
-    /// The bytes that `read` takes, as they are.
+    /// Returns the raw bytes that `read` consumes.
     pub(crate) fn raw<E>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<(), E>,
@@ -103,10 +103,10 @@ impl<'a> Reader<'a> {
         Ok(&before[..before.len() - self.0.len()])
     }
 
-    /// Makes sure that nothing is left.
+    /// Checks that all input has been consumed.
     ///
     /// # Errors
-    /// When something is.
+    /// Fails if there are trailing bytes.
     pub fn end(self) -> Result<(), Malformed> {
         match self.0.len() {
             0 => Ok(()),
@@ -115,12 +115,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Writes a number.
+/// Writes an unsigned varint.
 pub fn put_number(out: &mut Vec<u8>, number: u64) {
     holdfast_varint::write(out, number);
 }
 
-/// Writes bytes with their length before them.
+/// Writes a length-prefixed buffer.
 pub fn put_buffer(out: &mut Vec<u8>, bytes: &[u8]) {
     put_number(out, bytes.len() as u64);
     out.extend_from_slice(bytes);

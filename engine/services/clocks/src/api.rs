@@ -28,8 +28,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "clocks",
-    about: "Keys that keep concurrent writes beside each other, and events with their vector clocks. A write replaces the \
-            values that its author has read, as its `context` says, and no others.",
+    about: "Keys that keep concurrent writes as siblings, and event logs with vector clocks. A write replaces only the values \
+     that the client has read, as identified by its `context`.",
     paths: typed_paths!("clocks":
         Keys;
         Get, Put, Resolve, Delete;
@@ -69,7 +69,7 @@ impl Position for KeyPosition {
 /// A page of keys.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KeysReply {
-    /// Their names.
+    /// The key names.
     pub keys: Vec<String>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,13 +79,13 @@ pub struct KeysReply {
 operations! {
     /// Lists the keys that have values.
     Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by keys,
-        Operation::read::<Self>("clocksKeys", READS, "List the keys", "A page of keys.")
+        Operation::read::<Self>("clocksKeys", READS, "List keys", "A page of keys.")
             .refusing(&[&[P::InvalidCursor], READ])
             .verb("keys", &[]);
 
     /// Reads the values of a key.
     Get: GetRequest => KeyReply, at "/v1/clocks/keys/{+key}", by get,
-        Operation::read::<Self>("clocksGet", READS, "Read the values of a key", "The values.")
+        Operation::read::<Self>("clocksGet", READS, "Get the values of a key", "The values.")
             .verb("get", &[]),
         show: show_get;
 
@@ -95,34 +95,34 @@ operations! {
             Method::PUT,
             "clocksPut",
             WRITES,
-            "Write a value; it replaces those that its author has read",
-            Reply::json::<WrittenReply>("It is written."),
+            "Write a value, replacing the values that the client has read",
+            Reply::json::<WrittenReply>("The value was written."),
         )
-        .with_body::<Self>("The value, and what its author has read.")
+        .with_body::<Self>("The value, and the context of the client's read.")
         .refusing(&[&[P::QuotaReached], COMMAND])
         .verb("put", &[("value", "")]);
 
-    /// Deletes the values that the author has read.
+    /// Deletes the values that the client has read.
     Delete: DeleteRequest => WrittenReply, at Get::PATH, by delete,
         Operation::change::<Self>(
             Method::DELETE,
             "clocksDelete",
             WRITES,
             "Delete the values that were read",
-            Reply::json::<WrittenReply>("They are deleted."),
+            Reply::json::<WrittenReply>("The values were deleted."),
         )
         .verb("delete", &[]);
 
-    /// Replaces the values of a key by one.
+    /// Resolves the values of a key into one.
     Resolve: ResolveRequest => WrittenReply, at Get::PATH, by handle_resolve,
         Operation::change::<Self>(
             Method::POST,
             "clocksResolve",
             WRITES,
-            "Replace the values of a key by one",
-            Reply::json::<WrittenReply>("Values that are written meanwhile stay."),
+            "Resolve the values of a key into one",
+            Reply::json::<WrittenReply>("The key was resolved. Concurrently written values are kept."),
         )
-        .with_body::<Self>("The rule.")
+        .with_body::<Self>("The resolution rule.")
         .refusing(&[&[P::NotFound, P::WrongStatus], READ, COMMAND])
         .verb("resolve", &[("rule", "")]);
 
@@ -132,8 +132,8 @@ operations! {
             Method::POST,
             "clocksRecord",
             WRITES,
-            "Add events of another system, with their vector clocks",
-            Reply::json::<RecordedReply>("They are recorded."),
+            "Record events from another system, with their vector clocks",
+            Reply::json::<RecordedReply>("The events were recorded."),
         )
         .with_body::<Self>("The events, in any order.")
         .refusing(&[&[P::WrongStatus], COMMAND])
@@ -144,20 +144,20 @@ operations! {
         Operation::read::<Self>(
             "clocksEvents",
             READS,
-            "List the events of a log, each after its causes",
+            "List the events of a log in causal order",
             "A page of events.",
         )
         .refusing(&[&[P::InvalidCursor], READ])
         .verb("log", &[]),
         show: show_list;
 
-    /// Says whether one event can have caused another.
+    /// Returns the causal order of two events.
     Order: OrderRequest => OrderReply, at "/v1/clocks/logs/{log}/order", by order,
         Operation::read::<Self>(
             "clocksOrder",
             READS,
-            "Say whether one event can have caused another",
-            "Their order.",
+            "Show the causal order of two events",
+            "The causal order.",
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("order", &[("first", ""), ("second", "")]);
@@ -180,13 +180,14 @@ async fn keys(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply
     Ok(Answer::from(reply).then(next))
 }
 
-/// Names a key.
+/// A request to read a key.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {
     /// The key.
     pub key: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write that was acknowledged before the read began; `stale` reads the receiving node's
+    /// local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -194,23 +195,23 @@ pub struct GetRequest {
 /// The values of a key.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KeyReply {
-    /// One value, or several that were written without knowledge of each other. None when the key is not there.
+    /// One value, or several if they were written concurrently. Empty if the key does not exist.
     pub values: Vec<ValueReply>,
-    /// Says what was read. A write that sends it back replaces these values.
+    /// The causal context of this read. A write that includes it replaces these values.
     pub context: String,
 }
 
 /// A value.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ValueReply {
-    /// The value: text, or base64 where `is_base64` says so.
+    /// The value: text, or base64 if `is_base64` is true.
     pub value: String,
-    /// Whether `value` is base64, because it is no text.
+    /// Whether `value` is base64-encoded because it is not text.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_base64: bool,
-    /// Its media type.
+    /// The media type.
     pub content_type: String,
-    /// When it was written.
+    /// The time at which the value was written.
     #[schemars(extend("format" = "date-time"))]
     pub written_at: String,
 }
@@ -256,26 +257,26 @@ fn told(stored: &Stored) -> ValueReply {
 pub struct PutRequest {
     /// The key.
     pub key: String,
-    /// The value: text, or base64 where `is_base64` says so.
+    /// The value: text, or base64 if `is_base64` is true.
     pub value: String,
-    /// Whether `value` is base64.
+    /// Whether `value` is base64-encoded.
     #[serde(default)]
     pub is_base64: bool,
-    /// Its media type, `text/plain` unless said otherwise.
+    /// The media type. Defaults to `text/plain`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_type: Option<String>,
-    /// The `context` of a read. Without it the value is added beside those that are there.
+    /// The `context` from a read. If omitted, the value is added as a sibling of the existing values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
 }
 
-/// What a write has led to.
+/// The result of a write.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WrittenReply {
-    /// How many values the key has now.
+    /// The number of values that the key now has.
     pub count: u64,
-    /// The context of a write that replaces this value. Where there are others that the author has not read, it is absent: read
-    /// the key first.
+    /// The context for a later write that replaces this value. Absent if the key has other values that the client has
+    /// not read; read the key first in that case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
 }
@@ -325,7 +326,7 @@ async fn write(
     };
     let carried = asked.propose::<Clocks>(&command).await?;
     let Outcome::Key { values, context } = carried.outcome.map_err(refusal)? else {
-        unreachable!("a write of a key");
+        unreachable!("a key write returns a key outcome");
     };
     let reply = WrittenReply {
         count: values,
@@ -334,13 +335,13 @@ async fn write(
     Ok(Answer::from(reply).replayed(carried.replayed))
 }
 
-/// Names the values to delete.
+/// A request to delete values.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteRequest {
     /// The key.
     pub key: String,
-    /// The `context` of a read: the values that it gave are deleted, and no newer ones.
+    /// The `context` from a read. Only the values returned by that read are deleted, not newer ones.
     pub context: String,
 }
 
@@ -349,17 +350,17 @@ async fn delete(asked: Asked<'_>, request: DeleteRequest) -> HandlerResult<Writt
     write(asked, request.key, context, None).await
 }
 
-/// How several values become one.
+/// The rule for resolving several values into one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
-    /// The one that was written last.
+    /// The most recently written value.
     LastWriter,
-    /// A JSON list of all.
+    /// A JSON array of all values.
     KeepAll,
-    /// A JSON list of what any of them lists, each item once.
+    /// A JSON array with the union of the values' items, without duplicates.
     Union,
-    /// The greatest number, or the last text in the order of the alphabet.
+    /// The greatest number, or the lexicographically greatest string.
     Greatest,
 }
 
@@ -401,7 +402,7 @@ impl Rule {
             };
             let numbers = all.iter().filter(|one| number(one).is_some()).count();
             if numbers != 0 && numbers != all.len() {
-                let why = "some values are numbers and others are not, so none is the greatest";
+                let why = "cannot choose the greatest value: some values are numbers and others are not";
                 return Err(Problem::new(P::WrongStatus, why));
             }
             let greatest = all.iter().max_by(|a, b| {
@@ -413,7 +414,7 @@ impl Rule {
         }
         let mut list: Vec<String> = Vec::new();
         for one in all {
-            let no_text = |_| Problem::bad_request("a value is no text, and no list can hold it");
+            let no_text = |_| Problem::bad_request("a value is not text, so it cannot be put in a JSON array");
             let text = std::str::from_utf8(&one.bytes).map_err(no_text)?;
             // What is JSON stays as it is written.
             let items = serde_json::from_str::<Vec<&RawValue>>(text);
@@ -446,16 +447,16 @@ impl Rule {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRequest {
-    /// The log. It begins with its first event.
+    /// The log. It is created when its first event is recorded.
     pub log: String,
-    /// The events. One that the log has already is left out.
+    /// The events. Those that the log already contains are skipped.
     pub events: Vec<Event>,
 }
 
-/// How many events were added.
+/// The result of recording events.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RecordedReply {
-    /// How many were new.
+    /// The number of new events.
     pub added: u64,
 }
 
@@ -465,24 +466,25 @@ async fn record(asked: Asked<'_>, request: RecordRequest) -> HandlerResult<Recor
         .propose::<Clocks>(&Command::Record { log, events })
         .await?;
     let Outcome::Recorded(added) = carried.outcome.map_err(refusal)? else {
-        unreachable!("events of a log");
+        unreachable!("recording events returns a count");
     };
     Ok(Answer::from(RecordedReply { added }).replayed(carried.replayed))
 }
 
-/// Names a log and a page of it.
+/// A request for a page of a log.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EventsRequest {
     /// The log.
     pub log: String,
-    /// At most so many events; 0 for as many as the node allows.
+    /// The maximum number of events to return; 0 means the node's limit.
     #[serde(default)]
     pub limit: u64,
-    /// Go on from there: the `next` of the page before.
+    /// The cursor to continue from: the `next` field of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write that was acknowledged before the read began; `stale` reads the receiving node's
+    /// local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -490,7 +492,7 @@ pub struct EventsRequest {
 /// A page of events.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EventsReply {
-    /// The events, each after its causes.
+    /// The events, in causal order.
     pub events: Vec<Event>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -523,19 +525,19 @@ fn show_list(reply: &EventsReply) -> String {
     reply.events.iter().map(line).collect()
 }
 
-/// Names two events, each as `host:number`.
+/// A request to compare two events, each given as `host:number`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OrderRequest {
     /// The log.
     pub log: String,
-    /// An event, such as `web:3`: the host, and its own entry in the event's clock.
+    /// An event, such as `web:3`: the host, and that host's entry in the event's clock.
     pub first: String,
-    /// Another event.
+    /// The event to compare it with.
     pub second: String,
 }
 
-/// How two events are ordered.
+/// The causal order of two events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OrderReply {
     /// `before` (the first may have caused the second), `after`, `same`, or `concurrent` (neither can have caused the
@@ -562,7 +564,7 @@ async fn event(asked: &Asked<'_>, log: &str, name: &str) -> Result<Event, Proble
     let parts = parts.and_then(|(host, number)| Some((host.to_owned(), number.parse().ok()?)));
     let (host, number): (String, u64) = parts.ok_or_else(|| {
         Problem::bad_request(format!(
-            "`{name}` is no event; write a host and a number, such as web:3"
+            "invalid event `{name}`: expected a host and a number, such as web:3"
         ))
     })?;
     let log = log.to_owned();
@@ -571,7 +573,7 @@ async fn event(asked: &Asked<'_>, log: &str, name: &str) -> Result<Event, Proble
         .backend
         .read_tables(Consistency::Linearizable, read)
         .await?;
-    found.ok_or_else(|| Problem::new(P::NotFound, format!("the log has no event {name}")))
+    found.ok_or_else(|| Problem::new(P::NotFound, format!("event {name} not found in the log")))
 }
 
 /// Turns the service's refusal into a problem document.

@@ -58,16 +58,17 @@ pub struct Stored {
     pub written_at: u64,
 }
 
-/// An event of another system.
+/// An event from another system.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Event {
-    /// The process in which it happened.
+    /// The process in which the event occurred.
     pub host: String,
-    /// Its vector clock: for each host, the number of the last event that it knows of. Its own entry is its number.
+    /// The vector clock: for each host, the number of the latest event known from that host. The entry for `host` is
+    /// this event's number.
     #[schemars(with = "std::collections::BTreeMap<String, u64>")]
     pub clock: Clock<String>,
-    /// What happened, on one line.
+    /// A one-line description of the event.
     pub text: String,
 }
 
@@ -97,16 +98,16 @@ pub enum Refusal {
         reason: String,
     },
     /// The key has a value.
-    #[error("the key has a value already")]
+    #[error("the key already has a value")]
     Exists,
     /// Nobody resolves the values of the key.
     #[error(
-        "the key would have more than {MAX_SIBLINGS} values, or {MAX_KEY_BYTES} bytes of them: write with the context of a read, \
-         or resolve them"
+        "the key would have more than {MAX_SIBLINGS} values or {MAX_KEY_BYTES} bytes of values: write with the context \
+         of a read, or resolve the key"
     )]
     TooManyValues,
     /// The log has another event with this host and number.
-    #[error("`{host}` has another event {number}")]
+    #[error("`{host}` already has a different event {number}")]
     OtherEvent {
         /// The host.
         host: String,

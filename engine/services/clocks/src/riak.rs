@@ -109,7 +109,7 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
         method,
         head: if is_read { Head::AsGet } else { Head::No },
         id: if is_read { "riakRead" } else { "riakWrite" },
-        summary: "As Riak does",
+        summary: "Call the Riak-compatible API",
         access: Access::Scope(if is_read { READS } else { WRITES }),
         effect: if is_read {
             Effect::Read
@@ -119,7 +119,7 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
         parameters: &[],
         types: None,
         request: if has_body { Some(body) } else { None },
-        reply: Reply::text("*/*", "As Riak answers."),
+        reply: Reply::text("*/*", "The Riak-compatible response."),
         refusals: &[
             READ,
             COMMAND,
@@ -173,7 +173,7 @@ fn parts(call: &Call<'_>) -> Result<(String, Option<String>), Problem> {
     let values = path.split('/').skip(2).step_by(2).map(|value| {
         let text = percent_decode(&value.replace('+', " "))?;
         let text = String::from_utf8(text.to_vec());
-        text.map_err(|_| Problem::bad_request("buckets and keys are UTF-8"))
+        text.map_err(|_| Problem::bad_request("bucket names and keys must be valid UTF-8"))
     });
     let mut values = values.collect::<Result<Vec<_>, _>>()?;
     let key = (values.len() > 1 + usize::from(path.starts_with("/types/"))).then(|| values.pop());
@@ -187,7 +187,7 @@ fn parts(call: &Call<'_>) -> Result<(String, Option<String>), Problem> {
         [bucket] => plain(bucket),
         [kind, bucket] if kind == "default" => plain(bucket),
         [kind, bucket, ..] => format!("{}:{}", plain(kind), plain(bucket)),
-        [] => return Err(Problem::bad_request("a bucket is missing")),
+        [] => return Err(Problem::bad_request("the bucket name is missing")),
     };
     Ok((format!("{bucket}/"), key.flatten()))
 }
@@ -431,7 +431,7 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let content_type = given
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok());
-    let content_type = content_type.ok_or_else(|| Problem::bad_request("say the Content-Type"))?;
+    let content_type = content_type.ok_or_else(|| Problem::bad_request("the Content-Type header is required"))?;
     let kept = given.iter().filter(|(name, _)| options::is_stored(name));
     let command = Command::Put {
         key: name.clone(),

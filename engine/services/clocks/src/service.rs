@@ -160,7 +160,7 @@ fn check_name(field: &str, name: &str) -> Result<(), Fault<Refusal>> {
         true => Ok(()),
         false => Err(invalid(
             field,
-            format!("must have 1 to {MAX_NAME_BYTES} bytes"),
+            format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
         )),
     }
 }
@@ -169,7 +169,7 @@ fn check_event(event: &Event) -> Result<(), Fault<Refusal>> {
     let Event { host, clock, text } = event;
     check_name("host", host)?;
     if host.contains(char::is_whitespace) {
-        return Err(invalid("host", "must not contain white space"));
+        return Err(invalid("host", "must not contain whitespace"));
     }
     if clock.get(host) == 0 {
         let reason = format!("must have an entry above 0 for `{host}`, the number of this event");

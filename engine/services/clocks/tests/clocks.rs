@@ -61,9 +61,9 @@ fn a_write_replaces_what_its_author_has_read() {
     put(&["bytes", "/w==", "--is-base64"]);
     put(&["bytes", "1.10"]);
     let refused = engine.refused(&["clocks", "resolve", "bytes", "keep_all"]);
-    assert!(refused.1.contains("no text"), "{refused:?}");
+    assert!(refused.1.contains("not text"), "{refused:?}");
     let refused = engine.refused(&["clocks", "resolve", "bytes", "greatest"]);
-    assert!(refused.1.contains("none is the greatest"), "{refused:?}");
+    assert!(refused.1.contains("cannot choose the greatest"), "{refused:?}");
     put(&["prices", "1.10"]);
     put(&["prices", "007"]);
     engine.out(&["clocks", "resolve", "prices", "keep_all"]);
@@ -123,11 +123,11 @@ fn events_are_told_after_their_causes() {
         (r#"{"host":"db","clock":{"web":1},"text":"x"}"#, "for `db`"),
         (
             r#"{"host":"db","clock":{"db":1},"text":"x"}"#,
-            "another event 1",
+            "a different event 1",
         ),
         (
             r#"{"host":"a b","clock":{"a b":1},"text":"x"}"#,
-            "white space",
+            "whitespace",
         ),
         (
             r#"{"host":"a","clock":{"a":9223372036854775808},"text":"x"}"#,

@@ -38,8 +38,8 @@ pub const MANIFEST: Manifest = Manifest {
 
 const DEFINITION: Service = Service {
     name: "documents",
-    about: "Documents that many people edit at once: texts, rich texts, maps, arrays and XML. Clients of Yjs edit them over \
-            WebSocket: `new WebsocketProvider(\"ws://HOST:7480/v1/documents\", NAME, doc)`.",
+    about: "Collaboratively edited documents: plain text, rich text, maps, arrays and XML. Yjs clients edit them over \
+     WebSocket: `new WebsocketProvider(\"ws://HOST:7480/v1/documents\", NAME, doc)`.",
     paths: typed_paths!("documents":
         List;
         Get, Edit, Delete;
@@ -77,14 +77,14 @@ pub struct DocumentsReply {
     pub next: Option<String>,
 }
 
-/// A document in a list.
+/// A summary of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DocumentInfo {
-    /// Its name.
+    /// The document's name.
     pub name: String,
-    /// About how many bytes are stored of it.
+    /// The approximate stored size in bytes.
     pub bytes: u64,
-    /// When it was changed last.
+    /// The time of the last change.
     #[schemars(extend("format" = "date-time"))]
     pub changed_at: String,
 }
@@ -95,48 +95,48 @@ operations! {
         Operation::read::<Self>(
             "documentsList",
             READS,
-            "List the documents",
+            "List documents",
             "A page of documents.",
         )
         .refusing(&[&[P::InvalidCursor], READ])
         .verb("list", &[]),
         show: show_list;
 
-    /// Reads a document. Asked to become a WebSocket, it speaks with a client of Yjs.
+    /// Reads a document. With a WebSocket upgrade, serves a Yjs client instead.
     Get: GetRequest => DocumentReply, at "/v1/documents/{+name}", by get,
         Operation::read::<Self>(
             "documentsGet",
             READS,
-            "Read a document; over WebSocket, edit it with a client of Yjs",
-            "What it holds.",
+            "Get a document, or edit it with a Yjs client over WebSocket",
+            "The document's content.",
         )
         .refusing(&[&[P::NotFound], READ])
         .by(get_or_edit)
         .verb("get", &[]),
         show: show_get;
 
-    /// Changes a document. Answered once a majority of the nodes has stored it.
+    /// Edits a document. Responds once a majority of nodes has stored the change.
     Edit: EditRequest => (), at Get::PATH, by edit,
         Operation::change::<Self>(
             Method::POST,
             "documentsEdit",
             WRITES,
-            "Change a document",
-            Reply::nothing("A majority of the nodes has stored it."),
+            "Edit a document",
+            Reply::nothing("A majority of nodes has stored the changes."),
         )
         .with_body::<Self>("The changes.")
         .refusing(&[COMMAND, READ])
         .verb("edit", &[("changes", "")]),
         show: |()| "done\n".to_owned();
 
-    /// Deletes a document. Whoever edits it is sent away.
+    /// Deletes a document and disconnects the clients that are editing it.
     Delete: DeleteRequest => (), at Get::PATH, by delete,
         Operation::change::<Self>(
             Method::DELETE,
             "documentsDelete",
             WRITES,
             "Delete a document",
-            Reply::nothing("It is deleted."),
+            Reply::nothing("The document was deleted."),
         )
         .refusing(&[&[P::NotFound], COMMAND])
         .verb("delete", &[]),
@@ -172,16 +172,17 @@ fn show_list(reply: &DocumentsReply) -> String {
     reply.documents.iter().map(row).collect()
 }
 
-/// Names a document.
+/// A request to read a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {
     /// The document.
     pub name: String,
-    /// `linearizable` sees every change that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every change that was acknowledged before the read began; `stale` reads the receiving node's
+    /// local state.
     #[serde(default)]
     pub consistency: Consistency,
-    /// The version to read; without one, the document as it is now.
+    /// The version to read. Defaults to the current state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
@@ -189,7 +190,7 @@ pub struct GetRequest {
 /// A document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DocumentReply {
-    /// Everything that it holds, by name. A text is a string, or a list of pieces with their marks when it has any.
+    /// The document's content, by name. A text is a string or, if it has marks, a list of spans with their marks.
     pub content: Map<String, Value>,
 }
 
@@ -227,7 +228,7 @@ fn get_or_edit(call: Call<'_>) -> Answering<'_> {
     }
     Box::pin(async move {
         let name = String::from_utf8(call.path.get("name").to_vec());
-        let name = name.map_err(|_| Problem::bad_request("a document's name is a text"))?;
+        let name = name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))?;
         let identity = call.identity.as_ref().expect("it asks for a scope");
         let may_write = identity.check(WRITES).is_ok();
         let rooms = call.parts.get::<Rooms>().expect("the node brings them");
@@ -241,19 +242,19 @@ fn get_or_edit(call: Call<'_>) -> Answering<'_> {
     })
 }
 
-/// Changes of a document.
+/// A request to edit a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EditRequest {
-    /// The document. It is made when there is none.
+    /// The document. It is created if it does not exist.
     pub name: String,
-    /// The changes, one after the other.
+    /// The changes, applied in order.
     pub changes: Vec<Change>,
 }
 
 async fn edit(asked: Asked<'_>, request: EditRequest) -> HandlerResult<()> {
     if request.changes.is_empty() {
-        return Err(Problem::bad_request("changes: there is none"));
+        return Err(Problem::bad_request("changes: must not be empty"));
     }
     let rooms = asked.parts.get::<Rooms>().expect("the node brings them");
     let is_replayed = rooms
@@ -262,7 +263,7 @@ async fn edit(asked: Asked<'_>, request: EditRequest) -> HandlerResult<()> {
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
-/// Names the document to delete.
+/// A request to delete a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteRequest {

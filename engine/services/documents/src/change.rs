@@ -3,65 +3,65 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// A change of what a document holds at one place. Positions count from 0, in UTF-16 code units as in JavaScript; without one,
-/// it is the end.
+/// A single change to a document. Positions are zero-based and count UTF-16 code units, as in JavaScript. An omitted
+/// position means the end.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Change {
-    /// Writes into a text.
+    /// Inserts a string into a text.
     Write {
         /// The text's name.
         #[serde(default = "in_text")]
         to: String,
-        /// The position; without one, the end.
+        /// The position. Defaults to the end.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at: Option<u32>,
-        /// The text to write.
+        /// The string to insert.
         text: String,
-        /// Marks of a rich text, such as `{"bold": true}`. Without any, it gets those of its place.
+        /// Rich-text marks, such as `{"bold": true}`. If omitted, the string inherits the marks at its position.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         marks: Option<Marks>,
     },
-    /// Puts values into an array.
+    /// Inserts values into an array.
     Insert {
         /// The array's name.
         #[serde(default = "in_array")]
         to: String,
-        /// The position; without one, the end.
+        /// The position. Defaults to the end.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at: Option<u32>,
         /// The values to insert.
         values: Vec<Value>,
     },
-    /// Deletes a piece of a text or an array.
+    /// Deletes a range from a text or an array.
     Delete {
-        /// Its name.
+        /// The name of the text or array.
         #[serde(default = "in_text")]
         from: String,
-        /// Where it begins.
+        /// The start of the range.
         at: u32,
-        /// How long it is.
+        /// The length of the range.
         length: u32,
     },
-    /// Sets a member of a map; `null` is a value like others.
+    /// Sets a member of a map. `null` is an ordinary value.
     Set {
         /// The map's name.
         #[serde(default = "in_map")]
         of: String,
-        /// The member.
+        /// The member's key.
         key: String,
-        /// Its value.
+        /// The new value.
         value: Value,
     },
-    /// Takes a member out of a map.
+    /// Removes a member from a map.
     Unset {
         /// The map's name.
         #[serde(default = "in_map")]
         of: String,
-        /// The member.
+        /// The member's key.
         key: String,
     },
-    /// Adds to a counter. What others add at the same time counts, too.
+    /// Adds to a counter. Concurrent additions are all counted.
     Count {
         /// The counter's name.
         counter: String,
@@ -73,57 +73,58 @@ pub enum Change {
     Turn {
         /// The flag's name.
         flag: String,
-        /// Whether it is on from now on.
+        /// Whether to turn the flag on.
         on: bool,
-        /// A strict flag is off when it is turned on and off at the same time; others are on. Strict flags have names of their own.
+        /// Whether the flag is strict. If a flag is turned on and off concurrently, a strict flag ends up off and any
+        /// other flag on. Strict flags have a separate namespace.
         #[serde(default)]
         strict: bool,
     },
-    /// Writes into a register. It keeps all values that were written at the same time, until the next one.
+    /// Sets a register. Concurrently written values are all kept until the next write.
     Assign {
         /// The register's name.
         register: String,
-        /// Its value.
+        /// The new value.
         value: Value,
     },
-    /// Puts an element into a set.
+    /// Adds an element to a set.
     Add {
         /// The set's name.
         to: String,
         /// The element.
         value: Value,
-        /// An element that is added and removed at the same time is not in a strict set; it is in others. Strict sets have names of
-        /// their own.
+        /// Whether the set is strict. If an element is added and removed concurrently, the removal wins in a strict set
+        /// and the addition in any other. Strict sets have a separate namespace.
         #[serde(default)]
         strict: bool,
     },
-    /// Takes an element out of a set.
+    /// Removes an element from a set.
     Remove {
         /// The set's name.
         from: String,
         /// The element.
         value: Value,
-        /// The set is a strict one.
+        /// Whether the set is strict.
         #[serde(default)]
         strict: bool,
     },
-    /// Puts a node into a tree, moves it, or gives it another value. What is not said stays as it is.
+    /// Inserts a node into a tree, moves it, or changes its value. Omitted fields are left unchanged.
     Place {
         /// The tree's name.
         r#in: String,
-        /// The node's name in the tree.
+        /// The node's ID in the tree.
         id: String,
-        /// The node that it lies under from now on; `null` is the root.
+        /// The new parent, or `null` for the root.
         #[serde(
             default,
             deserialize_with = "given",
             skip_serializing_if = "Option::is_none"
         )]
         under: Option<Option<String>>,
-        /// Its position among the nodes there.
+        /// The node's position among its siblings.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at: Option<u32>,
-        /// Its value.
+        /// The node's value.
         #[serde(
             default,
             deserialize_with = "given",
@@ -131,11 +132,11 @@ pub enum Change {
         )]
         value: Option<Value>,
     },
-    /// Deletes a node of a tree, with all that lies under it.
+    /// Deletes a tree node and all its descendants.
     Prune {
         /// The tree's name.
         r#in: String,
-        /// The node's name in the tree.
+        /// The node's ID in the tree.
         id: String,
     },
 }
@@ -267,7 +268,7 @@ impl Change {
             Change::Prune { r#in, id } => (r#in, edit.prune(r#in, id)),
         };
         made.map_err(|error| match error {
-            EditError::TooFar { length } => format!("`{name}` ends at {length}"),
+            EditError::TooFar { length } => format!("out of range: `{name}` has length {length}"),
             error => error.to_string(),
         })
     }
@@ -277,8 +278,8 @@ impl Change {
 fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place, u32), String> {
     if edit.document().shared(name).is_some() {
         return Err(format!(
-            "`{name}` is for counters, flags, registers, sets and trees: change them by `count`, `turn`, `assign`, `add`, \
-             `remove`, `place` and `prune`"
+            "`{name}` is reserved for counters, flags, registers, sets and trees: change them with `count`, `turn`, \
+             `assign`, `add`, `remove`, `place` and `prune`"
         ));
     }
     let known = edit.document().shape_of(name);
@@ -286,7 +287,7 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
         && known != shape
     {
         let article = if known == Shape::Array { "an" } else { "a" };
-        return Err(format!("`{name}` is no {shape}, it is {article} {known}"));
+        return Err(format!("wrong type for `{name}`: expected {shape}, found {article} {known}"));
     }
     let place = Place::from(name);
     let length = edit.document().length(&place);

@@ -53,30 +53,30 @@ pub struct Outcome;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// Its name is too long, or empty.
-    #[error("a document's name has 1 to {MAX_NAME_BYTES} bytes")]
+    #[error("a document name must be 1 to {MAX_NAME_BYTES} bytes long")]
     Name,
     /// An update is none.
-    #[error("this is no update in the format of Yjs: {0}")]
+    #[error("invalid Yjs update: {0}")]
     Malformed(String),
     /// The document would be too large.
-    #[error("a document has at most {MAX_DOCUMENT_BYTES} bytes")]
+    #[error("a document cannot exceed {MAX_DOCUMENT_BYTES} bytes")]
     TooLarge,
     /// It is of a copy of a document that was deleted.
-    #[error("the document was deleted: begin a new copy")]
+    #[error("the document was deleted: start again with a new local copy")]
     Deleted,
     /// There is none of this name.
-    #[error("there is no document of this name")]
+    #[error("document not found")]
     NotFound,
     /// The version's name is too long, or empty.
-    #[error("a version's name has 1 to {MAX_VERSION_BYTES} bytes")]
+    #[error("a version name must be 1 to {MAX_VERSION_BYTES} bytes long")]
     VersionName,
     /// There is one of this name.
-    #[error("the document has a version of this name: `forget` it first, or take another name")]
+    #[error("a version with this name already exists: `forget` it first, or choose another name")]
     VersionExists,
     /// There are too many.
-    #[error("a document has at most {MAX_VERSIONS} versions: `forget` one first")]
+    #[error("a document can have at most {MAX_VERSIONS} versions: `forget` one first")]
     TooManyVersions,
     /// There is no version of this name.
-    #[error("the document has no version of this name")]
+    #[error("version not found")]
     NoVersion,
 }

@@ -20,7 +20,7 @@ export function page(main, leaving, [kind, name]) {
     found.append(table(reply.documents, COLUMNS, { name: link }), following(reply, list));
   };
   main.append(make("h1", {}, "Documents"),
-    make("form", { submit: open, class: "buttons" }, make("label", { for: "document" }, "Open or begin"), wanted, make("button", {}, "Open")),
+    make("form", { submit: open, class: "buttons" }, make("label", { for: "document" }, "Open or create"), wanted, make("button", {}, "Open")),
     found);
   list();
 }
@@ -57,10 +57,10 @@ function edit(main, leaving, name) {
       say(text.hear(new Uint8Array(data)));
       draw();
       area.disabled = false;
-      state.textContent = "Everybody who has this open sees what you type.";
+      state.textContent = "Connected. Your edits are shared with everyone who has this document open.";
     };
     socket.onclose = ({ code, reason }) => {
-      state.textContent = reason || "Not connected. What you type is sent later.";
+      state.textContent = reason || "Not connected. Your edits will be sent after reconnecting.";
       if (code < 4400 || code > 4499) setTimeout(connect, 1000);
     };
   };

@@ -42,14 +42,14 @@ const MAX_BATCH: usize = 1 << 20;
 /// The node takes a new author ID beyond this clock value, so that no change overflows the clock's 32 bits.
 const MAX_CLOCK: u32 = u32::MAX / 2;
 /// Farewells after which a client of Yjs does not come back.
-const DAMAGED: Farewell = (4400, "this is no update of a document");
-const DELETED: Farewell = (4404, "the document was deleted: begin a new copy");
+const DAMAGED: Farewell = (4400, "invalid document update");
+const DELETED: Farewell = (4404, "the document was deleted: start again with a new local copy");
 const FULL: Farewell = (
     4413,
-    "too large: a document has at most 32 MiB, an update (all that was written offline) 7 MiB",
+    "too large: the limit is 32 MiB per document and 7 MiB per update (all offline edits form one update)",
 );
 /// One after which it comes again at once.
-const AGAIN_PLEASE: Farewell = (1012, "the document is opened again");
+const AGAIN_PLEASE: Farewell = (1012, "the document is being reopened");
 
 /// A code and a reason.
 type Farewell = (u16, &'static str);
@@ -463,7 +463,7 @@ impl Room {
                 } else if may_write {
                     self.update(body)?;
                 } else if body != [0, 0] {
-                    let why = "the API key may read this document, and not change it";
+                    let why = "the API key has read-only access to this document";
                     self.tell(connection, message(&[AUTH, 0], Some(why.as_bytes())));
                 }
             }
@@ -606,7 +606,7 @@ impl Room {
                         // To store an update twice does no harm.
                         Err(error) => {
                             if !matches!(error, CallError::Request(_) | CallError::NotUpgraded) {
-                                tracing::warn!(%document, %error, "edits of a document are not stored yet");
+                                tracing::warn!(%document, %error, "document edits are not stored yet");
                             }
                             backend.host.sleep(AGAIN).await;
                         }
@@ -620,7 +620,7 @@ impl Room {
     fn stored(&mut self, stored: Result<(), Refusal>) {
         self.saving.clear();
         let Err(refusal) = stored else { return };
-        tracing::warn!(document = %self.name, %refusal, "edits of a document are not stored");
+        tracing::warn!(document = %self.name, %refusal, "document edits were rejected");
         // All come again, and whoever sends the same again is told what is wrong with it.
         self.is_over = true;
         for connection in self.people.keys().copied().collect::<Vec<_>>() {

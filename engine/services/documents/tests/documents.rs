@@ -71,11 +71,11 @@ fn a_document_is_changed_and_read_as_json() {
     assert_eq!(told["content"], expected);
     let far = r#"{"delete": {"at": 9, "length": 9}}"#;
     let refused = engine.refused(&["documents", "edit", "team/notes", far]);
-    assert!(refused.1.contains("`text` ends at 10"), "{refused:?}");
+    assert!(refused.1.contains("`text` has length 10"), "{refused:?}");
     let other = r#"{"write": {"to": "map", "text": "x"}}"#;
     let refused = engine.refused(&["documents", "edit", "team/notes", other]);
     assert!(
-        refused.1.contains("`map` is no text, it is a map"),
+        refused.1.contains("`map`: expected text, found a map"),
         "{refused:?}"
     );
     let listed = engine.out(&["documents", "list"]);
@@ -83,7 +83,7 @@ fn a_document_is_changed_and_read_as_json() {
     engine.out(&["documents", "delete", "team/notes"]);
     assert_eq!(engine.out(&["documents", "list"]), "");
     let refused = engine.refused(&["documents", "get", "team/notes"]);
-    assert!(refused.1.contains("no document"), "{refused:?}");
+    assert!(refused.1.contains("document not found"), "{refused:?}");
 }
 
 #[test]
@@ -129,12 +129,12 @@ fn counters_flags_registers_sets_and_trees_are_changed_and_read() {
     for (change, why) in [
         (
             r#"{"place": {"in": "tasks", "id": "home", "under": "call"}}"#,
-            "a node cannot lie under itself",
+            "a node cannot be moved under itself",
         ),
-        (r#"{"prune": {"in": "tasks", "id": "tea"}}"#, "no such"),
+        (r#"{"prune": {"in": "tasks", "id": "tea"}}"#, "node not found"),
         (
             r#"{"place": {"in": "tasks", "id": "home", "at": 7}}"#,
-            "`tasks` ends at 1",
+            "`tasks` has length 1",
         ),
     ] {
         let refused = engine.refused(&["documents", "edit", "board", change]);
@@ -173,7 +173,7 @@ fn versions_are_kept_read_and_compared() {
     );
     let refused = engine.refused(&["documents", "keep", "team/notes", "first draft"]);
     assert!(
-        refused.1.contains("has a version of this name"),
+        refused.1.contains("a version with this name already exists"),
         "{refused:?}"
     );
     run(&["keep", "team/notes", "second"]);
@@ -181,7 +181,7 @@ fn versions_are_kept_read_and_compared() {
     assert!(changes.contains("{+Good+}"), "{changes}");
     run(&["forget", "team/notes", "first draft"]);
     let refused = engine.refused(&["documents", "compare", "team/notes", "first draft"]);
-    assert!(refused.1.contains("no version of this name"), "{refused:?}");
+    assert!(refused.1.contains("version not found"), "{refused:?}");
     // Versions go with their document.
     run(&["delete", "team/notes"]);
     run(&["edit", "team/notes", r#"{"write": {"text": "new"}}"#]);

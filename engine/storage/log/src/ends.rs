@@ -1,5 +1,5 @@
-//! Cutting the log at either end. Both ends change through the manifest: what is to become of the log is durable there
-//! before the first file is touched, and a crash in between is finished by the next open.
+//! Truncation at either end of the log. The intended state is made durable in the manifest before any segment is
+//! touched, so the next open completes a truncation that a crash interrupted.
 
 use crate::{
     Log, LogError,
@@ -14,14 +14,14 @@ use holdfast_host::{Disk, OpenMode};
 use std::{io, ops::ControlFlow};
 
 impl Log {
-    /// Removes the records from position `from` on; the next record gets position `from`. Durable when it returns, and
-    /// so is everything before `from`.
+    /// Removes the records at and after position `from`, so that the next record gets position `from`. On return, the
+    /// truncation and all earlier records are durable.
     ///
-    /// Durable at once, and not with the next sync, because new records take the place of the old: were both on their
-    /// way to the platter together, a power cut could keep an old record behind a new one. The old bytes are not even
-    /// written over: the log goes on in a new segment, and a segment ends where the next one begins.
+    /// The truncation is made durable immediately, not at the next sync, because new records reuse the old positions:
+    /// if both were unsynced, a power failure could leave an old record after a new one. The old bytes are not
+    /// overwritten. The log continues in a new segment, and each segment ends where the next one begins.
     ///
-    /// After a crash in the middle of it the records are all there or all gone.
+    /// The truncation is atomic: after a crash, the records are either all present or all removed.
     pub fn truncate_suffix(&mut self, disk: &mut dyn Disk, from: u64) -> Result<(), LogError> {
         self.usable()?;
         if from < self.first() || from > self.next() {
@@ -37,9 +37,9 @@ impl Log {
         })
     }
 
-    /// Removes whole segments that have no record at or above `before`, so [`first`](Log::first) gets at most
-    /// `before`. The segment that is written to always stays. Durable when it returns. Positions outside of the log
-    /// are allowed and mean its end or beginning.
+    /// Removes the segments whose records all precede `before`, so [`first`](Log::first) advances to at most `before`.
+    /// The active segment is never removed. Durable on return. A position outside the log is clamped to its start or
+    /// end.
     pub fn truncate_prefix(&mut self, disk: &mut dyn Disk, before: u64) -> Result<(), LogError> {
         self.usable()?;
         if before <= self.first() {
@@ -62,11 +62,11 @@ impl Log {
         })
     }
 
-    /// Throws everything away, also what was appended and not flushed, and goes on as an empty log whose next position
-    /// is `next`, which may lie anywhere. Durable when it returns; after a crash in the middle of it the log is as it was, or reset.
+    /// Discards all records, including unflushed ones, and continues as an empty log whose next position is `next`,
+    /// which is arbitrary. Durable on return. After a crash, the log is either unchanged or fully reset.
     ///
     /// # Panics
-    /// When `next` is zero.
+    /// Panics if `next` is zero.
     pub fn reset(&mut self, disk: &mut dyn Disk, next: u64) -> Result<(), LogError> {
         assert!(next >= 1, "positions begin at one");
         self.guarded(|log| {
@@ -80,7 +80,7 @@ impl Log {
         })
     }
 
-    /// Checksum of the record before `position`.
+    /// Returns the checksum of the record before `position`.
     fn chain_before(&self, disk: &mut dyn Disk, position: u64) -> Result<u32, LogError> {
         if position == self.first() {
             return Ok(self.layout.segments[0].marks[0].chain);
@@ -93,7 +93,7 @@ impl Log {
         Ok(cursor.chain)
     }
 
-    /// Begins a new last segment at `cut.from`; the segments at or behind it and those below `floor` go.
+    /// Starts a new last segment at `cut.from`, and removes the segments at or after it and those below `floor`.
     fn restart(&mut self, disk: &mut dyn Disk, floor: u64, cut: Cut) -> Result<(), LogError> {
         for file in std::mem::take(&mut self.retired) {
             disk.close(file);
@@ -124,7 +124,8 @@ impl Log {
     }
 }
 
-/// Notes the cut, does it, and notes that it is done. Returns where the first record of the new segment goes.
+/// Records the truncation in the manifest, performs it, and marks it as complete. Returns the offset for the first
+/// record in the new segment.
 pub(crate) fn restart(
     disk: &mut dyn Disk,
     layout: &Layout,
@@ -146,7 +147,7 @@ pub(crate) fn restart(
     Ok(end)
 }
 
-/// The cut that the manifest announces; may be done any number of times.
+/// Performs the truncation recorded in the manifest. Idempotent.
 pub(crate) fn finish_cut(
     disk: &mut dyn Disk,
     layout: &Layout,
@@ -164,7 +165,7 @@ pub(crate) fn finish_cut(
     Ok(end)
 }
 
-/// Removes segments, by their first position, durably.
+/// Durably removes the segments whose first position matches `unwanted`.
 pub(crate) fn remove_segments(
     disk: &mut dyn Disk,
     layout: &Layout,
@@ -184,7 +185,7 @@ pub(crate) fn remove_segments(
     Ok(())
 }
 
-/// First positions of the segments that the directory has, ascending.
+/// Returns the first position of each segment in the directory, in ascending order.
 pub(crate) fn list_segments(disk: &mut dyn Disk, layout: &Layout) -> Result<Vec<u64>, LogError> {
     let names = disk
         .list(&layout.directory)
@@ -197,7 +198,7 @@ pub(crate) fn list_segments(disk: &mut dyn Disk, layout: &Layout) -> Result<Vec<
     Ok(firsts)
 }
 
-/// Removes a file if it is there.
+/// Removes a file if it exists.
 pub(crate) fn remove_left_over(
     disk: &mut dyn Disk,
     layout: &Layout,

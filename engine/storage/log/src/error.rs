@@ -1,123 +1,124 @@
 use crate::RegisterError;
 use std::{fmt, io, path::Path};
 
-/// Why the log refuses.
+/// An error from a log operation.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The disk refused. While writing, this also poisons the log.
+    /// An I/O error. During a write, it also poisons the log.
     #[error("{operation} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         operation: &'static str,
-        /// On which file or directory.
+        /// The path of the file or directory.
         path: String,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// An earlier write or sync failed. What it should have stored may or may not be on the platter, whatever later
-    /// syncs say, so nothing more is accepted: open the log again.
-    #[error("an earlier write or sync of this log failed; it must be opened again")]
+    /// An earlier write or sync failed. Its data may or may not be durable, even if a later sync succeeds, so the log
+    /// rejects all operations until it is reopened.
+    #[error("an earlier write or sync of this log failed; it must be reopened")]
     Poisoned,
     /// The log has been closed.
     #[error("the log is closed")]
     Closed,
-    /// A payload is longer than [`Options::max_record_bytes`](crate::Options::max_record_bytes): one that is to be
-    /// appended, or one that was stored under a larger limit.
+    /// A payload exceeds [`Options::max_record_bytes`](crate::Options::max_record_bytes). It is either being appended
+    /// or was stored under a larger limit.
     #[error("record {position} has a payload of {length} bytes; the limit is {limit}")]
     RecordTooLarge {
-        /// Where it is, or would be.
+        /// The position that the record has or would have.
         position: u64,
-        /// Its payload, in bytes.
+        /// The payload size in bytes.
         length: u64,
         /// The limit, in bytes.
         limit: u32,
     },
-    /// More was appended than is kept in memory: flush first. Nothing is lost and the log goes on.
+    /// The write buffer is full and must be flushed. No data is lost, and the log remains usable.
     #[error("the write buffer is full ({limit} bytes); flush first")]
     BufferFull {
         /// [`WRITE_BUFFER_BYTES`](crate::WRITE_BUFFER_BYTES).
         limit: usize,
     },
-    /// The log does not have this position.
+    /// The position is outside the log.
     #[error(
-        "position {position} is outside of the log, which has {first} up to, not including, {next}"
+        "position {position} is outside the log, which spans {first} (inclusive) to {next} (exclusive)"
     )]
     OutOfRange {
-        /// The one asked for.
+        /// The requested position.
         position: u64,
-        /// The first one there is.
+        /// The first position in the log.
         first: u64,
-        /// The one after the last.
+        /// The position after the last record.
         next: u64,
     },
-    /// Records that were durable are damaged. Nothing was changed on the disk.
-    #[error("records {first} to {last} are damaged: {reason} at byte {offset} of {segment}")]
+    /// Durable records are corrupt. Nothing was changed on disk.
+    #[error("records {first} to {last} are corrupt: {reason} at byte {offset} of {segment}")]
     Damaged {
-        /// Name of the file.
+        /// The segment's file name.
         segment: String,
-        /// The first damaged record.
+        /// The first corrupt record.
         first: u64,
-        /// The last one before the next that can be read, or that is known to have been durable.
+        /// The last affected record: the one before the next readable record, or the last one known to have been
+        /// durable.
         last: u64,
-        /// Where in the file.
+        /// The byte offset in the file.
         offset: u64,
-        /// What is wrong there.
+        /// The kind of corruption.
         reason: DamageReason,
     },
-    /// A segment that was durable is gone, or ends before its last records. Nothing was changed on the disk.
-    #[error("records {first} to {last} are missing: no segment has them")]
+    /// A durable segment is missing or truncated. Nothing was changed on disk.
+    #[error("records {first} to {last} are missing: no segment contains them")]
     MissingSegment {
         /// The first missing record.
         first: u64,
-        /// The last missing record that is known of.
+        /// The last record known to be missing.
         last: u64,
     },
     /// A file belongs to another log.
     #[error("{file} belongs to another log (identity {found:#018x}, expected {expected:#018x})")]
     WrongIdentity {
-        /// Its name.
+        /// The file name.
         file: String,
-        /// Whose it is.
+        /// The identity stored in the file.
         found: u64,
-        /// Whose it should be.
+        /// The expected identity.
         expected: u64,
     },
-    /// A file was written by a later version of this program.
-    #[error("{file} has format version {version}, which this program does not know")]
+    /// A file was written by a newer version of this program.
+    #[error("{file} has format version {version}, which this program does not support")]
     FutureVersion {
-        /// Its name.
+        /// The file name.
         file: String,
-        /// Its version.
+        /// The file's format version.
         version: u32,
     },
-    /// The log's own register, which says where the log begins and ends, refused.
+    /// An error from the manifest, the register that records the bounds of the log.
     #[error("log manifest: {0}")]
     Manifest(#[from] RegisterError),
-    /// The log's own register is whole, but what it says does not make sense, or it is missing though segments exist.
+    /// The manifest has a valid checksum but invalid contents, or is missing although segments exist.
     #[error("log manifest: {0}")]
     Inconsistent(&'static str),
 }
 
-/// What is wrong with a place in a segment.
+/// The kind of corruption found in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DamageReason {
     /// The segment's header does not match its checksum.
     SegmentHeader,
-    /// The segment's header is whole and says another first position than the file's name.
+    /// The segment header is intact, but its first position differs from the file name.
     Misnamed,
-    /// The file ends inside of a record, or where a record should be.
+    /// The file ends inside a record, or where a record is expected.
     Short,
-    /// Zeros where a record should be.
+    /// Zeros were found where a record is expected.
     Zeros,
     /// A record's header does not match its checksum.
     Header,
-    /// A whole record of this log that belongs elsewhere.
+    /// An intact record of this log has the wrong position.
     Misplaced,
-    /// A whole record, or segment, that was written after another predecessor than the one that stands before it.
+    /// An intact record or segment does not continue the checksum chain of the preceding record.
     Chain,
     /// A payload does not match its checksum.
     Payload,
-    /// A torn tail, where [`Mutant::TornTailIsFatal`](crate::Mutant::TornTailIsFatal) makes it an error.
+    /// A torn tail. It is an error only with [`Mutant::TornTailIsFatal`](crate::Mutant::TornTailIsFatal).
     TornTail,
 }
 
@@ -125,19 +126,19 @@ impl fmt::Display for DamageReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             DamageReason::SegmentHeader => "unreadable segment header",
-            DamageReason::Misnamed => "segment header of another file",
-            DamageReason::Short => "the file ends too early",
+            DamageReason::Misnamed => "segment header does not match the file name",
+            DamageReason::Short => "unexpected end of file",
             DamageReason::Zeros => "zeros instead of a record",
             DamageReason::Header => "unreadable record header",
-            DamageReason::Misplaced => "a record of another position",
-            DamageReason::Chain => "it does not follow what stands before it",
+            DamageReason::Misplaced => "record with the wrong position",
+            DamageReason::Chain => "broken checksum chain",
             DamageReason::Payload => "payload checksum mismatch",
             DamageReason::TornTail => "torn tail",
         })
     }
 }
 
-/// Adds what was tried to an I/O error.
+/// Adds the operation and path to an I/O error.
 pub(crate) fn io_error<'a>(
     operation: &'static str,
     path: &'a Path,

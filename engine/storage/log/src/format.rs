@@ -1,25 +1,25 @@
-//! Bytes of segment and record headers, as `README.md` draws them.
+//! The binary layout of segment and record headers, as documented in `README.md`.
 
 use crc32c::{crc32c, crc32c_append};
 
-/// Unit in which a device writes, and in which it may lose what it was writing: every write of this crate begins and
-/// ends on its boundary, so that no sector that a sync has covered is written again.
+/// The unit in which a device writes, and in which it may lose data during a write. All writes in this crate are
+/// sector-aligned, so a synced sector is never rewritten.
 pub(crate) const SECTOR_BYTES: u64 = 512;
 pub(crate) const SEGMENT_HEADER_BYTES: usize = 64;
 pub(crate) const RECORD_HEADER_BYTES: usize = 32;
-/// Records begin at multiples of this.
+/// The alignment of records.
 pub(crate) const RECORD_ALIGNMENT: u64 = 8;
 pub(crate) const VERSION: u32 = 1;
 const SEGMENT_MAGIC: [u8; 8] = *b"HFLOGSEG";
 const SUFFIX: &str = ".log";
 const NAME_DIGITS: usize = 16;
 
-/// The next multiple of `unit`, which is a power of two.
+/// Rounds up to a multiple of `unit`, which must be a power of two.
 pub(crate) fn round_up(value: u64, unit: u64) -> u64 {
     (value + (unit - 1)) & !(unit - 1)
 }
 
-/// Bytes that a record with a payload of `length` bytes takes.
+/// Returns the stored size of a record with a payload of `length` bytes.
 pub(crate) fn record_bytes(length: u32) -> u64 {
     RECORD_HEADER_BYTES as u64 + round_up(u64::from(length), RECORD_ALIGNMENT)
 }
@@ -28,11 +28,11 @@ pub(crate) fn segment_name(first: u64) -> String {
     format!("{first:0NAME_DIGITS$x}{SUFFIX}")
 }
 
-/// The first position that a segment's name tells; `None` for what is no segment's name.
+/// Parses the first position from a segment's file name. Returns `None` for any other name.
 pub(crate) fn parse_segment_name(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(SUFFIX)?;
     let first = u64::from_str_radix(digits, 16).ok()?;
-    // Also refuses upper case, signs and missing zeros: one position has one name.
+    // This also rejects upper case, signs and missing leading zeros, so that each position has exactly one name.
     (segment_name(first) == name).then_some(first)
 }
 
@@ -44,23 +44,23 @@ pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
 }
 
-/// What stands at the beginning of a segment.
+/// The header at the start of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
     pub identity: u64,
     pub first: u64,
-    /// Positions below it were durable when the segment was begun.
+    /// All positions below this were durable when the segment was created.
     pub durable_next: u64,
-    /// Checksum of the record before the first one of this segment; zero when there was none.
+    /// The checksum of the record that precedes this segment, or zero if there is none.
     pub chain: u32,
 }
 
-/// Why bytes are not a segment header of ours.
+/// The reason a segment header is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BadSegmentHeader {
-    /// Magic or checksum do not fit.
+    /// The magic number or checksum does not match.
     Unreadable,
-    /// Whole, and written by a later version.
+    /// The header is intact, but has a newer format version.
     FutureVersion(u32),
 }
 
@@ -80,7 +80,7 @@ impl SegmentHeader {
 
     pub fn decode(bytes: &[u8]) -> Result<Self, BadSegmentHeader> {
         assert_eq!(bytes.len(), SEGMENT_HEADER_BYTES);
-        // The checksum comes before the version: a flipped version must not pass for the future.
+        // Verify the checksum first, so that a corrupt version field is not mistaken for a newer format.
         if bytes[..8] != SEGMENT_MAGIC || u32_at(bytes, 8) != crc32c(&bytes[12..]) {
             return Err(BadSegmentHeader::Unreadable);
         }
@@ -96,10 +96,10 @@ impl SegmentHeader {
     }
 }
 
-/// What stands before each payload.
+/// The header that precedes each payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordHeader {
-    /// The record's own checksum, which the next record names in its `chain`. Covers all of the below and, through
+    /// The record's checksum, which the next record stores in its `chain`. It covers all fields below and, through
     /// `payload_checksum`, the payload.
     pub checksum: u32,
     pub payload_checksum: u32,
@@ -107,19 +107,19 @@ pub(crate) struct RecordHeader {
     pub length: u32,
     pub position: u64,
     pub kind: u8,
-    /// Positions below it were durable when the record was written. At most `position`.
+    /// All positions below this were durable when the record was written. At most `position`.
     pub durable_next: u64,
 }
 
-/// The start value of record checksums: what makes records of another log fail.
+/// Returns the seed for record checksums, which makes records from another log fail validation.
 pub(crate) fn seed(identity: u64) -> u32 {
     crc32c(&identity.to_le_bytes())
 }
 
 impl RecordHeader {
-    /// The bytes of a header and its checksum. `self.checksum` is ignored.
+    /// Returns the encoded header and its checksum. `self.checksum` is ignored.
     pub fn encode(&self, seed: u32) -> ([u8; RECORD_HEADER_BYTES], u32) {
-        // Saturating makes the claim weaker, never wrong.
+        // Saturating understates the durable position, which is always safe.
         let unsynced = u32::try_from(self.position - self.durable_next).unwrap_or(u32::MAX);
         let mut bytes = [0; RECORD_HEADER_BYTES];
         bytes[4..8].copy_from_slice(&self.payload_checksum.to_le_bytes());
@@ -133,10 +133,10 @@ impl RecordHeader {
         (bytes, checksum)
     }
 
-    /// `None` when these are not the bytes of a header of this log.
+    /// Decodes a header. Returns `None` if the bytes are not a valid header of this log.
     pub fn decode(bytes: &[u8], seed: u32) -> Option<Self> {
         assert_eq!(bytes.len(), RECORD_HEADER_BYTES);
-        // Cheap and first: the search behind a hole asks this at every eighth byte.
+        // Do the cheap check first, because the search after a hole calls this every eight bytes.
         if bytes[29..] != [0; 3] {
             return None;
         }

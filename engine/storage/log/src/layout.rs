@@ -1,4 +1,4 @@
-//! Which segments there are, and reading them when they are known to be whole.
+//! The list of segments, and reading from segments that are known to be intact.
 
 use crate::{
     DamageReason, LogError, Mutant, Options,
@@ -14,15 +14,15 @@ use std::{
     sync::Arc,
 };
 
-/// Distance in a segment after which a place to begin reading is remembered.
+/// The distance in bytes between entries of a segment's sparse index.
 const MARK_BYTES: u64 = 64 * 1024;
-/// A segment that is being written and has no name of its own yet.
+/// The temporary file name for a segment that is being written.
 pub(crate) const TEMPORARY: &str = "tail.tmp";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Segment {
     pub first: u64,
-    /// Places to begin reading, the first record's first.
+    /// A sparse index of cursors at which reading can start, beginning with the first record.
     pub marks: Vec<Cursor>,
 }
 
@@ -39,7 +39,7 @@ impl Segment {
         }
     }
 
-    /// Remembers a record's place when the last remembered one is far.
+    /// Adds a record to the sparse index if it is far enough from the last entry.
     pub fn mark(&mut self, cursor: Cursor) {
         let last = self.marks.last().expect("a segment has a first mark");
         if cursor.offset - last.offset >= MARK_BYTES {
@@ -47,25 +47,26 @@ impl Segment {
         }
     }
 
-    /// The last remembered place at or before `position`.
+    /// Returns the last index entry at or before `position`.
     fn start_for(&self, position: u64) -> Cursor {
         let after = self.marks.partition_point(|mark| mark.position <= position);
         self.marks[after - 1]
     }
 }
 
-/// The segments of a log. A segment ends where the next one begins, whatever else its file may hold: what stands there
-/// was cut off, by a truncation or by a recovery that put its last records into a new segment.
+/// The segments of a log. A segment ends where the next one begins. Any further bytes in its file were discarded,
+/// either by a truncation or by a recovery that moved its last records to a new segment.
 #[derive(Clone, Debug)]
 pub(crate) struct Layout {
     pub directory: Arc<Path>,
     pub options: Options,
     pub seed: u32,
-    /// Oldest first.
+    /// The segments, oldest first.
     pub segments: Vec<Segment>,
 }
 
-/// What to do with a record: it gets the disk, the reader that holds the record, its offset and its header.
+/// A callback for each record. It receives the disk, the reader that holds the record, and the record's offset and
+/// header.
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(
     &mut dyn Disk,
     &SegmentReader,
@@ -99,16 +100,16 @@ impl Layout {
         SegmentReader::open(disk, &path, options).map_err(io_error("open", &path))
     }
 
-    /// The index of the segment that has `position`, or would have it.
+    /// Returns the index of the segment that contains, or would contain, `position`.
     pub fn segment_of(&self, position: u64) -> usize {
         let after = self
             .segments
             .partition_point(|segment| segment.first <= position);
-        assert!(after > 0, "position {position} is before the log");
+        assert!(after > 0, "position {position} is before the start of the log");
         after - 1
     }
 
-    /// Reads the records in `range`, which are known to exist, and returns the place behind the last one read.
+    /// Reads the records in `range`, which must exist, and returns the cursor after the last one read.
     pub fn walk(
         &self,
         disk: &mut dyn Disk,
@@ -156,7 +157,7 @@ impl Layout {
         Ok((cursor, ControlFlow::Continue(())))
     }
 
-    /// Why a record that must be there is not.
+    /// Builds the error for an expected record that could not be read.
     fn unexpected(&self, segment: u64, cursor: &Cursor, step: Step) -> LogError {
         let (offset, reason) = match step {
             Step::Hole { offset, reason } => (offset, reason),
@@ -180,8 +181,8 @@ impl Layout {
         }
     }
 
-    /// Writes a segment that begins with `header`, has `body`'s records and takes the place of a segment of the same
-    /// name, in one step and durably. Returns where its next record goes.
+    /// Atomically and durably writes a segment with `header` and the records from `body`, replacing any segment of the
+    /// same name. Returns the offset for its next record.
     pub fn install_segment(
         &self,
         disk: &mut dyn Disk,
@@ -214,7 +215,7 @@ impl Layout {
     }
 }
 
-/// The place after a record.
+/// Returns the cursor after a record.
 pub(crate) fn after(offset: u64, header: &RecordHeader) -> Cursor {
     Cursor {
         offset: offset + crate::format::record_bytes(header.length),
@@ -223,7 +224,7 @@ pub(crate) fn after(offset: u64, header: &RecordHeader) -> Cursor {
     }
 }
 
-/// Writes a segment front to back, in bounded memory.
+/// A sequential segment writer with bounded memory.
 pub(crate) struct SegmentWriter {
     path: PathBuf,
     file: FileId,
@@ -234,7 +235,7 @@ pub(crate) struct SegmentWriter {
 impl SegmentWriter {
     const BUFFER_BYTES: usize = 256 * 1024;
 
-    /// Where the next bytes go.
+    /// Returns the offset of the next write.
     pub fn offset(&self) -> u64 {
         self.written + self.buffer.len() as u64
     }
@@ -263,7 +264,7 @@ impl SegmentWriter {
     }
 }
 
-/// Fills a buffer that goes to byte `offset` of a file up to the end of its last sector.
+/// Pads a buffer that will be written at `offset` to the end of its last sector.
 pub(crate) fn pad_to_sector(buffer: &mut Vec<u8>, offset: u64) {
     let end = crate::format::round_up(offset + buffer.len() as u64, SECTOR_BYTES);
     buffer.resize((end - offset) as usize, 0);

@@ -16,73 +16,74 @@ use std::{
     path::Path,
 };
 
-/// How much may be appended between two flushes, in bytes, headers included. One record is always taken.
+/// Maximum number of bytes, including headers, that may be appended between two flushes. An empty buffer always accepts
+/// one record.
 pub const WRITE_BUFFER_BYTES: usize = 64 * 1024 * 1024;
-/// What the buffer keeps of its memory between two flushes.
+/// The buffer capacity that is retained after a flush.
 const KEPT_BUFFER_BYTES: usize = 1024 * 1024;
 
-/// How a [`Log`] is stored.
+/// Storage options for a [`Log`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// A new segment is begun when a record would make the current one longer than this many bytes.
+    /// The segment size limit in bytes. A record that would exceed it starts a new segment.
     pub segment_bytes: u64,
-    /// The longest payload, in bytes. Also bounds the memory that reading takes.
+    /// The maximum payload size in bytes. It also bounds the memory used for reading.
     pub max_record_bytes: u32,
-    /// Bound into every checksum: files of another cluster, node or log never validate.
+    /// An ID that is mixed into every checksum, so that files from another cluster, node or log never validate.
     pub identity: u64,
-    /// A bug to plant.
+    /// A planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
-/// A record as it is read. The payload is only lent: it lives in the reader's window.
+/// A record read from the log. The payload is borrowed from the reader's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// Its number.
+    /// The record's position in the log.
     pub position: u64,
-    /// What the caller gave when it was appended.
+    /// The tag that the caller supplied when appending.
     pub kind: u8,
-    /// What was appended, parts joined.
+    /// The concatenation of the appended parts.
     pub payload: &'a [u8],
 }
 
-/// A segmented append-only log of records that are numbered without gaps; see the crate's documentation.
+/// A segmented append-only log of consecutively numbered records; see the crate's documentation.
 ///
-/// It owns no handle to the disk: the disk is passed to each call, so that a simulated world clones by value. A clone
-/// shares the files of the original: only one of them may go on in one world.
+/// The log holds no disk handle. The disk is passed to each call, so that a simulated world can be cloned by value. A
+/// clone shares the original's files, so only one of the two may be used in any one world.
 ///
-/// Any failed write or sync poisons the log, [`LogError::Poisoned`] from then on: what is on the platter is then
-/// unknown, whatever a later sync says, and only [`open`](Log::open) finds out.
+/// Any failed write or sync poisons the log, and later calls return [`LogError::Poisoned`]. The durable state is then
+/// unknown, even if a later sync would succeed, and only [`open`](Log::open) can determine it.
 #[derive(Clone, Debug)]
 pub struct Log {
-    /// The last segment is written to; there always is one.
+    /// The segments. There is always at least one, and the last one receives writes.
     pub(crate) layout: Layout,
     pub(crate) manifest: Manifest,
     pub(crate) active: Active,
-    /// Full segments that wait for their sync.
+    /// Full segments that have not been synced yet.
     pub(crate) retired: Vec<FileId>,
-    /// Segments were created and their names are not durable.
+    /// Whether segments have been created since the last directory sync.
     pub(crate) names_dirty: bool,
     pub(crate) buffer: Vec<u8>,
-    /// Where in the buffer new segments begin.
+    /// The buffer offsets at which new segments begin.
     pub(crate) splits: Vec<Split>,
-    /// Where the next record goes, in the segment that will then be the last, and the checksum of the one before.
+    /// The cursor for the next record: its location in the last segment, and the previous record's checksum.
     pub(crate) tail: Cursor,
     pub(crate) flushed_next: u64,
     pub(crate) durable_next: u64,
     pub(crate) health: Health,
 }
 
-/// The file that the buffer goes to.
+/// The segment file to which the buffer is flushed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Active {
     pub file: FileId,
     /// First position of the segment.
     pub first: u64,
-    /// Where the buffer goes. A multiple of the sector size.
+    /// The file offset of the next flush. A multiple of the sector size.
     pub written: u64,
 }
 
-/// From byte `at` on, the buffer goes into a new segment.
+/// A segment boundary: the buffer from byte `at` onwards belongs to a new segment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Split {
     at: usize,
@@ -97,29 +98,29 @@ pub(crate) enum Health {
 }
 
 impl Log {
-    /// The lowest position there is; equal to [`next`](Log::next) when the log is empty.
+    /// Returns the lowest position in the log. It equals [`next`](Log::next) if the log is empty.
     pub fn first(&self) -> u64 {
         self.layout.segments[0].first
     }
 
-    /// The position that the next record gets.
+    /// Returns the position of the next record to be appended.
     pub fn next(&self) -> u64 {
         self.tail.position
     }
 
-    /// The highest position that is on the platter, with all below it; `first() - 1` when there is none.
+    /// Returns the highest position up to which all records are durable, or `first() - 1` if there is none.
     pub fn durable(&self) -> u64 {
         self.durable_next - 1
     }
 
-    /// Appends a record whose payload is `parts` joined, and returns its position. It is in memory only until
-    /// [`flush`](Log::flush), and can be lost until [`sync`](Log::sync).
+    /// Appends a record whose payload is the concatenation of `parts`, and returns its position. The record stays in
+    /// memory until [`flush`](Log::flush), and is not durable until [`sync`](Log::sync).
     ///
-    /// Errors that leave the log as it was: [`LogError::RecordTooLarge`], [`LogError::BufferFull`].
+    /// [`LogError::RecordTooLarge`] and [`LogError::BufferFull`] leave the log unchanged.
     pub fn append(&mut self, kind: u8, parts: &[&[u8]]) -> Result<u64, LogError> {
         self.usable()?;
         let position = self.tail.position;
-        assert!(position < u64::MAX, "positions are used up");
+        assert!(position < u64::MAX, "log positions are exhausted");
         let length = self.checked_length(parts)?;
         let size = record_bytes(length);
         if !self.buffer.is_empty() && self.buffer.len() + size as usize > WRITE_BUFFER_BYTES {
@@ -170,7 +171,7 @@ impl Log {
         }
     }
 
-    /// Lets the next record be the first of a new segment. The file is created when the buffer is written.
+    /// Starts a new segment at the next record. The file is created when the buffer is flushed.
     fn begin_segment(&mut self) {
         let first = self.tail.position;
         let unit = SECTOR_BYTES as usize;
@@ -192,8 +193,8 @@ impl Log {
         self.layout.segments.push(segment);
     }
 
-    /// Gives everything appended to the file system, with one write a segment. It survives a killed process then, not
-    /// yet a power cut.
+    /// Writes all appended records to the file system, with one write per segment. They then survive a process crash,
+    /// but not yet a power failure.
     pub fn flush(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.usable()?;
         if self.buffer.is_empty() {
@@ -204,8 +205,8 @@ impl Log {
 
     fn write_buffer(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         assert_eq!(self.active.written % SECTOR_BYTES, 0);
-        // Whole sectors, so that no later write touches a sector which a sync has covered: should the device lose that
-        // sector in a power cut, only what nobody was promised is lost.
+        // Write whole sectors, so that no later write touches a synced sector. If the device loses a sector in a power
+        // failure, only unacknowledged data is lost.
         let padded = self.buffer.len().next_multiple_of(SECTOR_BYTES as usize);
         self.buffer.resize(padded, 0);
         let splits = std::mem::take(&mut self.splits);
@@ -247,13 +248,13 @@ impl Log {
         Ok(())
     }
 
-    /// The name of the file is put together only when there is something to tell.
+    /// Builds an I/O error for the active segment, so that its path is constructed only on failure.
     fn active_error(&self, operation: &'static str, error: io::Error) -> LogError {
         io_error(operation, &self.layout.path(self.active.first))(error)
     }
 
-    /// Makes everything appended so far durable and returns the highest durable position. Costs nothing when nothing
-    /// was appended since the last sync.
+    /// Makes all appended records durable and returns the highest durable position. Does no I/O if nothing was appended
+    /// since the last sync.
     pub fn sync(&mut self, disk: &mut dyn Disk) -> Result<u64, LogError> {
         self.flush(disk)?;
         if self.durable_next < self.next() {
@@ -278,8 +279,9 @@ impl Log {
         Ok(())
     }
 
-    /// Syncs, notes that everything is durable, so that the next [`open`](Log::open) takes no damage for a torn tail,
-    /// and closes the files. The log takes nothing more. After an error it is poisoned.
+    /// Syncs the log, records in the manifest that all records are durable, and closes the files. The next
+    /// [`open`](Log::open) therefore cannot mistake corruption for a torn tail. The log accepts no further operations.
+    /// An error poisons it.
     pub fn close(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.sync(disk)?;
         self.guarded(|log| {
@@ -290,8 +292,8 @@ impl Log {
         Ok(())
     }
 
-    /// Closes the files as they are: what was not synced may be lost, as in a crash. For a log that is
-    /// [poisoned](LogError::Poisoned) and is to be opened again in the same process.
+    /// Closes the files without syncing, so unsynced records may be lost as in a crash. Use this to reopen a
+    /// [poisoned](LogError::Poisoned) log in the same process.
     pub fn abandon(&mut self, disk: &mut dyn Disk) {
         if self.health == Health::Closed {
             return;
@@ -304,11 +306,12 @@ impl Log {
         self.health = Health::Closed;
     }
 
-    /// Reads records from `position` on and hands them to `visitor`, until their payloads together reach `limit`
-    /// bytes, or the flushed part of the log ends. At least one record is read when there is one. Returns the position
-    /// after the last one read. Opens each segment that it reads, so this is for peers that lag, not for the hot path.
+    /// Passes records to `visitor`, starting at `position`, until their total payload size reaches `limit` bytes or the
+    /// flushed part of the log ends. Reads at least one record if there is one. Returns the position after the last
+    /// record read. This opens each segment that it reads, so it is meant for lagging peers, not for the hot path.
     ///
-    /// [`LogError::Damaged`] when the bytes have rotted since they were written; records visited before are good.
+    /// Returns [`LogError::Damaged`] if the data has been corrupted since it was written. Records visited before the
+    /// error are valid.
     pub fn read_from(
         &self,
         disk: &mut dyn Disk,
@@ -354,7 +357,7 @@ impl Log {
         }
     }
 
-    /// What the manifest should say when nothing is under way and everything is synced.
+    /// Returns the manifest state for a fully synced log with no truncation in progress.
     pub(crate) fn manifest_state(&self) -> ManifestState {
         assert!(self.buffer.is_empty() && self.durable_next == self.flushed_next);
         ManifestState {
@@ -383,7 +386,8 @@ impl Log {
         }
     }
 
-    /// Runs what writes: an error leaves files in a state that only [`open`](Log::open) can judge.
+    /// Runs a write operation and poisons the log if it fails, because only [`open`](Log::open) can then determine the
+    /// state of the files.
     pub(crate) fn guarded<T>(
         &mut self,
         change: impl FnOnce(&mut Self) -> Result<T, LogError>,
@@ -397,11 +401,11 @@ impl Log {
     }
 }
 
-/// Returns the position at which the oldest segment in `directory` begins, or `None` if there is none. Changes nothing, so the log
-/// may be open meanwhile.
+/// Returns the first position of the oldest segment in `directory`, or `None` if there is none. This is read-only, so
+/// it is safe while the log is open.
 ///
 /// # Errors
-/// If the directory cannot be listed.
+/// Fails if the directory cannot be listed.
 pub fn oldest_segment(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<u64>> {
     let names = disk.list(directory)?;
     let firsts = names.iter().filter_map(|name| parse_segment_name(name));

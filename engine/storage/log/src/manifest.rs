@@ -1,4 +1,5 @@
-//! The log's own register: where the log begins, what must exist, and which change of its ends is under way.
+//! The log's manifest: a register that records where the log begins, which data must exist, and any truncation in
+//! progress.
 
 use crate::{
     LogError, Register, RegisterOptions,
@@ -10,23 +11,23 @@ use std::path::Path;
 const NAME: &str = "manifest";
 const BYTES: usize = 40;
 
-/// Everything from `from` on is to go, and a new segment begins there.
+/// A truncation that removes all records from `from` onwards and starts a new segment there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cut {
     pub from: u64,
-    /// Checksum of the record before `from`, zero when there is none.
+    /// The checksum of the record before `from`, or zero if there is none.
     pub chain: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ManifestState {
-    /// First position of the first segment; segments below it are left-overs.
+    /// The first position of the first segment. Segments below it are obsolete.
     pub floor: u64,
     /// First position of the newest segment that is known to be durable.
     pub required: u64,
-    /// Positions below it are durable.
+    /// All positions below this are durable.
     pub durable_next: u64,
-    /// Begun and perhaps not finished: done again at the next open.
+    /// A truncation that may be incomplete. The next open redoes it.
     pub cut: Option<Cut>,
 }
 
@@ -45,9 +46,9 @@ impl ManifestState {
 
     fn decode(bytes: &[u8]) -> Result<Self, LogError> {
         if bytes.len() != BYTES {
-            return Err(LogError::Inconsistent("of another length"));
+            return Err(LogError::Inconsistent("invalid length"));
         }
-        // No log has a position zero, so zero says that there is no cut.
+        // Zero is never a valid position, so it encodes the absence of a truncation.
         let cut = Some(Cut {
             from: u64_at(bytes, 24),
             chain: u32_at(bytes, 32),
@@ -64,7 +65,7 @@ impl ManifestState {
             && state.durable_next >= state.required
             && cut.is_none_or(|cut| cut.from >= state.floor);
         if !in_order {
-            return Err(LogError::Inconsistent("of impossible bounds"));
+            return Err(LogError::Inconsistent("invalid bounds"));
         }
         Ok(state)
     }
@@ -76,13 +77,14 @@ pub(crate) struct Manifest {
 }
 
 impl Manifest {
-    /// Opens the manifest; `None` when none has been written yet.
+    /// Opens the manifest. The returned state is `None` if none has been written yet.
     pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
         identity: u64,
     ) -> Result<(Self, Option<ManifestState>), LogError> {
-        // The mutant of the register is about the hard state; here it would only hide which bug was found.
+        // The register's planted bug targets Raft's hard state. Enabling it here would only obscure which bug was
+        // detected.
         let options = RegisterOptions {
             identity,
             mutant: None,
@@ -97,7 +99,7 @@ impl Manifest {
         }
     }
 
-    /// Durable when it returns.
+    /// Writes the state durably.
     pub fn write(&mut self, disk: &mut dyn Disk, state: &ManifestState) -> Result<(), LogError> {
         assert!(state.floor >= 1 && state.required >= state.floor);
         assert!(state.durable_next >= state.required);

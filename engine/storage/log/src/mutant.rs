@@ -1,19 +1,20 @@
 use serde::{Deserialize, Serialize};
 
-/// A bug of the zoo: each has cost some database data. Has an effect only where debug assertions are on.
+/// A planted bug. Each has caused data loss in a real database. Has an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
-    /// D1: a torn tail is an error, so that a power cut in the middle of a write keeps the node down.
+    /// D1: treats a torn tail as an error, so a power failure during a write keeps the node from restarting.
     TornTailIsFatal,
-    /// D2: damage among synced records is taken for a torn tail, and what was acknowledged is dropped.
+    /// D2: treats corruption in synced records as a torn tail, and drops acknowledged records.
     MiddleDamageIsTail,
-    /// D3: a torn tail is left where it is; what is appended behind it cannot be reached at the next start.
+    /// D3: leaves a torn tail in place, so records appended after it are unreachable at the next start.
     KeepTornTail,
-    /// D4: a header of zeros passes for an empty record.
+    /// D4: accepts an all-zero header as an empty record.
     ZeroRecordValid,
-    /// D5: after a record, the padding before it is read again, and the record is no longer in memory when it is used.
+    /// D5: rereads the padding before a record after reading the record, which evicts the record from the buffer before
+    /// it is used.
     PaddingReadLast,
-    /// R4: a register's value is written in place in two halves, each with its own checksum and sync, so that a
-    /// power cut between them mixes old and new. The first half is the first eight bytes.
+    /// R4: writes a register's value in place in two halves, each with its own checksum and sync, so a power failure
+    /// between them mixes old and new data. The first half is the first eight bytes.
     SplitRegisterWrite,
 }

@@ -1,4 +1,4 @@
-//! Reading one segment, front to back, in bounded memory.
+//! Sequential reading of one segment with bounded memory.
 
 use crate::{
     DamageReason,
@@ -11,39 +11,39 @@ use crc32c::crc32c;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
 use std::{io, path::Path};
 
-/// How much is read at once, at most; a longer record is read in one piece.
+/// Maximum read-ahead size. A larger record is still loaded in a single read.
 const MAX_READ_AHEAD_BYTES: u64 = 256 * 1024;
-/// How many reads it takes to go through a full segment of ordinary records.
+/// The target number of reads for scanning a full segment of typical records.
 const READS_PER_SEGMENT: u64 = 256;
 
-/// Where the next record should be and what it must look like.
+/// The expected offset, position and checksum chain of the next record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cursor {
     pub offset: u64,
     pub position: u64,
-    /// Checksum of the record before.
+    /// The checksum of the previous record.
     pub chain: u32,
 }
 
-/// What is found at a [`Cursor`].
+/// The result of reading at a [`Cursor`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// The record; its payload is at [`SegmentReader::payload`].
+    /// The expected record. [`SegmentReader::payload`] returns its payload.
     Record { offset: u64, header: RecordHeader },
-    /// Whole, and longer than the limit allows.
+    /// A record with a valid header whose length exceeds the limit.
     TooLarge { length: u32 },
-    /// Nothing more was written.
+    /// The end of the written data.
     End,
-    /// Something that is not the next record.
+    /// Data that is not the expected record.
     Hole { offset: u64, reason: DamageReason },
 }
 
-/// What stands behind a hole.
+/// The evidence found after a hole.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Beyond {
-    /// Positions below it were durable, as the readable records behind the hole testify.
+    /// All positions below this were durable, according to the readable records after the hole.
     pub durable_next: u64,
-    /// The lowest position among them.
+    /// The lowest position among those records.
     pub next_readable: Option<u64>,
 }
 
@@ -69,11 +69,11 @@ pub(crate) struct SegmentReader {
     padding_read_last: bool,
 }
 
-/// What a reader must know about the log.
+/// The log settings that a reader needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadOptions {
     pub seed: u32,
-    /// Small segments are read in small pieces, so that short records already cross the ends of what was read.
+    /// The segment size. Read-ahead scales with it, so that even short records cross read boundaries in small segments.
     pub segment_bytes: u64,
     pub max_record_bytes: u32,
     pub zero_record_valid: bool,
@@ -102,7 +102,7 @@ impl SegmentReader {
         disk.close(self.file);
     }
 
-    /// The file's length in bytes.
+    /// Returns the file's length in bytes.
     pub fn len(&self) -> u64 {
         self.len
     }
@@ -119,7 +119,7 @@ impl SegmentReader {
         ))
     }
 
-    /// The payload of the record that the last [`step`](SegmentReader::step) found.
+    /// Returns the payload of the record found by the last [`step`](SegmentReader::step).
     pub fn payload(&self, offset: u64, header: &RecordHeader) -> &[u8] {
         self.loaded(
             offset + RECORD_HEADER_BYTES as u64,
@@ -127,19 +127,19 @@ impl SegmentReader {
         )
     }
 
-    /// The record that the last [`step`](SegmentReader::step) found, as it stands in the file, padding included.
+    /// Returns the raw bytes, including padding, of the record found by the last [`step`](SegmentReader::step).
     pub fn raw(&self, offset: u64, header: &RecordHeader) -> &[u8] {
         self.loaded(offset, record_bytes(header.length))
     }
 
-    /// Looks for the next record: it follows directly, or at the next sector when a write ended between.
+    /// Finds the next record, which is either at the cursor or, if a write ended there, at the next sector boundary.
     pub fn step(&mut self, disk: &mut dyn Disk, cursor: &Cursor) -> io::Result<Step> {
         let near = self.step_at(disk, cursor, cursor.offset)?;
         let sector = round_up(cursor.offset, SECTOR_BYTES);
         if sector == cursor.offset || !matches!(near, Step::Hole { .. }) {
             return self.or_zero_record(disk, cursor, near);
         }
-        // The padding first: what is read last stays in the window, and that must be the record.
+        // Read the padding first: the buffer keeps the last data read, and that must be the record.
         let padded = self.all_zero(disk, cursor.offset, sector.min(self.len))?;
         let far = self.step_at(disk, cursor, sector)?;
         if self.padding_read_last {
@@ -188,7 +188,7 @@ impl SegmentReader {
         Ok(Step::Record { offset, header })
     }
 
-    /// Where [`Mutant::ZeroRecordValid`](crate::Mutant::ZeroRecordValid) does its damage.
+    /// Implements [`Mutant::ZeroRecordValid`](crate::Mutant::ZeroRecordValid).
     fn or_zero_record(
         &mut self,
         disk: &mut dyn Disk,
@@ -219,8 +219,8 @@ impl SegmentReader {
         })
     }
 
-    /// Searches from byte `offset` to the end for records of positions in `positions`: a hole is a torn tail only when none of
-    /// them says that what is missing had been durable.
+    /// Scans from byte `offset` to the end of the file for records in `positions`. A hole is a torn tail only if none
+    /// of these records shows that the missing data had been durable.
     pub fn search(
         &mut self,
         disk: &mut dyn Disk,
@@ -237,8 +237,8 @@ impl SegmentReader {
                 offset += RECORD_ALIGNMENT;
                 continue;
             };
-            // A header is proof enough: its claim about others does not depend on its own payload. Its length is, too:
-            // what a payload contains is not looked at.
+            // A valid header is sufficient evidence, because its durable position does not depend on its payload. Its
+            // length is trusted too, so the payload is skipped unread.
             beyond.merge(Beyond {
                 durable_next: header.durable_next,
                 next_readable: (header.position > positions.start).then_some(header.position),
@@ -249,12 +249,12 @@ impl SegmentReader {
     }
 
     fn all_zero(&mut self, disk: &mut dyn Disk, from: u64, to: u64) -> io::Result<bool> {
-        // Without an early exit, this loop takes many bytes at a time.
+        // Having no early exit lets this loop process many bytes at a time.
         let bits = |bytes: &[u8]| bytes.iter().fold(0, |bits, byte| bits | byte);
         Ok(self.load(disk, from, to - from)? && bits(self.loaded(from, to - from)) == 0)
     }
 
-    /// Brings bytes into the window; `false` when the file does not have them all.
+    /// Loads a byte range into the buffer. Returns `false` if the range extends past the end of the file.
     fn load(&mut self, disk: &mut dyn Disk, offset: u64, bytes: u64) -> io::Result<bool> {
         let Some(end) = offset.checked_add(bytes).filter(|end| *end <= self.len) else {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! Opening a log: reading all of it, and telling a torn tail from damage.
+//! Log recovery: scanning all records on open, and distinguishing a torn tail from corruption.
 
 use crate::{
     DamageReason, Log, LogError, Mutant, Options, Record,
@@ -14,23 +14,23 @@ use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
 use std::{fmt, ops::ControlFlow, path::Path};
 
-/// What [`Log::open`] found out besides the records.
+/// The findings of [`Log::open`], other than the records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The rest of a write that a power cut interrupted. It has been cut off.
+    /// The remains of a write that a power failure interrupted, which have been truncated.
     pub torn: Option<TornTail>,
 }
 
-/// The rest of a write that was never synced: bytes that nobody had been promised.
+/// The remains of a write that was never synced, and therefore never acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TornTail {
-    /// The first position that could not be read, which is the log's next one now.
+    /// The first unreadable position, which is now the log's next position.
     pub position: u64,
-    /// Name of the file.
+    /// The segment's file name.
     pub segment: String,
-    /// Where in the file the rest began.
+    /// The byte offset at which the torn data began.
     pub offset: u64,
-    /// How many bytes were cut off, in this and later segments.
+    /// The number of bytes truncated from this and later segments.
     pub bytes_cut: u64,
 }
 
@@ -44,24 +44,24 @@ impl fmt::Display for TornTail {
         } = self;
         write!(
             f,
-            "torn tail before record {position}: cut {bytes_cut} bytes from byte {offset} of {segment} on"
+            "torn tail before record {position}: truncated {bytes_cut} bytes starting at byte {offset} of {segment}"
         )
     }
 }
 
 impl Log {
-    /// Opens the log in `directory`, or creates it with `first_if_new` as its first position, and hands every record
-    /// to `visitor`, in order. After an error, what was visited does not count.
+    /// Opens the log in `directory`, or creates it with `first_if_new` as its first position, and passes every record
+    /// to `visitor` in order. After an error, the caller must discard the visited records.
     ///
-    /// `known_durable` is the highest position that the caller knows to have been synced here, from another source
-    /// (say, Raft's commit index, written after the log's sync), or zero. A torn tail at or below it is reported
-    /// as damage.
+    /// `known_durable` is zero, or the highest position that the caller knows from another source to have been synced
+    /// here, such as a Raft commit index that was written after the log's sync. A torn tail at or below it is reported
+    /// as corruption.
     ///
-    /// Everything that was visited is durable when this returns: what may have been in the page cache only, also
-    /// behind a failed sync, is written again, into a new segment.
+    /// All visited records are durable on return. Records that may have been only in the page cache, including after a
+    /// failed sync, are rewritten to a new segment.
     ///
     /// # Panics
-    /// When `first_if_new` is zero: position zero stands for "nothing".
+    /// Panics if `first_if_new` is zero, because position zero means "none".
     pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -90,7 +90,7 @@ impl Log {
     }
 }
 
-/// Creates a new log, or finishes what was begun when the last run ended.
+/// Creates a new log, or completes an operation that the previous run left unfinished.
 fn begin(
     disk: &mut dyn Disk,
     layout: &Layout,
@@ -99,12 +99,12 @@ fn begin(
     first_if_new: u64,
 ) -> Result<ManifestState, LogError> {
     remove_left_over(disk, layout, TEMPORARY)?;
-    // Names that only the page cache knows would not survive what is built on them.
+    // Sync the directory first, because recovery must not rely on entries that exist only in the page cache.
     layout.sync_names(disk)?;
     let Some(mut state) = state else {
-        // The manifest is written before the first segment is.
+        // The manifest is always written before the first segment.
         if !list_segments(disk, layout)?.is_empty() {
-            return Err(LogError::Inconsistent("missing, but there are segments"));
+            return Err(LogError::Inconsistent("missing, although segments exist"));
         }
         let cut = Cut {
             from: first_if_new,
@@ -198,13 +198,13 @@ fn recover(
     })
 }
 
-/// A place where the next record should be and is not.
+/// A location at which the next record is expected but not found.
 #[derive(Clone, Debug)]
 struct Hole {
-    /// Index among the files.
+    /// The index in the list of segment files.
     file: usize,
     offset: u64,
-    /// `None` when the file ends there as a file should.
+    /// The reason, or `None` if the file ends cleanly there.
     reason: Option<DamageReason>,
 }
 
@@ -213,9 +213,9 @@ struct Scan {
     layout: Layout,
     state: ManifestState,
     known_durable: u64,
-    /// Behind the last record that was read.
+    /// The cursor after the last record read.
     cursor: Cursor,
-    /// Positions below it were durable, as the records that were read and the manifest say.
+    /// All positions below this were durable, according to the manifest and the records read so far.
     durable_next: u64,
 }
 
@@ -234,7 +234,7 @@ impl Scan {
         }
     }
 
-    /// The first segment and the newest one known to be durable must be there.
+    /// Checks that the first segment and the newest durable segment exist.
     fn check_names(&self, firsts: &[u64]) -> Result<(), LogError> {
         for required in [self.state.floor, self.state.required] {
             if firsts.binary_search(&required).is_err() {
@@ -249,7 +249,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Reads until the end, or up to the first hole, which is returned.
+    /// Reads up to the first hole or the end of the log, and returns that location.
     fn read_all(
         &mut self,
         disk: &mut dyn Disk,
@@ -257,7 +257,7 @@ impl Scan {
         visitor: &mut dyn FnMut(Record<'_>),
     ) -> Result<Hole, LogError> {
         for (file, first) in firsts.iter().enumerate() {
-            // Each segment before it was read up to here, and the floor is where the first one begins.
+            // The previous segments were read up to this position, and the first segment begins at the floor.
             assert_eq!(*first, self.cursor.position);
             let limit = firsts.get(file + 1).copied().unwrap_or(u64::MAX);
             let mut reader = self.layout.reader(disk, *first)?;
@@ -271,10 +271,10 @@ impl Scan {
                 });
             }
         }
-        unreachable!("the last segment has no successor to be complete for")
+        unreachable!("reading the last segment always ends at a hole")
     }
 
-    /// Reads records up to `limit`; tells where and why it got no further, if so.
+    /// Reads records up to `limit`. Returns the offset and reason if it stops early.
     fn read_segment(
         &mut self,
         disk: &mut dyn Disk,
@@ -323,7 +323,7 @@ impl Scan {
         Ok(stop)
     }
 
-    /// The outer error is final; the inner one may be a torn segment.
+    /// Validates a segment header. The outer error is fatal; the inner one may indicate a torn segment.
     fn check_header(
         &self,
         first: u64,
@@ -350,15 +350,15 @@ impl Scan {
         if header.first != first {
             return Ok(Err(DamageReason::Misnamed));
         }
-        // What came before the first segment is gone, so its predecessor cannot be checked.
+        // The records before the first segment have been removed, so its checksum chain cannot be verified.
         if first != self.state.floor && header.chain != self.cursor.chain {
             return Ok(Err(DamageReason::Chain));
         }
         Ok(Ok(header))
     }
 
-    /// Whether what is missing at the hole had been durable: an error then. Otherwise what is to be cut off, if
-    /// anything.
+    /// Classifies a hole. Returns an error if the missing data had been durable, and otherwise the torn tail to
+    /// truncate, if any.
     fn judge(
         &self,
         disk: &mut dyn Disk,
@@ -391,7 +391,7 @@ impl Scan {
                 .saturating_sub(1)
                 .max(position)
         };
-        // These two were durable, header and all, even if they have no record.
+        // The headers of these two segments were durable, even if they contain no records.
         let durable_header = hole.offset == 0
             && [self.state.floor, self.state.required].contains(&firsts[hole.file]);
         let promised = beyond.durable_next > position || durable_header;
@@ -430,7 +430,7 @@ impl Scan {
         }))
     }
 
-    /// What a segment, from `offset` on, says about what had been durable.
+    /// Collects the evidence about durable positions in a segment, starting at `offset`.
     fn testimony(
         &self,
         disk: &mut dyn Disk,
@@ -450,8 +450,8 @@ impl Scan {
         Ok(beyond)
     }
 
-    /// Puts the records that may not be durable into a new segment, without what is torn behind them, and returns
-    /// where the next record goes. Nothing happens to a log that ends with a record known to be durable.
+    /// Copies the records that may not be durable to a new segment, without any torn tail, and returns the offset for
+    /// the next record. Does nothing if the log ends with a record known to be durable.
     fn rewrite_tail(&mut self, disk: &mut dyn Disk, torn: bool) -> Result<u64, LogError> {
         let next = self.cursor.position;
         let from = self.durable_next.clamp(self.state.floor, next);
@@ -482,11 +482,12 @@ impl Scan {
                 writer.push(disk, reader.raw(offset, header))?;
                 Ok(ControlFlow::Continue(()))
             })?;
-            assert_eq!(copied.chain, self.cursor.chain, "read twice, read the same");
+            assert_eq!(copied.chain, self.cursor.chain, "rereading the records gives the same checksum");
             Ok(())
         })?;
-        // Only now: until its name is durable, the old segments are all there is. And from the lowest up, one by one:
-        // as long as an old segment is there, the new one ends where that begins, so all behind it must still be there.
+        // Remove the old segments only now that the new segment's name is durable. Remove them one at a time in
+        // ascending order: the new segment ends where the lowest remaining old one begins, so all later ones must still
+        // exist.
         for old in list_segments(disk, &self.layout)? {
             if old > from {
                 remove_segments(disk, &self.layout, |first| first == old)?;

@@ -12,11 +12,11 @@ use std::{
     sync::Arc,
 };
 
-/// The longest value that a [`Register`] takes, in bytes.
+/// Maximum size of a [`Register`] value in bytes.
 pub const REGISTER_MAX_BYTES: usize = 4000;
 
 const BLOCK_BYTES: u64 = 4096;
-/// A slot is two blocks with the same content.
+/// The number of identical blocks in a slot.
 const COPIES: u64 = 2;
 const SLOTS: u64 = 2;
 const SLOT_BYTES: u64 = BLOCK_BYTES * COPIES;
@@ -24,76 +24,76 @@ const HEADER_BYTES: usize = 40;
 const MAGIC: [u8; 8] = *b"HFREGSTR";
 const VERSION: u32 = 1;
 
-/// How a [`Register`] is stored.
+/// Storage options for a [`Register`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegisterOptions {
-    /// Stored in every copy: a file of another cluster or node is refused.
+    /// An ID stored in every copy, so that a file from another cluster or node is rejected.
     pub identity: u64,
-    /// A bug to plant.
+    /// A planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
-/// Why a register refuses.
+/// An error from a register operation.
 #[derive(Debug, thiserror::Error)]
 pub enum RegisterError {
-    /// The disk refused. While writing, this also poisons the register.
+    /// An I/O error. During a write, it also poisons the register.
     #[error("{operation} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         operation: &'static str,
-        /// On which file.
+        /// The path of the file.
         path: String,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// An earlier write or sync failed; what is on the platter is not known. Open the register again.
-    #[error("an earlier write or sync of this register failed; it must be opened again")]
+    /// An earlier write or sync failed, so the durable state is unknown. The register must be reopened.
+    #[error("an earlier write or sync of this register failed; it must be reopened")]
     Poisoned,
     /// The value is longer than [`REGISTER_MAX_BYTES`].
-    #[error("a value of {length} bytes; the limit is {REGISTER_MAX_BYTES}")]
+    #[error("the value has {length} bytes; the limit is {REGISTER_MAX_BYTES}")]
     TooLarge {
-        /// Its length in bytes.
+        /// The value's length in bytes.
         length: usize,
     },
-    /// No copy of any value can be read. A power cut cannot do that, so the file has been damaged.
-    #[error("{path} is damaged: none of its copies is whole")]
+    /// No copy of any value is readable. A power failure cannot cause this, so the file is corrupt.
+    #[error("{path} is corrupt: none of its copies is intact")]
     Damaged {
         /// The file.
         path: String,
     },
     /// The file belongs to another cluster or node.
-    #[error("{path} has another identity ({found:#018x}, expected {expected:#018x})")]
+    #[error("{path} has the wrong identity ({found:#018x}, expected {expected:#018x})")]
     WrongIdentity {
         /// The file.
         path: String,
-        /// Whose it is.
+        /// The identity stored in the file.
         found: u64,
-        /// Whose it should be.
+        /// The expected identity.
         expected: u64,
     },
-    /// The file was written by a later version of this program.
-    #[error("{path} has format version {version}, which this program does not know")]
+    /// The file was written by a newer version of this program.
+    #[error("{path} has format version {version}, which this program does not support")]
     FutureVersion {
         /// The file.
         path: String,
-        /// Its version.
+        /// The file's format version.
         version: u32,
     },
 }
 
-/// A small value in a file that is replaced as a whole or not at all, whatever happens: Raft's term and vote.
+/// A small value in a file, such as Raft's term and vote, that is replaced atomically even across crashes.
 ///
-/// Two slots take turns, so a write never touches the value that is durable. A slot holds its value twice, in blocks
-/// of their own, so that a sector that rots later does not make the value before it come back: a lost vote would be
-/// given twice. What [`open`](Register::open) returns has been written to a new file, so it is durable even when it had
-/// only been in the page cache, also behind a sync that failed.
+/// Writes alternate between two slots, so a write never touches the durable value. Each slot stores its value twice, in
+/// separate blocks, so that later corruption of one sector does not bring back the previous value, which could make a
+/// node vote twice. [`open`](Register::open) rewrites the value that it returns to a new file, so the value is durable
+/// even if it was only in the page cache, including after a failed sync.
 #[derive(Clone, Debug)]
 pub struct Register {
     path: Arc<Path>,
     options: RegisterOptions,
     file: FileId,
     generation: u64,
-    /// The slot with the durable value.
+    /// The slot that holds the durable value.
     durable_slot: u64,
     state: State,
 }
@@ -101,12 +101,12 @@ pub struct Register {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Clean,
-    /// The other slot has been written and not synced.
+    /// The other slot has been written but not synced.
     Staged,
     Poisoned,
 }
 
-/// What a copy holds; `value` is `None` before the first write.
+/// The contents of one copy. `value` is `None` before the first write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Stored {
     generation: u64,
@@ -114,19 +114,19 @@ struct Stored {
 }
 
 impl Register {
-    /// Opens the register at `path`, or creates it; also tells its value, `None` when none was ever written.
+    /// Opens or creates the register at `path`. Also returns its value, or `None` if none was ever written.
     ///
-    /// The file is created whole under another name and then given its own, and a write spares one slot, so a power
-    /// cut always leaves a readable slot: a file without one is [`Damaged`](RegisterError::Damaged), never empty.
-    /// What cannot be told apart is a write that was torn in both its copies and a synced one whose both copies rotted
-    /// afterwards, with nothing written since; the value before it is returned then.
+    /// The file is created under a temporary name and then renamed, and each write leaves one slot untouched, so a
+    /// power failure always leaves a readable slot. A file with no readable slot is therefore reported as
+    /// [`Damaged`](RegisterError::Damaged), never as empty. One case is ambiguous: if both copies of the latest synced
+    /// write are later corrupted, this is indistinguishable from a torn write, and the previous value is returned.
     pub fn open(
         disk: &mut dyn Disk,
         path: &Path,
         options: RegisterOptions,
     ) -> Result<(Self, Option<Vec<u8>>), RegisterError> {
         let mut register = Register::unopened(path, options);
-        // A name that only the page cache knows would not survive.
+        // A directory entry that exists only in the page cache would not survive a power failure.
         disk.sync_dir(parent(path))
             .map_err(register.io("sync the directory of"))?;
         let value = match register.find(disk)? {
@@ -147,8 +147,8 @@ impl Register {
         Ok((register, value))
     }
 
-    /// Reads the value of the register at `path`; `None` if there is no file or no value. Changes nothing, so the register may be
-    /// open meanwhile.
+    /// Reads the value of the register at `path`, or returns `None` if there is no file or no value. This is read-only,
+    /// so it is safe while the register is open.
     pub fn peek(
         disk: &mut dyn Disk,
         path: &Path,
@@ -168,7 +168,7 @@ impl Register {
         }
     }
 
-    /// Reads the file, if there is one.
+    /// Reads the file, if it exists.
     fn find(&mut self, disk: &mut dyn Disk) -> Result<Option<Option<Vec<u8>>>, RegisterError> {
         match disk.open(&self.path, OpenMode::Read) {
             Ok(file) => {
@@ -181,15 +181,15 @@ impl Register {
         }
     }
 
-    /// Makes `value` the register's value. Durable when it returns; after an error the old or the new value will be
-    /// found at the next [`open`](Register::open).
+    /// Sets the register's value. Durable on return. After an error, the next [`open`](Register::open) finds either the
+    /// old or the new value.
     pub fn write(&mut self, disk: &mut dyn Disk, value: &[u8]) -> Result<(), RegisterError> {
         self.stage(disk, value)?;
         self.sync(disk)
     }
 
-    /// The first half of [`write`](Register::write): gives `value` to the file system. Staging again before a
-    /// [`sync`](Register::sync) replaces the staged value.
+    /// Writes `value` to the file system without syncing: the first half of [`write`](Register::write). Staging again
+    /// before a [`sync`](Register::sync) replaces the staged value.
     pub fn stage(&mut self, disk: &mut dyn Disk, value: &[u8]) -> Result<(), RegisterError> {
         if self.state == State::Poisoned {
             return Err(RegisterError::Poisoned);
@@ -213,8 +213,8 @@ impl Register {
         Ok(())
     }
 
-    /// The second half of [`write`](Register::write): the staged value is durable when it returns. A failed sync
-    /// poisons the register. Does nothing when nothing is staged.
+    /// Makes the staged value durable: the second half of [`write`](Register::write). A failed sync poisons the
+    /// register. Does nothing if no value is staged.
     pub fn sync(&mut self, disk: &mut dyn Disk) -> Result<(), RegisterError> {
         match self.state {
             State::Clean => return Ok(()),
@@ -228,14 +228,14 @@ impl Register {
         Ok(())
     }
 
-    /// Closes the file. What was staged and not synced stays that way; the register takes no more values.
+    /// Closes the file without syncing any staged value. The register accepts no further writes.
     pub fn close(&mut self, disk: &mut dyn Disk) {
         self.state = State::Poisoned;
         disk.close(self.file);
     }
 
-    /// Puts a file with `value` in both slots in the place of what is there. A new file, and not another generation in
-    /// the old one: after a failed sync neither slot is known to be what the platter has, so none can be spared.
+    /// Replaces the file with a new one that has `value` in both slots. Writing another generation to the old file
+    /// would be unsafe: after a failed sync, neither slot is known to be durable, so neither can be overwritten.
     fn create(&mut self, disk: &mut dyn Disk, value: Option<&[u8]>) -> Result<(), RegisterError> {
         let mut name = self.path.as_os_str().to_owned();
         name.push(".tmp");
@@ -270,7 +270,7 @@ impl Register {
             .map_err(self.io("sync the directory of"))
     }
 
-    /// The value of a file that is there.
+    /// Reads the value from an existing file.
     fn read(
         &mut self,
         disk: &mut dyn Disk,
@@ -291,7 +291,7 @@ impl Register {
         Ok(newest.value)
     }
 
-    /// The newer one of a slot's copies. They differ when a power cut came between them.
+    /// Returns the newer of a slot's copies. They differ if a power failure interrupted the write.
     fn read_slot(
         &self,
         disk: &mut dyn Disk,
@@ -310,7 +310,7 @@ impl Register {
             }
         }
         match (newest, unreadable) {
-            // A sector that cannot be read was not torn: it may have held the newest value.
+            // A read error is not a torn write: the sector may have held the newest value.
             (None, Some(error)) => Err(self.io("read")(error)),
             (newest, _) => Ok(newest),
         }
@@ -371,7 +371,7 @@ fn newer(a: Option<Stored>, b: Option<Stored>) -> Option<Stored> {
     }
 }
 
-/// The directory of a file; `.` for one in the host's root.
+/// Returns the directory of a file, or `.` for a file in the host's root.
 fn parent(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
@@ -379,7 +379,7 @@ fn parent(path: &Path) -> &Path {
     }
 }
 
-/// Both copies, up to the last sector that is needed.
+/// Encodes both copies of a slot, up to the last sector needed.
 fn encode_slot(identity: u64, generation: u64, value: Option<&[u8]>) -> Vec<u8> {
     let payload = value.unwrap_or_default();
     let mut copy = vec![0; HEADER_BYTES];

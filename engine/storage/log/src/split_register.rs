@@ -1,15 +1,16 @@
-//! What [`Mutant::SplitRegisterWrite`](crate::Mutant::SplitRegisterWrite) makes of a register: two halves in place.
+//! The register format for [`Mutant::SplitRegisterWrite`](crate::Mutant::SplitRegisterWrite): two halves, each written
+//! in place.
 
 use crate::format::{seed, u32_at};
 use crc32c::crc32c_append;
 use holdfast_host::{Disk, FileId, read_exact_at, write_all_at};
 use std::io;
 
-/// Where a value is split: a hard state's term before, its vote behind.
+/// The offset at which a value is split. It separates a hard state's term from its vote.
 const SPLIT: usize = 8;
 const HALF_BYTES: u64 = 4096;
 const HEADER_BYTES: usize = 12;
-/// In place of a length: never written.
+/// The length value that marks a half as never written.
 const ABSENT: u32 = u32::MAX;
 
 pub(crate) fn empty(identity: u64) -> Vec<u8> {
@@ -37,7 +38,8 @@ pub(crate) fn stage(
     )
 }
 
-/// The inner `None` says that nothing was ever written, the outer one that a half is damaged.
+/// Reads the value. The inner `None` means that nothing was ever written; the outer `None` means that a half is
+/// corrupt.
 pub(crate) fn read(
     disk: &mut dyn Disk,
     file: FileId,
@@ -64,7 +66,7 @@ pub(crate) fn read(
     Ok(Some((absent < 2).then_some(value)))
 }
 
-/// Checksum, length of this half, length of the whole value, the half.
+/// Encodes one half: the checksum, the half's length, the whole value's length, and the half's bytes.
 fn half(identity: u64, value: Option<&[u8]>, total: usize) -> Vec<u8> {
     let mut bytes = vec![0; 4];
     let length = value.map_or(ABSENT, |value| value.len() as u32);

@@ -3,10 +3,10 @@ use fnv::FnvBuildHasher;
 use lru::LruCache;
 use std::{num::NonZeroUsize, sync::Arc};
 
-/// The number of blocks that are kept: 8 MiB.
+/// The number of cached blocks, 8 MiB in total.
 const BLOCKS: NonZeroUsize = NonZeroUsize::new(256).expect("it is not 0");
 
-/// The blocks that were read last, by segment and number. They were checked.
+/// An LRU cache of verified blocks, keyed by segment and block number.
 #[derive(Clone, Debug)]
 pub(crate) struct Cache(LruCache<([u8; 32], u64), Arc<[u8]>, FnvBuildHasher>);
 

@@ -1,16 +1,16 @@
-//! Segments whose files are damaged, and other members' copies of them.
+//! Detection of corrupt segment files, and repair from other members' copies.
 
 use crate::{Segment, SegmentReader, SegmentsError, format::damaged};
 use holdfast_host::{Disk, OpenMode, read_file, write_durably};
 use std::{io, path::Path};
 
-/// The file that names a damaged one.
+/// The name of the marker file that records a corrupt segment.
 const NOTE: &str = "damaged";
 const MAX_NOTE_BYTES: u64 = 4096;
-/// Bytes that are read at once.
+/// The number of bytes per read.
 const READ_AT_ONCE: usize = 1 << 20;
 
-/// Notes that a segment's file is damaged, for the next start. Returns false if the file is none of a segment.
+/// Marks a segment file as corrupt, for the next start. Returns false if the name is not that of a segment file.
 pub fn note_damage(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Result<bool> {
     if Segment::of_file(file, 0).is_none() {
         return Ok(false);
@@ -19,8 +19,8 @@ pub fn note_damage(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Res
     Ok(true)
 }
 
-/// Returns the name of the segment's file that was [noted](note_damage), if there is one. If it is whole now, because somebody has put a
-/// good copy in its place, the note is removed.
+/// Returns the name of the segment file that was [marked](note_damage) as corrupt, if any. If the file has since been
+/// replaced with an intact copy, removes the marker instead.
 pub fn noted_damage(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
     let name = match read_file(disk, &directory.join(NOTE), MAX_NOTE_BYTES) {
         Ok(name) => String::from_utf8(name).ok(),
@@ -34,7 +34,7 @@ pub fn noted_damage(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<
     }
 }
 
-/// Removes the note of damage, if there is one.
+/// Removes the corruption marker, if it exists.
 fn forget(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
     match disk.remove(&directory.join(NOTE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -42,12 +42,12 @@ fn forget(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
     }
 }
 
-/// Checks that the file at `path` has the content of the segment's file `name`, and makes it durable.
+/// Verifies that the file at `path` has the content of the segment file `name`, and makes it durable.
 fn check(disk: &mut dyn Disk, name: &str, path: &Path) -> Result<(), SegmentsError> {
     let file = disk.open(path, OpenMode::Read)?;
     let checked = (|| {
         let segment = Segment::of_file(name, disk.len(file)?);
-        let segment = segment.ok_or_else(|| damaged(name.to_owned(), "it is no segment"))?;
+        let segment = segment.ok_or_else(|| damaged(name.to_owned(), "it is not a segment file"))?;
         SegmentReader::within(file, 0, segment).check(disk)?;
         Ok(disk.sync(file)?)
     })();
@@ -55,7 +55,7 @@ fn check(disk: &mut dyn Disk, name: &str, path: &Path) -> Result<(), SegmentsErr
     checked
 }
 
-/// Reads a whole segment and compares its checksums.
+/// Reads a whole segment and verifies its checksums.
 pub fn verify(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -74,10 +74,10 @@ pub fn verify(
     verified
 }
 
-/// Puts another member's copy in the place of a segment's file, and forgets the note of damage.
+/// Replaces a segment file with another member's copy, and removes the corruption marker.
 ///
 /// # Errors
-/// If the copy has other content than the file's name says. Then it is removed.
+/// Fails, and removes the copy, if its content does not match the hash in the file name.
 pub fn restore(
     disk: &mut dyn Disk,
     directory: &Path,

@@ -1,23 +1,23 @@
 use std::io;
 
-/// Why segments cannot be read or written.
+/// An error from reading or writing segments.
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentsError {
-    /// The disk refuses.
+    /// An I/O error.
     #[error(transparent)]
     Disk(#[from] io::Error),
-    /// A file is not what was written. A segment can be written again from another member's copy.
+    /// A file is corrupt. A segment can be restored from another member's copy.
     #[error("the file {file} is damaged: {why}")]
     Damaged {
         /// The file.
         file: String,
-        /// The fault that was found.
+        /// A description of the corruption.
         why: &'static str,
     },
-    /// A commit names a segment that is not there.
-    #[error("there is no segment {0}")]
+    /// A commit references a segment that does not exist.
+    #[error("segment {0} not found")]
     Unknown(String),
-    /// A write or sync has failed before: what is on the platter is known only after a new start.
-    #[error("a commit has failed: the store must be opened again")]
+    /// An earlier write or sync failed, so the durable state is unknown until the store is reopened.
+    #[error("an earlier commit failed: the store must be reopened")]
     Failed,
 }

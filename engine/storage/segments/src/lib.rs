@@ -1,13 +1,15 @@
-//! State that outgrows memory: immutable files, and versions that each name a set of them.
+//! Storage for state that is larger than memory: immutable files, and versions that each reference a set of them.
 //!
-//! - A [`Writer`] makes a [`Segment`], whose name is the hash of its content. [`Segments::commit`] makes a set of segments the next
+//! - A [`Writer`] creates a [`Segment`], which is named by the hash of its content. [`Segments::commit`] atomically
+//!   makes a set of segments the next
 //!   [`Version`]: whole, or not at all, whenever the power fails.
-//! - Whoever holds a [`Version`] can read its segments until it is dropped. A version that is [kept](Segments::keep) outlives the
-//!   process, such as a snapshot, and costs no copy.
-//! - Another member needs a version's [manifest](Version::encode) and the segments that it [lacks](Segments::lacks). A damaged file is
-//!   [noted](note_damage), and [restored](restore) from another member's copy.
+//! - A [`Version`] keeps its segments readable until it is dropped. A [retained](Segments::keep) version, such as a
+//!   snapshot, survives restarts without copying any data.
+//! - To copy a version, another member needs its [manifest](Version::encode) and the segments that the member
+//!   [lacks](Segments::lacks). A corrupt file is [marked](note_damage) and then [restored](restore) from another
+//!   member's copy.
 //!
-//! `README.md` beside this crate draws the files byte by byte.
+//! The crate's `README.md` documents the file formats byte by byte.
 
 mod cache;
 mod damage;

@@ -1,24 +1,25 @@
-/// A bug that stores of this kind had, planted in [`Segments`](crate::Segments). Has an effect only where debug assertions are on.
+/// A planted bug in [`Segments`](crate::Segments), modelled on bugs in similar stores. Has an effect only with debug
+/// assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A commit does not wait until the names of its segments are on the platter.
+    /// Commits without first syncing the directory entries of new segments.
     NamesUnsynced,
-    /// The list of versions gets its name before its bytes are on the platter.
+    /// Renames the state file before syncing its contents.
     StateUnsynced,
-    /// A start continues with files that may be in the page cache only.
+    /// Starts up from files that may exist only in the page cache.
     FoundUnsynced,
-    /// Segments are removed while a reader still has their version.
+    /// Removes segments while a reader still holds their version.
     PinsIgnored,
-    /// A damaged list of versions is passed over for the one before.
+    /// Falls back to the previous state file if the latest is corrupt.
     OlderInstead,
-    /// After a failed sync the next one counts.
+    /// Trusts a successful sync after a failed one.
     SyncedAgain,
-    /// Files of interrupted commits are never removed.
+    /// Never removes the files of interrupted commits.
     LeftoversStay,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 7] = [
         Mutant::NamesUnsynced,
         Mutant::StateUnsynced,

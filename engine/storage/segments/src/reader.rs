@@ -8,17 +8,17 @@ use std::{io, ops::Deref, path::Path};
 
 pub(crate) const CHECKSUM: usize = 4;
 
-/// An open segment. Every block is checked when it is read.
+/// An open segment. Every block is verified when it is read.
 #[derive(Debug)]
 pub struct SegmentReader {
     segment: Segment,
     file: FileId,
-    /// The place in the file at which the segment begins.
+    /// The file offset at which the segment begins.
     start: u64,
 }
 
 impl SegmentReader {
-    /// Opens a segment in the folder of a store. The caller must see to it that the store keeps the file.
+    /// Opens a segment in a store's directory. The caller must ensure that the store does not remove the file.
     pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -28,7 +28,7 @@ impl SegmentReader {
         let file = match disk.open(&directory.join(&name), holdfast_host::OpenMode::Read) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(damaged(name, "it is not there"));
+                return Err(damaged(name, "it is missing"));
             }
             Err(error) => return Err(error.into()),
         };
@@ -39,7 +39,7 @@ impl SegmentReader {
         })
     }
 
-    /// Reads a segment whose bytes lie within an open file, which [`close`](Self::close) would close.
+    /// Creates a reader for a segment embedded in an open file. [`close`](Self::close) would close that file.
     pub(crate) fn within(file: FileId, start: u64, segment: Segment) -> SegmentReader {
         SegmentReader {
             segment,
@@ -48,7 +48,7 @@ impl SegmentReader {
         }
     }
 
-    /// Reads content from byte `offset` on: as many bytes as there are, up to `length`.
+    /// Reads up to `length` bytes of content, starting at `offset`.
     pub fn read(
         &self,
         disk: &mut dyn Disk,
@@ -61,7 +61,7 @@ impl SegmentReader {
         if end <= offset {
             return Ok(Vec::new());
         }
-        // All blocks are read at once, and their content is then moved together.
+        // Read all blocks at once, then compact their content in place.
         let (block, stride) = (BLOCK_BYTES as u64, BLOCK_BYTES + CHECKSUM);
         let (first, count) = (offset / block, end.div_ceil(block) - offset / block);
         let content = (self.segment.length - first * block).min(count * block);
@@ -70,7 +70,7 @@ impl SegmentReader {
         match read_exact_at(disk, self.file, at, &mut bytes) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(damaged(self.segment.file_name(), "it is cut short"));
+                return Err(damaged(self.segment.file_name(), "it is truncated"));
             }
             Err(error) => return Err(error.into()),
         }
@@ -97,7 +97,7 @@ impl SegmentReader {
         self.read(disk, number * BLOCK_BYTES as u64, BLOCK_BYTES)
     }
 
-    /// Reads all of it, and compares it with its name.
+    /// Reads the whole segment and verifies it against the hash in its name.
     pub fn check(&self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
         let mut hash = Sha256::new();
         for number in 0..self.segment.length.div_ceil(BLOCK_BYTES as u64) {
@@ -107,7 +107,7 @@ impl SegmentReader {
             true => Ok(()),
             false => Err(damaged(
                 self.segment.file_name(),
-                "it has other content than its name says",
+                "its content does not match the hash in its name",
             )),
         }
     }
@@ -118,7 +118,7 @@ impl SegmentReader {
     }
 }
 
-/// Reads content from byte `offset` on, out of blocks that `block` reads.
+/// Reads up to `length` bytes of content at `offset`, loading each block through `block`.
 pub(crate) fn gather<B: Deref<Target = [u8]>>(
     segment: Segment,
     offset: u64,

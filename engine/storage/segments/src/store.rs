@@ -15,9 +15,9 @@ use std::{
     sync::Arc,
 };
 
-/// Largest state that is read, bytes: over a million segments.
+/// Maximum size of a state file in bytes, enough for over a million segments.
 const MAX_STATE_BYTES: u64 = 64 << 20;
-/// Bytes that are copied at once.
+/// The chunk size for copying, in bytes.
 const COPIED_AT_ONCE: usize = 1 << 20;
 const UNFINISHED: &str = ".tmp";
 const STATE: &str = "state-";
@@ -25,15 +25,15 @@ const STATE: &str = "state-";
 /// Settings of a store.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Its directory, which nobody else uses. It is made when there is none.
+    /// The store's exclusive directory. It is created if it does not exist.
     pub directory: PathBuf,
-    /// A number that differs between stores, so that no file of another one passes for its own.
+    /// A unique ID for the store, so that files from another store are rejected.
     pub identity: u64,
-    /// A planted bug.
+    /// A planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
-/// A set of segments that was committed. They stay on the disk while somebody has it.
+/// A committed set of segments. They stay on disk as long as any clone of the version exists.
 #[derive(Clone, Debug)]
 pub struct Version(Arc<Manifest>);
 
@@ -45,18 +45,18 @@ impl Deref for Version {
     }
 }
 
-/// The segments of one owner, and the version that holds.
+/// The segment store of one owner, with its current version.
 #[derive(Clone, Debug)]
 pub struct Segments {
     options: Options,
-    /// The number of the file that says which versions there are.
+    /// The sequence number of the state file, which lists the versions.
     state: u64,
     current: Version,
-    /// Earlier versions that somebody may still read.
+    /// Earlier versions that may still have readers.
     earlier: Vec<Version>,
-    /// Versions that are kept until they are released, by number.
+    /// Versions that are retained until they are released, by number.
     kept: BTreeMap<u64, Version>,
-    /// Finished segments that no commit has named yet.
+    /// Finished segments that no commit references yet.
     loose: BTreeSet<Segment>,
     /// All segments that have a file.
     there: BTreeSet<Segment>,
@@ -66,7 +66,7 @@ pub struct Segments {
 }
 
 impl Segments {
-    /// Opens a store as the last commit has left it, and removes what an interrupted one has begun.
+    /// Opens a store at its last commit, and removes the files of any interrupted commit.
     pub fn open(disk: &mut dyn Disk, options: Options) -> Result<Segments, SegmentsError> {
         disk.create_dir(&options.directory)?;
         let names = disk.list(&options.directory)?;
@@ -83,16 +83,16 @@ impl Segments {
             cache: RefCell::default(),
         };
         let mutant = segments.options.mutant;
-        // Names are in the order of their numbers. A state is whole before it has its name, so that a damaged one was committed: the one
-        // before it would take back what was promised.
+        // The names sort by number. A state file is complete before it is renamed, so a corrupt one had been committed,
+        // and falling back to the previous one would undo an acknowledged commit.
         let is_state = |name: &&String| name.starts_with(STATE) && !name.ends_with(UNFINISHED);
         for name in names.iter().rev().filter(is_state) {
             match segments.take_over(disk, name) {
                 Err(_) if planted!(mutant, OlderInstead) => {}
                 taken => {
                     taken?;
-                    // What was found may be in the cache only, and after a failed sync no later one writes it. So it is written anew
-                    // before anything is removed.
+                    // The state may exist only in the page cache, and after a failed sync no later sync would write it.
+                    // Rewrite it before removing anything.
                     if !planted!(mutant, FoundUnsynced) {
                         segments.publish(disk)?;
                     }
@@ -105,7 +105,7 @@ impl Segments {
         Ok(segments)
     }
 
-    /// Reads which versions there are.
+    /// Loads the versions from a state file.
     fn take_over(&mut self, disk: &mut dyn Disk, name: &str) -> Result<(), SegmentsError> {
         let path = self.options.directory.join(name);
         let bytes = read_file(disk, &path, MAX_STATE_BYTES)?;
@@ -120,7 +120,7 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes files that no version needs.
+    /// Removes files that no version references.
     fn clear_up(&mut self, disk: &mut dyn Disk, names: &[String]) -> io::Result<()> {
         let needed = self.needed();
         let segments = needed.iter().map(|segment| (segment.file_name(), *segment));
@@ -141,12 +141,12 @@ impl Segments {
         Ok(())
     }
 
-    /// The version that was committed last.
+    /// Returns the most recently committed version.
     pub fn current(&self) -> Version {
         self.current.clone()
     }
 
-    /// The segments of versions that somebody has, and those that the next commit may name.
+    /// Returns the segments of all live versions, and those that the next commit may reference.
     fn needed(&self) -> BTreeSet<Segment> {
         let versions = self.earlier.iter().chain(self.kept.values());
         let versions = versions.chain([&self.current]);
@@ -154,7 +154,7 @@ impl Segments {
         named.chain(self.loose.iter().copied()).collect()
     }
 
-    /// Begins a new segment.
+    /// Starts a new segment.
     pub fn create(&mut self, disk: &mut dyn Disk) -> Result<Writer, SegmentsError> {
         let name = format!("new-{}{UNFINISHED}", self.written);
         self.written += 1;
@@ -164,8 +164,8 @@ impl Segments {
         Ok(Writer::new(path, file))
     }
 
-    /// Ends a segment, whose bytes are on the platter from now on. A segment with the same content is written anew, also if its file
-    /// was damaged. A commit may name it until the next start.
+    /// Finishes a segment and syncs its contents. An existing file with the same hash is replaced, which repairs it if
+    /// it was corrupt. A commit may reference the segment until the store is reopened.
     pub fn finish(
         &mut self,
         disk: &mut dyn Disk,
@@ -179,10 +179,11 @@ impl Segments {
         let segment = ended?;
         let path = self.options.directory.join(segment.file_name());
         disk.rename(&writer.path, &path)?;
-        // Also one that is there: the versions that name it may be dropped before the next commit.
+        // Protect an existing segment too, because the versions that reference it may be dropped before the next
+        // commit.
         self.loose.insert(segment);
         if !self.there.insert(segment) {
-            // Otherwise the damaged file that this one replaces could come back.
+            // Without this sync, the corrupt file that this one replaces could reappear.
             let synced = disk.sync_dir(&self.options.directory);
             self.has_failed |= synced.is_err() && !planted!(self.options.mutant, SyncedAgain);
             synced?;
@@ -190,20 +191,20 @@ impl Segments {
         Ok(segment)
     }
 
-    /// Says that no commit will name a finished segment that none has named yet.
+    /// Releases a finished but uncommitted segment that no commit will reference.
     pub fn forget(&mut self, segment: Segment) {
         self.loose.remove(&segment);
     }
 
-    /// Gives up a segment that was begun.
+    /// Discards an unfinished segment.
     pub fn abandon(&mut self, disk: &mut dyn Disk, writer: Writer) {
         disk.close(writer.file);
-        // What cannot be removed now is removed at the next start.
+        // If removal fails, the next start removes the file.
         let _ = disk.remove(&writer.path);
     }
 
-    /// Makes these segments the current version, with the owner's note. When this returns, it outlives a power cut; when it fails, a
-    /// new start finds either this version or the one before.
+    /// Commits these segments as the current version, with the owner's metadata. On success, the version survives a
+    /// power failure. On failure, the next start finds either this version or the previous one.
     pub fn commit(
         &mut self,
         disk: &mut dyn Disk,
@@ -230,7 +231,7 @@ impl Segments {
         Ok(new)
     }
 
-    /// Writes which versions there are: all of it holds from then on, or nothing.
+    /// Atomically writes a new state file that lists the versions.
     fn publish(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
         if self.has_failed {
             return Err(SegmentsError::Failed);
@@ -238,7 +239,8 @@ impl Segments {
         let (mutant, directory) = (self.options.mutant, &self.options.directory);
         let name = State::file_name(self.state + 1);
         let published = (|| {
-            // First the names of new segments: a version whose segments are not there would be damaged.
+            // Sync the directory entries of new segments first, because a version with missing segments would be
+            // corrupt.
             if !self.loose.is_empty() && !planted!(mutant, NamesUnsynced) {
                 disk.sync_dir(directory)?;
             }
@@ -261,18 +263,18 @@ impl Segments {
             disk.rename(&unfinished, &directory.join(&name))?;
             disk.sync_dir(directory)
         })();
-        // After a failed sync, nobody knows what is on the platter, and the next one may say that all is well.
+        // After a failed sync, the durable state is unknown, and a later sync may falsely report success.
         self.has_failed = published.is_err() && !planted!(mutant, SyncedAgain);
         published?;
-        // What cannot be removed now is removed at the next start.
+        // If removal fails, the next start removes the file.
         let _ = disk.remove(&directory.join(State::file_name(self.state)));
         self.state += 1;
         Ok(())
     }
 
-    /// Removes segments that nobody needs any more, after versions were dropped. A commit does that, too.
+    /// Removes segments that are no longer referenced after versions were dropped. A commit does this too.
     pub fn let_go(&mut self, disk: &mut dyn Disk) {
-        // The next start may find the version whose commit has failed.
+        // The next start may find the version whose commit failed, so its segments must be kept.
         if self.has_failed {
             return;
         }
@@ -282,13 +284,13 @@ impl Segments {
             .retain(|version| is_read(version) && !is_ignored);
         let needed = self.needed();
         let directory = &self.options.directory;
-        // What cannot be removed now is tried again.
+        // A failed removal is retried on the next call.
         self.there.retain(|one| {
             needed.contains(one) || disk.remove(&directory.join(one.file_name())).is_err()
         });
     }
 
-    /// Keeps a version until it is released, also when the process ends. Costs no copy of its segments.
+    /// Retains a version, across restarts, until it is released. Its segments are not copied.
     pub fn keep(&mut self, disk: &mut dyn Disk, version: &Version) -> Result<(), SegmentsError> {
         let before = self.kept.insert(version.number, version.clone());
         let kept = self.publish(disk);
@@ -298,12 +300,12 @@ impl Segments {
         kept
     }
 
-    /// The versions that are kept, the oldest first.
+    /// Returns the retained versions, oldest first.
     pub fn kept(&self) -> impl Iterator<Item = &Version> {
         self.kept.values()
     }
 
-    /// Releases a version that was kept.
+    /// Releases a retained version.
     pub fn release(&mut self, disk: &mut dyn Disk, number: u64) -> Result<(), SegmentsError> {
         let Some(released) = self.kept.remove(&number) else {
             return Ok(());
@@ -317,7 +319,7 @@ impl Segments {
         Ok(())
     }
 
-    /// The segments of another member's version that have no file here.
+    /// Returns the segments of another member's version that are missing locally.
     pub fn lacks(&self, manifest: &Manifest) -> Vec<Segment> {
         let named = manifest.segments.iter().copied();
         named
@@ -330,8 +332,8 @@ impl Segments {
         self.options.directory.join(segment.file_name())
     }
 
-    /// Copies a segment from a larger file, in which the bytes of its own file begin at `start`. A commit may name it until the next
-    /// start. One that is there already is not read.
+    /// Copies a segment that is embedded at offset `start` in a larger file. A commit may reference it until the store
+    /// is reopened. A segment that already exists is not read.
     pub fn copy(
         &mut self,
         disk: &mut dyn Disk,
@@ -362,12 +364,12 @@ impl Segments {
             true => Ok(()),
             false => Err(damaged(
                 segment.file_name(),
-                "it has other content than its name says",
+                "its content does not match the hash in its name",
             )),
         }
     }
 
-    /// Reads a piece of a segment. Blocks that were read before are kept in memory, so this is for reading here and there.
+    /// Reads a range of a segment through the block cache. Intended for random access.
     pub fn piece(
         &self,
         disk: &mut dyn Disk,
@@ -394,7 +396,7 @@ impl Segments {
         piece
     }
 
-    /// Opens a segment to read it.
+    /// Opens a segment for reading.
     pub fn read(
         &self,
         disk: &mut dyn Disk,

@@ -3,17 +3,17 @@ use holdfast_host::{Disk, FileId, write_all_at};
 use sha2::{Digest, Sha256};
 use std::{io, path::PathBuf};
 
-/// Bytes after which a file is synced while it grows, so that no sync waits for a large one.
+/// The number of bytes written between syncs of a growing file, so that no single sync takes long.
 const SYNC_BYTES: u64 = 16 << 20;
 
-/// A segment that is being written. It is there after [`Segments::finish`](crate::Segments::finish).
+/// A segment that is being written. It becomes available after [`Segments::finish`](crate::Segments::finish).
 #[derive(Debug)]
 pub struct Writer {
     pub(crate) path: PathBuf,
     pub(crate) file: FileId,
     /// The offset of the next block in the file.
     at: u64,
-    /// The bytes at the front that are on the platter.
+    /// The length of the synced prefix of the file.
     synced: u64,
     block: Vec<u8>,
     hash: Sha256,
@@ -33,7 +33,7 @@ impl Writer {
         }
     }
 
-    /// Adds bytes to the content.
+    /// Appends bytes to the content.
     pub fn write(&mut self, disk: &mut dyn Disk, mut bytes: &[u8]) -> io::Result<()> {
         self.hash.update(bytes);
         while !bytes.is_empty() {
@@ -50,7 +50,7 @@ impl Writer {
     }
 
     fn end_block(&mut self, disk: &mut dyn Disk) -> io::Result<()> {
-        // The first block has the file's beginning before it.
+        // The first block is preceded by the file's magic number.
         let content = if self.at == 0 { SEGMENT_MAGIC.len() } else { 0 };
         let checksum = crc32c::crc32c(&self.block[content..]);
         self.block.extend(checksum.to_le_bytes());
@@ -64,7 +64,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes the rest and returns the segment.
+    /// Writes the remaining data and returns the segment.
     pub(crate) fn end(&mut self, disk: &mut dyn Disk) -> io::Result<Segment> {
         if !self.block.is_empty() {
             self.end_block(disk)?;

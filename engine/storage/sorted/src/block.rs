@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use holdfast_varint as varint;
 
-/// The number of entries, and the kind of the block.
+/// The size of a block's trailer: the number of entries and the block's kind.
 const TAIL_BYTES: usize = 5;
 
-/// One entry of a file. Entries are in the order of their keys, and then of their numbers.
+/// One entry of a file. Entries are sorted by key, then by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry<'a> {
     /// The key.
     pub key: &'a [u8],
-    /// Tells entries with the same key apart.
+    /// A number that distinguishes entries with the same key.
     pub number: u64,
     /// The value.
     pub value: &'a [u8],
@@ -23,13 +23,13 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// A block that has passed its checksum.
+/// A block whose checksum has been verified.
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
     pub bytes: Bytes,
     pub count: usize,
     pub is_leaf: bool,
-    /// The place of the table with the ends of the entries.
+    /// The offset of the table of entry end offsets.
     ends: usize,
 }
 
@@ -50,7 +50,7 @@ impl Block {
         Some(u32::from_le_bytes(*end) as usize)
     }
 
-    /// Returns `None` if the block is malformed.
+    /// Returns the entry at `index`, or `None` if the block is malformed.
     pub fn entry(&self, index: usize) -> Option<Entry<'_>> {
         let begin = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
         let mut rest = self.bytes.get(begin..self.end(index)?)?;
@@ -59,7 +59,7 @@ impl Block {
         Some(Entry { key, number, value })
     }
 
-    /// The index of the first entry that is not before `place`; `count` if there is none.
+    /// Returns the index of the first entry at or after `place`, or `count` if there is none.
     pub fn search(&self, place: (&[u8], u64)) -> Option<usize> {
         let (mut low, mut high) = (0, self.count);
         while low < high {
@@ -73,12 +73,12 @@ impl Block {
     }
 }
 
-/// A block that is being filled.
+/// A block under construction.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
     entries: Vec<u8>,
     ends: Vec<u32>,
-    /// The key and the number of the entry that was added last, also after the block is written.
+    /// The key and number of the last entry added. They are kept after the block is written.
     pub last: (Vec<u8>, u64),
 }
 

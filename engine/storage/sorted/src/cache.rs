@@ -1,7 +1,7 @@
-//! The blocks that were read last.
+//! The cache of recently read blocks.
 //!
-//! They lie in one ring of bytes, and readers get copies. As allocations of their own, they would be made by one thread after
-//! another, and the allocator would keep the cache's size for each of these threads.
+//! Blocks are stored in a single ring buffer, and readers get copies. If each block were allocated separately by
+//! whichever thread read it, the allocator could retain the cache's full size for every thread.
 
 use bytes::Bytes;
 use fnv::FnvHashMap;
@@ -10,23 +10,23 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-/// The number of a file, and a place in it.
+/// A file ID and an offset in that file.
 type Place = (u64, u64);
 
-/// A cache of blocks for many files, with a bound in bytes. Clones share it.
+/// A block cache for many files, with a size limit in bytes. Clones share the cache.
 #[derive(Clone, Debug)]
 pub struct Cache(Arc<Mutex<Ring>>);
 
-/// Positions count all bytes that were ever written. A block never goes round the end.
+/// The ring buffer. Positions count all bytes ever written. A block never wraps around the end.
 #[derive(Default)]
 struct Ring {
-    /// It grows to the bound as blocks come.
+    /// The buffer, which grows up to the limit as blocks are added.
     bytes: Vec<u8>,
     bound: u64,
     next: u64,
     /// The position and the length of each block.
     blocks: FnvHashMap<Place, (u64, usize)>,
-    /// The blocks by their positions, also the earlier copies of those that were written again.
+    /// The blocks in position order, including stale copies of blocks that were rewritten.
     order: VecDeque<(u64, Place)>,
     files: u64,
 }
@@ -40,7 +40,7 @@ impl std::fmt::Debug for Ring {
 impl Ring {
     fn put(&mut self, place: Place, block: &[u8]) {
         let length = block.len() as u64;
-        // One large value must not push out many small ones.
+        // One large value must not evict many small ones.
         if length == 0 || length > self.bound / 8 {
             return;
         }
@@ -67,7 +67,7 @@ impl Ring {
 }
 
 impl Cache {
-    /// An empty cache for `bound` bytes of blocks.
+    /// Creates an empty cache that holds up to `bound` bytes of blocks.
     pub fn new(bound: u64) -> Cache {
         Cache(Arc::new(Mutex::new(Ring {
             bound,
@@ -79,14 +79,15 @@ impl Cache {
         self.0.lock().expect("no panic under this lock")
     }
 
-    /// A number for a file that no other has.
+    /// Allocates a unique file ID.
     pub(crate) fn enrol(&self) -> u64 {
         let mut ring = self.ring();
         ring.files += 1;
         ring.files
     }
 
-    /// A block in the oldest quarter of the ring is written again, so that those in use stay.
+    /// Returns a cached block. A block in the oldest quarter of the ring is rewritten at the head, so that blocks in
+    /// use stay cached.
     pub(crate) fn get(&self, place: Place) -> Option<Bytes> {
         let mut ring = self.ring();
         let (at, length) = *ring.blocks.get(&place)?;

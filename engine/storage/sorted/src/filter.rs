@@ -1,4 +1,4 @@
-//! A Bloom filter that has all bits of a key in one cache line.
+//! A blocked Bloom filter, in which all bits of a key are in one cache line.
 
 use fnv::FnvHasher;
 use std::hash::Hasher;
@@ -7,7 +7,7 @@ const LINE_BYTES: usize = 64;
 const BITS_A_KEY: u64 = 10;
 const PROBES: u32 = 6;
 
-/// The hash of a key, for the filters of all files.
+/// The hash of a key, valid for the filters of all files.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyHash(u64);
 
@@ -19,14 +19,14 @@ fn mix(mut word: u64) -> u64 {
 }
 
 impl KeyHash {
-    /// Hashes a key. The function is a part of the format.
+    /// Hashes a key. The hash function is part of the file format.
     pub fn of(key: &[u8]) -> KeyHash {
         let mut hash = FnvHasher::default();
         hash.write(key);
         KeyHash(mix(hash.finish()))
     }
 
-    /// The bytes and bits of the key in a filter of so many bytes. An empty filter has none.
+    /// Returns the key's byte indexes and bit masks in a filter of `bytes` bytes. There are none for an empty filter.
     fn bits(self, bytes: usize) -> impl Iterator<Item = (usize, u8)> {
         let lines = bytes / LINE_BYTES;
         let line = ((u128::from(self.0) * lines as u128) >> 64) as usize;
@@ -48,7 +48,7 @@ impl KeyHash {
     }
 }
 
-/// A filter without a key, and with room for so many.
+/// Creates an empty filter sized for `keys` keys.
 pub(crate) fn with_room(keys: u64) -> Vec<u8> {
     vec![0; ((keys * BITS_A_KEY).div_ceil(8) as usize).next_multiple_of(LINE_BYTES)]
 }

@@ -1,7 +1,7 @@
-//! Immutable files of sorted entries, for state that outgrows memory and is read by key.
+//! Immutable files of sorted entries, for state that is larger than memory and is read by key.
 //!
-//! A [`Writer`] takes entries in order. A [`SortedFile`] reads them from any thread, without a disk, and checks every block that it
-//! reads. `README.md` draws the format.
+//! A [`Writer`] accepts entries in sorted order. A [`SortedFile`] reads them from any thread, without a disk handle,
+//! and verifies every block that it reads. `README.md` documents the format.
 
 mod block;
 mod cache;
@@ -18,10 +18,10 @@ pub use reader::{Cursor, SortedFile};
 pub use writer::Writer;
 
 const MAGIC: [u8; 8] = *b"HFSORTD1";
-/// Four numbers, the magic and a checksum.
+/// The size of the footer: four numbers, the magic number and a checksum.
 const FOOTER_BYTES: u64 = 44;
 
-/// The checksum of bytes at a place in their file.
+/// Returns the checksum of `bytes`, seeded with their file offset.
 fn checksum(at: u64, bytes: &[u8]) -> [u8; 4] {
     crc32c::crc32c_append(at as u32, bytes).to_le_bytes()
 }

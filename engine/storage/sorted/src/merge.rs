@@ -1,4 +1,4 @@
-//! The entries of several files in one order.
+//! Merged iteration over several files.
 
 use crate::{Cursor, Entry};
 use std::{
@@ -11,7 +11,7 @@ use std::{
 #[derive(Debug)]
 pub struct Merged<'a>(BinaryHeap<First<'a>>);
 
-/// A cursor that is the greater, the earlier its entry is.
+/// A cursor with reversed ordering, so that the heap yields the earliest entry first.
 #[derive(Debug)]
 struct First<'a>(Cursor<'a>);
 
@@ -37,18 +37,18 @@ impl PartialEq for First<'_> {
 impl Eq for First<'_> {}
 
 impl<'a> Merged<'a> {
-    /// Goes on from where the cursors stand.
+    /// Merges the cursors, starting at their current positions.
     pub fn new(cursors: Vec<Cursor<'a>>) -> Self {
         let cursors = cursors.into_iter().filter(|one| one.entry().is_some());
         Merged(cursors.map(First).collect())
     }
 
-    /// The entry at which it stands; `None` behind the last.
+    /// Returns the current entry, or `None` at the end.
     pub fn entry(&self) -> Option<Entry<'_>> {
         self.0.peek()?.0.entry()
     }
 
-    /// Goes to the next entry.
+    /// Advances to the next entry.
     pub fn advance(&mut self) -> io::Result<()> {
         if let Some(mut first) = self.0.peek_mut() {
             first.0.advance()?;

@@ -1,18 +1,18 @@
-//! Finds entries in a file, and walks through them.
+//! Lookup and iteration in a file.
 
 use crate::{Cache, Entry, FOOTER_BYTES, KeyHash, MAGIC, block::Block, checksum};
 use bytes::Bytes;
 use holdfast_host::FrozenFile;
 use std::{fmt, io, ops::Range, sync::Arc};
 
-/// No tree is deeper, since a block has at least eight below it.
+/// Maximum tree depth, given that an inner block has at least eight children.
 const MAX_DEPTH: usize = 24;
 
-/// An open file. Every error names it; damage is [`io::ErrorKind::InvalidData`].
+/// An open file. Every error includes the file name. Corruption is reported as [`io::ErrorKind::InvalidData`].
 pub struct SortedFile {
     source: Source,
     cache: Cache,
-    /// Its number in the cache.
+    /// The file's ID in the cache.
     id: u64,
     root: Block,
     filter: Bytes,
@@ -35,10 +35,10 @@ impl Source {
         part.ok_or_else(|| self.damaged("a block is malformed"))
     }
 
-    /// Reads bytes that end with their checksum, and returns them without it.
+    /// Reads a range that ends with a checksum, verifies it, and returns the bytes without the checksum.
     fn read(&self, range: Range<u64>) -> io::Result<Bytes> {
         if range.end > self.file.bytes() || range.start.saturating_add(4) > range.end {
-            return Err(self.damaged("it is cut short"));
+            return Err(self.damaged("it is truncated"));
         }
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = self.file.read_exact_at(range.start, &mut bytes);
@@ -64,13 +64,13 @@ impl fmt::Debug for SortedFile {
 }
 
 impl SortedFile {
-    /// Reads the file's root and its filter. `name` is for messages.
+    /// Opens a file and reads its root block and filter. `name` is used in error messages.
     pub fn open(name: String, file: Arc<dyn FrozenFile>, cache: &Cache) -> io::Result<SortedFile> {
         let (bytes, source) = (file.bytes(), Source { name, file });
         let footer_at = bytes.saturating_sub(FOOTER_BYTES);
         let footer = source.read(footer_at..bytes)?;
         let (&[root, filter, entries, note, MAGIC], []) = footer.as_chunks::<8>() else {
-            return Err(source.damaged("it is no sorted file"));
+            return Err(source.damaged("it is not a sorted file"));
         };
         let [root, filter, entries, note] = [root, filter, entries, note].map(u64::from_le_bytes);
         Ok(SortedFile {
@@ -84,32 +84,32 @@ impl SortedFile {
         })
     }
 
-    /// The number of its entries.
+    /// Returns the number of entries.
     pub fn entries(&self) -> u64 {
         self.entries
     }
 
-    /// Its length.
+    /// Returns the file's length in bytes.
     pub fn bytes(&self) -> u64 {
         self.source.file.bytes()
     }
 
-    /// The number with which its owner has [finished](crate::Writer::finish) it.
+    /// Returns the number with which the owner [finished](crate::Writer::finish) the file.
     pub fn note(&self) -> u64 {
         self.note
     }
 
-    /// The error for content that its owner cannot use.
+    /// Builds a corruption error for content that the owner cannot use.
     pub fn damaged(&self, why: impl fmt::Display) -> io::Error {
         self.source.damaged(why)
     }
 
-    /// Returns false if it certainly has no entry with that key. Reads nothing.
+    /// Returns false if the file definitely has no entry with this key. Does no I/O.
     pub fn may_have(&self, key: KeyHash) -> bool {
         key.may_be_in(&self.filter)
     }
 
-    /// A cursor at the first entry that is not before this key and number.
+    /// Returns a cursor at the first entry at or after this key and number.
     pub fn seek(&self, key: &[u8], number: u64) -> io::Result<Cursor<'_>> {
         let mut cursor = Cursor {
             file: self,
@@ -120,25 +120,26 @@ impl SortedFile {
     }
 }
 
-/// A place in a file. The leaves that it seeks are cached, and those that it only walks through are not.
+/// A position in a file. Leaves reached by a seek are cached; leaves reached by iteration are not.
 #[derive(Debug)]
 pub struct Cursor<'a> {
     file: &'a SortedFile,
-    /// The blocks from the root to the leaf, and the entry in each. Empty behind the last entry.
+    /// The blocks from the root to the leaf, with the entry index in each. Empty at the end of the file.
     path: Vec<(Block, usize)>,
 }
 
 impl Cursor<'_> {
-    /// The entry at which it stands; `None` behind the last.
+    /// Returns the current entry, or `None` at the end.
     pub fn entry(&self) -> Option<Entry<'_>> {
         let (leaf, index) = self.path.last()?;
         leaf.entry(*index)
     }
 
-    /// A part of the present entry as bytes of its own. A small part is copied, so that it does not keep its block in memory.
+    /// Returns a slice of the current entry as owned bytes. A small slice is copied, so that it does not keep its block
+    /// in memory.
     ///
     /// # Panics
-    /// If it is no such part.
+    /// Panics if `part` is not a slice of the current entry.
     pub fn keep(&self, part: &[u8]) -> Bytes {
         let (leaf, _) = self.path.last().expect("it stands at an entry");
         match 2 * part.len() >= leaf.bytes.len() {
@@ -147,7 +148,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Goes to the first entry that is not before this key and number.
+    /// Moves to the first entry at or after this key and number.
     pub fn seek(&mut self, key: &[u8], number: u64) -> io::Result<()> {
         self.path.clear();
         let mut block = self.file.root.clone();
@@ -166,7 +167,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Goes to the next entry.
+    /// Advances to the next entry.
     pub fn advance(&mut self) -> io::Result<()> {
         while let Some((block, index)) = self.path.last_mut() {
             *index += 1;
@@ -182,7 +183,7 @@ impl Cursor<'_> {
         self.check()
     }
 
-    /// Makes sure that a malformed entry is not taken for the end.
+    /// Checks the current entry, so that a malformed one is not mistaken for the end of the file.
     fn check(&self) -> io::Result<()> {
         match self.path.is_empty() {
             true => Ok(()),
@@ -190,7 +191,7 @@ impl Cursor<'_> {
         }
     }
 
-    /// Reads the block that the last entry of the path names.
+    /// Reads the block that the last entry of the path points to.
     fn child(&self, is_cached: impl Fn(&Block) -> bool) -> io::Result<Block> {
         let file = self.file;
         let range = self.entry().and_then(|entry| {

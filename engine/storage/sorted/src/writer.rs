@@ -1,25 +1,26 @@
-//! Makes the bytes of a file.
+//! Encodes a file.
 
 use crate::{KeyHash, MAGIC, block::Draft, checksum, filter};
 
 const BLOCK_BYTES: usize = 4 << 10;
-/// The least number of blocks below one, so that long keys do not make a deep tree.
+/// Minimum number of children of an inner block, so that long keys do not produce a deep tree.
 const LEAST_CHILDREN: usize = 8;
 
-/// Takes entries in order, and gives the bytes of their file in pieces. Beside the filter, it holds one block of each level.
+/// An encoder that accepts entries in sorted order and produces the file in chunks. It holds only the filter and one
+/// block per level in memory.
 #[derive(Debug)]
 pub struct Writer {
-    /// The leaf comes first.
+    /// The current block of each level, starting with the leaf.
     levels: Vec<Draft>,
     filter: Vec<u8>,
     entries: u64,
-    /// The bytes that were taken, and those that wait for it.
+    /// The number of bytes already taken. `ready` holds the bytes not yet taken.
     taken: u64,
     ready: Vec<u8>,
 }
 
 impl Writer {
-    /// Begins a file with a filter for about so many keys. With 0 it has no filter.
+    /// Starts a file with a filter sized for about `keys` keys. With 0, the file has no filter.
     pub fn new(keys: u64) -> Writer {
         Writer {
             levels: vec![Draft::default()],
@@ -30,15 +31,15 @@ impl Writer {
         }
     }
 
-    /// Adds an entry, whose value is the parts one after the other.
+    /// Adds an entry whose value is the concatenation of the parts.
     ///
     /// # Panics
-    /// If it does not come after the entry before.
+    /// Panics if the entry does not sort after the previous one.
     pub fn add(&mut self, key: &[u8], number: u64, value: &[&[u8]]) {
         let last = &self.levels[0].last;
         assert!(
             self.entries == 0 || (&last.0[..], last.1) < (key, number),
-            "entries come in order"
+            "entries must be added in order"
         );
         if !self.filter.is_empty() {
             KeyHash::of(key).add_to(&mut self.filter);
@@ -54,12 +55,12 @@ impl Writer {
         }
     }
 
-    /// The number of bytes that [`take`](Writer::take) would give.
+    /// Returns the number of bytes that [`take`](Writer::take) would produce.
     pub fn ready(&self) -> usize {
         self.ready.len()
     }
 
-    /// Gives the next bytes of the file to `write`, with their place in it.
+    /// Passes the next bytes of the file, and their offset, to `write`.
     pub fn take<T>(&mut self, write: impl FnOnce(u64, &[u8]) -> T) -> T {
         let written = write(self.taken, &self.ready);
         self.taken += self.ready.len() as u64;
@@ -67,7 +68,8 @@ impl Writer {
         written
     }
 
-    /// Ends the file, and gives the rest of it to `write`. Readers get the [`note`](crate::SortedFile::note).
+    /// Finishes the file and passes the remaining bytes to `write`. Readers can retrieve the
+    /// [`note`](crate::SortedFile::note).
     pub fn finish<T>(mut self, note: u64, write: impl FnOnce(u64, &[u8]) -> T) -> T {
         let mut level = 0;
         while level + 1 < self.levels.len() {
@@ -86,7 +88,7 @@ impl Writer {
         self.take(write)
     }
 
-    /// Writes the block of a level, and enters it in the one above.
+    /// Writes the current block of a level, and adds an entry for it to the level above.
     fn hand_up(&mut self, level: usize) {
         let (at, bytes) = self.checked(|this| this.levels[level].move_to(&mut this.ready, level));
         if level + 1 == self.levels.len() {
@@ -98,7 +100,8 @@ impl Writer {
         above[0].add((key, *number), &child);
     }
 
-    /// Adds a checksum to the bytes that `write` makes ready. Returns their place, and their length with it.
+    /// Appends a checksum to the bytes that `write` produces. Returns their offset, and their length including the
+    /// checksum.
     fn checked(&mut self, write: impl FnOnce(&mut Writer)) -> (u64, usize) {
         let begin = self.ready.len();
         let at = self.taken + begin as u64;

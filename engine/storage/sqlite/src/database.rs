@@ -13,75 +13,76 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Bytes of the write-ahead log file that stay on the disk between checkpoints.
+/// The size in bytes to which the write-ahead log file is truncated after a checkpoint.
 const WAL_BYTES_KEPT: u32 = 16 << 20;
 
-/// Pages in the write-ahead log after which it is moved into the database file.
+/// The number of pages in the write-ahead log that triggers a checkpoint.
 const CHECKPOINT_PAGES: u32 = 1000;
 
-/// Bytes that are copied at a time.
+/// The chunk size for copying, in bytes.
 const COPY_BYTES: usize = 1 << 20;
 
-/// How a database is opened.
+/// Options for opening a database.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The tables, by their owners, step by step.
+    /// The schema migrations, grouped by owner.
     pub schemas: Vec<Schema>,
-    /// Largest page cache, KiB.
+    /// The maximum size of the page cache in KiB.
     pub cache_kib: u32,
-    /// A bug to plant; has an effect only where debug assertions are on.
+    /// A planted bug to enable. Has an effect only with debug assertions.
     pub mutant: Option<Mutant>,
 }
 
-/// Why a call failed.
+/// An error from a database operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The disk refused, and what it said.
+    /// An I/O error.
     #[error("disk: {0}")]
     Disk(#[from] io::Error),
-    /// A sync has failed: what is on the disk is not known any more. The database must be closed and opened again.
-    #[error("a sync failed; the database cannot be trusted until it is opened again")]
+    /// A sync failed, so the durable state is unknown. The database must be closed and reopened.
+    #[error("a sync failed; the database cannot be used until it is reopened")]
     Deceived,
-    /// SQLite refused.
+    /// An error from SQLite.
     #[error(transparent)]
     Sqlite(#[from] rusqlite::Error),
-    /// Somebody else has the database open.
-    #[error("{0} is open already")]
+    /// The database is already open elsewhere.
+    #[error("{0} is already open")]
     Locked(String),
-    /// A path that SQLite cannot be told.
-    #[error("{0} is no path in UTF-8")]
+    /// The path cannot be passed to SQLite.
+    #[error("{0} is not a valid UTF-8 path")]
     Path(String),
-    /// A later program has used this database.
-    #[error("the schema of {owner} has step {found}, this program knows {known}")]
+    /// A newer version of the program has migrated this database.
+    #[error("the schema of {owner} is at migration {found}, but this program supports only up to {known}")]
     NewerSchema {
-        /// Whose.
+        /// The schema's owner.
         owner: &'static str,
-        /// The newest step that was applied.
+        /// The latest applied migration.
         found: u32,
-        /// The newest that is known.
+        /// The latest migration that this program supports.
         known: u32,
     },
-    /// The text of a step that was applied is another one now.
+    /// The SQL of an applied migration has changed.
     #[error(
-        "migration {number} ({name}) of {owner} is not the one that this database was made with"
+        "migration {number} ({name}) of {owner} differs from the one that was applied to this database"
     )]
     ChangedMigration {
-        /// Whose.
+        /// The schema's owner.
         owner: &'static str,
-        /// Which.
+        /// The migration's number.
         number: u32,
-        /// Its name now.
+        /// The migration's current name.
         name: &'static str,
     },
 }
 
-/// An open database. Synchronous: async code calls it inside [`Host::blocking`](holdfast_host::Host::blocking).
+/// An open database. Its methods block, so async code calls them inside
+/// [`Host::blocking`](holdfast_host::Host::blocking).
 ///
-/// Dropping it without [`close`](Database::close) is what a killed process does: nothing that was committed is lost, and
-/// the next opening recovers.
+/// Dropping it without [`close`](Database::close) is equivalent to a process crash: no committed data is lost, and the
+/// next open runs recovery.
 #[derive(Debug)]
 pub struct Database {
-    /// Before the other fields: SQLite's last words are spoken into no world, and fail.
+    /// Declared first so that it is dropped first. SQLite's final I/O calls then run without a `World`, and fail.
     connection: Connection,
     path: PathBuf,
     lock: FileId,
@@ -90,8 +91,9 @@ pub struct Database {
 }
 
 impl Database {
-    /// Opens or creates the database at `path`, whose directory must exist, recovers what a crash left, and brings its
-    /// schema up to date. `now` is what `datetime('now')` and its like tell, here and in every call below. `rng` feeds SQLite's random generator, if nothing has seeded that before.
+    /// Opens or creates the database at `path`, runs crash recovery, and migrates the schema. The directory must exist.
+    /// In this and all other methods, `now` is the time that `datetime('now')` and similar functions return. `rng`
+    /// seeds SQLite's random generator if it is not already seeded.
     pub fn open(
         disk: &mut dyn Disk,
         now: UnixTime,
@@ -138,7 +140,7 @@ impl Database {
         }
     }
 
-    /// Reads.
+    /// Runs a read-only closure on the connection.
     pub fn read<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -148,8 +150,8 @@ impl Database {
         self.call(disk, now, |connection| Ok(read(connection)?))
     }
 
-    /// Carries out `change` in one transaction: when this returns `Ok`, all of it is durable; otherwise nothing of it has
-    /// happened, unless the error is [`Error::Deceived`] or of the commit itself.
+    /// Runs `change` in one transaction. On `Ok`, all its changes are durable. On error, none is applied, except that
+    /// the outcome is unknown after [`Error::Deceived`] or a failed commit.
     pub fn transaction<T, E: From<Error>>(
         &mut self,
         disk: &mut dyn Disk,
@@ -179,8 +181,8 @@ impl Database {
         }
     }
 
-    /// Writes a consistent copy, compact and durable, to `target`, which must not exist. Takes time in proportion to the
-    /// content; nothing else can be done with the database meanwhile.
+    /// Writes a consistent, compacted and durable copy to `target`, which must not exist. Takes time proportional to
+    /// the content, and blocks all other use of the database.
     pub fn copy_to(
         &mut self,
         disk: &mut dyn Disk,
@@ -202,9 +204,9 @@ impl Database {
         Ok(())
     }
 
-    /// Moves everything into the database file and leaves that file alone until [`release`](Database::release): later changes
-    /// stay in the write-ahead log. The file can be copied meanwhile, and opened elsewhere. Takes as long as a checkpoint,
-    /// whatever the database weighs.
+    /// Checkpoints the database and freezes its file until [`release`](Database::release). Later changes stay in the
+    /// write-ahead log, so the file can be copied and opened elsewhere. Takes as long as a checkpoint, regardless of
+    /// the database's size.
     pub fn hold(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
         let is_planted = planted!(self.health.mutant, HeldWithoutLog);
         self.call(disk, now, |connection| {
@@ -214,19 +216,19 @@ impl Database {
             }
             let is_blocked: bool =
                 connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
-            assert!(!is_blocked, "nobody else has the database");
+            assert!(!is_blocked, "the connection has exclusive access");
             Ok(())
         })
     }
 
-    /// Lets the database file change again. The next change moves the whole write-ahead log into it.
+    /// Unfreezes the database file. The next write checkpoints the whole write-ahead log.
     pub fn release(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
         self.call(disk, now, |connection| {
             Ok(connection.pragma_update(None, "wal_autocheckpoint", CHECKPOINT_PAGES)?)
         })
     }
 
-    /// Returns the length of the write-ahead log's file.
+    /// Returns the length of the write-ahead log file.
     pub fn log_bytes(&self, disk: &mut dyn Disk) -> io::Result<u64> {
         let log = PathBuf::from(format!("{}-wal", self.path.display()));
         let file = disk.open(&log, OpenMode::Read)?;
@@ -235,12 +237,12 @@ impl Database {
         bytes
     }
 
-    /// A hash of every row of every table, the same for the same content however it came to be. O(content).
+    /// Returns a hash of all rows of all tables. It depends only on the content, not on its history. O(content).
     pub fn content_hash(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<u64, Error> {
         self.call(disk, now, |connection| Ok(content_hash(connection)?))
     }
 
-    /// What is wrong with the file, as far as SQLite can see; `None`: nothing. O(content).
+    /// Runs SQLite's integrity check. Returns the first problem, or `None` if there is none. O(content).
     pub fn damage(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<Option<String>, Error> {
         self.call(disk, now, |connection| {
             let found: String =
@@ -249,12 +251,12 @@ impl Database {
         })
     }
 
-    /// Where it is.
+    /// Returns the path of the database file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Closes it in order: what is in the write-ahead log moves into the database file.
+    /// Closes the database cleanly, checkpointing the write-ahead log into the database file.
     pub fn close(self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
         let Database {
             connection,
@@ -277,7 +279,7 @@ impl Database {
         closed
     }
 
-    /// Calls into SQLite, with a world.
+    /// Calls into SQLite with a `World` installed.
     fn call<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -300,7 +302,7 @@ impl Database {
 }
 
 impl Health {
-    /// SQLite knows that the disk refused; the disk knows why.
+    /// Replaces SQLite's generic I/O error with the underlying disk error.
     fn explain(&mut self, error: Error) -> Error {
         let last = self.last_error.take();
         if self.deceived {
@@ -325,8 +327,8 @@ impl Health {
     }
 }
 
-/// Makes durable what an earlier process has left in the write-ahead log. A sync may have failed under that process: then
-/// some of the log is in the page cache only, and no later sync would write it.
+/// Rewrites the write-ahead log left by an earlier process, to make it durable. If a sync failed in that process, part
+/// of the log may exist only in the page cache, and no later sync would write it.
 fn write_log_again(disk: &mut dyn Disk, name: &str) -> io::Result<()> {
     let log = PathBuf::from(format!("{name}-wal"));
     let copy = PathBuf::from(format!("{name}-wal-copy"));
@@ -343,7 +345,7 @@ fn write_log_again(disk: &mut dyn Disk, name: &str) -> io::Result<()> {
     disk.sync_dir(log.parent().unwrap_or(Path::new("")))
 }
 
-/// Copies an open file to `target`, durably but for the name.
+/// Copies an open file to `target` and syncs its contents, but not its directory entry.
 fn copy_file(disk: &mut dyn Disk, source: FileId, target: &Path) -> io::Result<()> {
     let len = disk.len(source)?;
     let file = disk.open(target, OpenMode::Create)?;
@@ -368,7 +370,7 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
         | OpenFlags::SQLITE_OPEN_CREATE
         | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let mut connection = Connection::open_with_flags_and_vfs(name, flags, vfs::NAME)?;
-    // The lock mode comes first: then the write-ahead log's index is in this process's memory.
+    // Set the locking mode first, so that the write-ahead log's index is kept in process memory.
     let settings = [
         ("locking_mode", "EXCLUSIVE".to_owned()),
         ("journal_mode", "WAL".to_owned()),
@@ -385,7 +387,7 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
         connection.pragma_update(None, name, value)?;
     }
     let mode: String = connection.pragma_query_value(None, "journal_mode", |row| row.get(0))?;
-    assert_eq!(mode, "wal", "nobody else has the database");
+    assert_eq!(mode, "wal", "the connection has exclusive access");
     migrate(&mut connection, &options.schemas)?;
     Ok(connection)
 }
@@ -406,7 +408,7 @@ fn content_hash(connection: &Connection) -> Result<u64, rusqlite::Error> {
         let columns = connection
             .prepare(&format!("SELECT * FROM \"{quoted}\" LIMIT 0"))?
             .column_count();
-        // By all columns: the order does not depend on how rows came to be.
+        // Sort by all columns, so that the order does not depend on insertion history.
         let order: Vec<String> = (1..=columns).map(|column| column.to_string()).collect();
         let order = order.join(", ");
         let mut rows =

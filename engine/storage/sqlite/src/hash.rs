@@ -2,8 +2,8 @@ use fnv::FnvHasher;
 use rusqlite::types::ValueRef;
 use std::hash::Hasher as _;
 
-/// FNV-1a: guards against edits and differences, not against enemies. Typed values are told apart by their types and
-/// lengths, so that no two rows run into each other.
+/// An FNV-1a hasher that detects accidental changes but is not cryptographic. Each value is prefixed with its type and
+/// length, so that different rows have different encodings.
 #[derive(Default)]
 pub(crate) struct Fnv(FnvHasher);
 

@@ -1,12 +1,12 @@
 //! SQLite on a [`Disk`](holdfast_host::Disk).
 //!
-//! A [`Database`] is SQLite itself, unchanged, with our file system underneath: files, time and randomness are the
-//! Host's, so that the same bytes are written in production and in simulation. It is opened in one way only: one
-//! connection a database, which has it to itself; write-ahead log; every commit synced. Like every core, it owns no
-//! handle to the world: disk and time are passed to each call.
+//! A [`Database`] is unmodified SQLite on a custom VFS. Files, time and randomness come from the Host, so production
+//! and simulation write the same bytes. There is only one mode: a single exclusive connection per database, a
+//! write-ahead log, and a sync on every commit. Like every core component, it holds no I/O handles: the disk and time
+//! are passed to each call.
 //!
-//! The two types that matter are [`Database`] and [`Migration`]. What this crate is not: a pool, an ORM, or a place for
-//! SQL; the services that own tables own their statements.
+//! The main types are [`Database`] and [`Migration`]. This crate is not a connection pool or an ORM, and contains no
+//! application SQL: each service owns its tables and statements.
 
 mod database;
 mod hash;
@@ -15,6 +15,6 @@ mod vfs;
 
 pub use database::{Database, Error, Options};
 pub use migrate::{Migration, Schema, TEMPORARY_MIGRATION};
-/// The library underneath.
+/// The underlying library.
 pub use rusqlite;
 pub use vfs::{Mutant, forget_randomness};

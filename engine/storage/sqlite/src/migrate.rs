@@ -1,28 +1,28 @@
 use crate::{Error, hash::Fnv};
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 
-/// The number of a row in `migrations` that is no step. While it exists, programs before data version 17 reject the database as
-/// newer than theirs.
+/// The number of a marker row in `migrations` that is not a real migration. While it exists, programs older than data
+/// version 17 reject the database as too new.
 pub const TEMPORARY_MIGRATION: u32 = u32::MAX;
 
-/// A numbered step from one schema to the next. Steps are never changed once they have been applied anywhere: each is
-/// remembered with a checksum of its text, and a start that finds another text refuses.
+/// A numbered step from one schema version to the next. A migration must never change once it has been applied
+/// anywhere: its checksum is recorded, and opening the database fails if the SQL differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Migration {
-    /// Its place: 1, 2, 3, ...
+    /// The sequence number, starting at 1.
     pub number: u32,
-    /// What it does, in a word or two.
+    /// A short descriptive name.
     pub name: &'static str,
-    /// Its statements.
+    /// The SQL statements.
     pub sql: &'static str,
 }
 
-/// The tables of one owner, and how they came to be. Several owners share a database, each with its own numbers.
+/// The migrations for one owner's tables. Several owners share a database, each with its own sequence of numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schema {
-    /// The owner, for ever.
+    /// The owner's name, which must never change.
     pub name: &'static str,
-    /// Its steps, from 1.
+    /// The migrations, numbered from 1.
     pub migrations: &'static [Migration],
 }
 
@@ -34,7 +34,7 @@ impl Migration {
     }
 }
 
-/// Applies the steps that the database lacks, each in a transaction of its own, which a crash leaves done or undone.
+/// Applies the missing migrations, each atomically in its own transaction.
 pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result<(), Error> {
     connection.execute_batch(
         "CREATE TABLE IF NOT EXISTS migrations (

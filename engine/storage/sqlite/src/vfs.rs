@@ -1,12 +1,12 @@
-//! The file system that SQLite sees: a [`Disk`], for the length of one call.
+//! The SQLite VFS, which is backed by a [`Disk`] for the duration of one call.
 //!
-//! SQLite calls back from inside its own functions and on the same thread. So whoever calls into SQLite first
-//! [`enter`]s a world: disk, time and randomness, remembered in a thread-local until the call returns. A callback
-//! outside of that (a connection dropped after its process died, say) finds no world and fails.
+//! SQLite invokes its callbacks synchronously on the calling thread. Each caller therefore first uses [`enter`] to
+//! install a `World` (disk, time and randomness) in a thread-local until the call returns. A callback outside such a
+//! call fails, for example when a connection is dropped after its process has died.
 //!
-//! Two rules go beyond what SQLite asks for. A file that is made or removed is so durably: the directory is synced each
-//! time, because a rollback journal that comes back after a power cut rolls a database back to nothing. And after a
-//! sync that failed nothing is read, written or synced any more: what a failed sync left behind is anybody's guess.
+//! The VFS is stricter than SQLite requires in two ways. First, it syncs the directory after every file creation and
+//! removal, because a rollback journal that reappears after a power failure would roll the database back to empty.
+//! Second, after a failed sync it rejects all reads, writes and syncs, because the durable state is unknown.
 #![allow(
     unsafe_code,
     reason = "SQLite's interface to file systems is a table of C functions"
@@ -26,56 +26,56 @@ use std::{
     sync::Once,
 };
 
-/// The file system's name, as SQLite knows it.
+/// The name under which the VFS is registered with SQLite.
 pub const NAME: &CStr = c"holdfast";
 
-/// Julian day of the Unix epoch, in the milliseconds that SQLite counts.
+/// The Julian day of the Unix epoch in milliseconds, the unit that SQLite uses.
 const EPOCH_JULIAN_MS: i64 = 210_866_760_000_000;
 
-/// Longest path, its end included.
+/// Maximum path length, including the terminating NUL.
 const MAX_PATH: usize = 1024;
 
-/// Bugs to plant, for the test of the test; they have an effect only where debug assertions are on.
+/// Planted bugs that verify the tests themselves. They have an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A file that was made may be gone and one that was removed may come back: directories are not synced.
+    /// Skips directory syncs, so a created file may vanish and a removed file may reappear.
     LaxNames,
-    /// SQLite's syncs do nothing.
+    /// Ignores SQLite's syncs.
     NoSync,
-    /// The database file is held for others without what is still in the write-ahead log.
+    /// Freezes the database file without first checkpointing the write-ahead log.
     HeldWithoutLog,
 }
 
-/// What stands behind SQLite during one call.
+/// The environment that SQLite uses during one call.
 pub struct World<'a> {
-    /// Its files.
+    /// The disk that holds the files.
     pub disk: &'a mut dyn Disk,
-    /// What it takes for the time.
+    /// The current time.
     pub now: UnixTime,
-    /// Where its randomness comes from.
+    /// The source of randomness.
     pub rng: &'a mut ChaCha8Rng,
-    /// What outlives the call.
+    /// The state that persists between calls.
     pub health: &'a mut Health,
 }
 
-/// What a database remembers of its disk.
+/// The disk error state of a database.
 #[derive(Debug, Default)]
 pub struct Health {
-    /// The last error of the disk, for people: SQLite has only its kind.
+    /// The last disk error, kept for messages because SQLite sees only an error code.
     pub last_error: Option<io::Error>,
-    /// A sync has failed.
+    /// Whether a sync has failed.
     pub deceived: bool,
-    /// A bug to plant.
+    /// A planted bug to enable.
     pub mutant: Option<Mutant>,
 }
 
 thread_local! {
-    /// The world of the innermost call into SQLite on this thread. The pointer is valid while `enter` is on the stack,
-    /// and nobody but the callbacks follows it.
+    /// The `World` of the innermost call into SQLite on this thread. The pointer is valid while `enter` is on the
+    /// stack, and only the callbacks dereference it.
     static WORLD: Cell<*mut World<'static>> = const { Cell::new(ptr::null_mut()) };
 }
 
-/// Gives SQLite a world for the length of `call`.
+/// Installs `world` for SQLite's callbacks for the duration of `call`.
 pub fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
     struct Leave(*mut World<'static>);
     impl Drop for Leave {
@@ -89,18 +89,18 @@ pub fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
     call()
 }
 
-/// Follows the pointer, for one operation of one callback.
+/// Runs one operation of a callback on the current `World`, or returns `failure` if there is none.
 fn with<T>(failure: T, operation: impl FnOnce(&mut World<'_>) -> T) -> T {
     let world = WORLD.get();
     if world.is_null() {
         return failure;
     }
-    // SAFETY: `enter` put it there and is still on this thread's stack, holding the only reference; callbacks do not
-    // nest, since none of them calls SQLite.
+    // SAFETY: `enter` set the pointer and is still on this thread's stack, holding the only reference. Callbacks do not
+    // nest, because none of them calls SQLite.
     operation(unsafe { &mut *world })
 }
 
-/// Makes this the file system of every database that names none. Done once a process; later calls do nothing.
+/// Registers this VFS as SQLite's default. Only the first call in a process has an effect.
 pub fn register() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -128,21 +128,21 @@ pub fn register() {
             xGetSystemCall: None,
             xNextSystemCall: None,
         }));
-        // SAFETY: the table and the name live for ever, and every function in it keeps SQLite's contract.
+        // SAFETY: the table and the name are never freed, and every function in the table upholds SQLite's contract.
         let result = unsafe { ffi::sqlite3_vfs_register(vfs, 1) };
-        assert_eq!(result, ffi::SQLITE_OK, "SQLite takes a file system");
+        assert_eq!(result, ffi::SQLITE_OK, "registering the VFS succeeds");
     });
 }
 
-/// Forgets the state of SQLite's random generator, of which there is one a process: the next call that needs it seeds it
-/// from its world. A simulated run begins with this; it must be the only one of its process then.
+/// Resets SQLite's process-wide random generator, so that the next call that needs it reseeds it from its `World`. A
+/// simulation run calls this first, and must then be the only run in its process.
 pub fn forget_randomness() {
     register();
-    // SAFETY: this is how the generator is reset, says its documentation.
+    // SAFETY: SQLite documents this call as the way to reset the generator.
     unsafe { ffi::sqlite3_randomness(0, ptr::null_mut()) };
 }
 
-/// A file that SQLite has open. SQLite allocates it, and knows its beginning.
+/// An open file. SQLite allocates it and accesses only the `base` field.
 #[repr(C)]
 struct File {
     base: sqlite3_file,
@@ -150,7 +150,7 @@ struct File {
 }
 
 static METHODS: ffi::sqlite3_io_methods = ffi::sqlite3_io_methods {
-    // The first version has no shared memory: WAL works for one connection that has the database to itself.
+    // Version 1 has no shared memory, so WAL mode works only for a single exclusive connection.
     iVersion: 1,
     xClose: Some(close),
     xRead: Some(read),
@@ -172,7 +172,7 @@ static METHODS: ffi::sqlite3_io_methods = ffi::sqlite3_io_methods {
     xUnfetch: None,
 };
 
-/// Remembers an error of the disk and says it in SQLite's words.
+/// Records a disk error and converts it to an SQLite error code.
 fn failed(health: &mut Health, error: io::Error, otherwise: c_int) -> c_int {
     let code = match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::FileTooLarge => ffi::SQLITE_FULL,
@@ -183,9 +183,9 @@ fn failed(health: &mut Health, error: io::Error, otherwise: c_int) -> c_int {
 }
 
 /// # Safety
-/// `name` is a path that ends with a zero byte.
+/// `name` must point to a NUL-terminated path.
 unsafe fn path(name: *const c_char) -> Option<PathBuf> {
-    // SAFETY: the caller's promise.
+    // SAFETY: guaranteed by the caller.
     let name = unsafe { CStr::from_ptr(name) };
     name.to_str().ok().map(PathBuf::from)
 }
@@ -194,7 +194,7 @@ fn sync_parent(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
     disk.sync_dir(path.parent().unwrap_or(Path::new("")))
 }
 
-// ---- The file system ----
+// ---- VFS methods ----
 
 unsafe extern "C" fn open(
     _: *mut sqlite3_vfs,
@@ -203,13 +203,13 @@ unsafe extern "C" fn open(
     flags: c_int,
     out_flags: *mut c_int,
 ) -> c_int {
-    // SAFETY: SQLite passes room for a `File`. It must find no methods there unless the file is open.
+    // SAFETY: SQLite passes memory for a `File`. `pMethods` must be null unless the file is open.
     unsafe { (*file).pMethods = ptr::null() };
-    // Without a name it is a temporary file; connections keep theirs in memory.
+    // A null name requests a temporary file, but connections keep temporary data in memory.
     if name.is_null() {
         return ffi::SQLITE_CANTOPEN;
     }
-    // SAFETY: SQLite's names end with a zero byte.
+    // SAFETY: SQLite passes NUL-terminated names.
     let Some(path) = (unsafe { path(name) }) else {
         return ffi::SQLITE_CANTOPEN;
     };
@@ -228,7 +228,7 @@ unsafe extern "C" fn open(
                 Ok(()) => Ok(id),
                 Err(error) => {
                     world.disk.close(id);
-                    // Else it would be found the next time, and its name might be in the page cache only.
+                    // Otherwise the next open would find a file whose directory entry may exist only in the page cache.
                     world.disk.remove(&path).ok();
                     Err(error)
                 }
@@ -243,7 +243,7 @@ unsafe extern "C" fn open(
             // SAFETY: as above; `szOsFile` is the size of a `File`, and SQLite aligns it for any type.
             unsafe { file.cast::<File>().write(File { base, id }) };
             if !out_flags.is_null() {
-                // SAFETY: SQLite passes null or a place for an int.
+                // SAFETY: SQLite passes null or a valid pointer to an int.
                 unsafe { *out_flags = flags };
             }
             ffi::SQLITE_OK
@@ -252,7 +252,7 @@ unsafe extern "C" fn open(
 }
 
 unsafe extern "C" fn delete(_: *mut sqlite3_vfs, name: *const c_char, _: c_int) -> c_int {
-    // SAFETY: SQLite's names end with a zero byte.
+    // SAFETY: SQLite passes NUL-terminated names.
     let Some(path) = (unsafe { path(name) }) else {
         return ffi::SQLITE_IOERR_DELETE;
     };
@@ -276,14 +276,14 @@ unsafe extern "C" fn access(
     _: c_int,
     result: *mut c_int,
 ) -> c_int {
-    // SAFETY: SQLite's names end with a zero byte.
+    // SAFETY: SQLite passes NUL-terminated names.
     let Some(path) = (unsafe { path(name) }) else {
         return ffi::SQLITE_IOERR_ACCESS;
     };
     let found = with(Err(ffi::SQLITE_IOERR_ACCESS), |world| {
         match world.disk.open(&path, OpenMode::Read) {
             Ok(id) => {
-                // An empty journal is as good as none.
+                // An empty journal is treated as absent.
                 let len = world.disk.len(id);
                 world.disk.close(id);
                 len.map(|len| len > 0)
@@ -295,7 +295,7 @@ unsafe extern "C" fn access(
     });
     match found {
         Ok(found) => {
-            // SAFETY: SQLite passes a place for an int.
+            // SAFETY: SQLite passes a valid pointer to an int.
             unsafe { *result = c_int::from(found) };
             ffi::SQLITE_OK
         }
@@ -309,7 +309,7 @@ unsafe extern "C" fn full_pathname(
     room: c_int,
     out: *mut c_char,
 ) -> c_int {
-    // SAFETY: SQLite's names end with a zero byte.
+    // SAFETY: SQLite passes NUL-terminated names.
     let name = unsafe { CStr::from_ptr(name) }.to_bytes_with_nul();
     if name.len() > room as usize {
         return ffi::SQLITE_CANTOPEN;
@@ -329,7 +329,7 @@ unsafe extern "C" fn randomness(_: *mut sqlite3_vfs, bytes: c_int, out: *mut c_c
     })
 }
 
-/// Nobody else has the database: there is nothing to wait for.
+/// Returns immediately: access is exclusive, so there is never a lock to wait for.
 unsafe extern "C" fn sleep(_: *mut sqlite3_vfs, microseconds: c_int) -> c_int {
     microseconds
 }
@@ -341,13 +341,13 @@ fn julian_ms() -> i64 {
 }
 
 unsafe extern "C" fn current_time(_: *mut sqlite3_vfs, out: *mut f64) -> c_int {
-    // SAFETY: SQLite passes a place for the number.
+    // SAFETY: SQLite passes a valid output pointer.
     unsafe { *out = julian_ms() as f64 / 86_400_000.0 };
     ffi::SQLITE_OK
 }
 
 unsafe extern "C" fn current_time_int64(_: *mut sqlite3_vfs, out: *mut sqlite3_int64) -> c_int {
-    // SAFETY: SQLite passes a place for the number.
+    // SAFETY: SQLite passes a valid output pointer.
     unsafe { *out = julian_ms() };
     ffi::SQLITE_OK
 }
@@ -356,16 +356,16 @@ unsafe extern "C" fn get_last_error(_: *mut sqlite3_vfs, _: c_int, _: *mut c_cha
     0
 }
 
-// ---- One file ----
+// ---- File methods ----
 
 /// # Safety
-/// `file` was opened by [`open`] and not closed since.
+/// `file` must have been opened by [`open`] and not yet closed.
 unsafe fn id(file: *mut sqlite3_file) -> FileId {
-    // SAFETY: the caller's promise.
+    // SAFETY: guaranteed by the caller.
     unsafe { (*file.cast::<File>()).id }
 }
 
-/// One operation on an open file of a disk that can still be trusted.
+/// Runs one operation on an open file, unless an earlier sync has failed.
 fn on_disk(otherwise: c_int, operation: impl FnOnce(&mut dyn Disk) -> io::Result<c_int>) -> c_int {
     with(otherwise, |world| {
         if world.health.deceived {
@@ -376,7 +376,7 @@ fn on_disk(otherwise: c_int, operation: impl FnOnce(&mut dyn Disk) -> io::Result
 }
 
 unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
-    // SAFETY: SQLite closes what it has opened.
+    // SAFETY: SQLite closes only files that it has opened.
     let id = unsafe { id(file) };
     with((), |world| world.disk.close(id));
     ffi::SQLITE_OK
@@ -388,7 +388,8 @@ unsafe extern "C" fn read(
     amount: c_int,
     offset: sqlite3_int64,
 ) -> c_int {
-    // SAFETY: SQLite passes an open file and `amount` bytes to fill. They may be uninitialised: zeros first.
+    // SAFETY: SQLite passes an open file and `amount` bytes to fill. They may be uninitialised, so they are zeroed
+    // first.
     let (id, buffer) = unsafe {
         let buffer = buffer.cast::<MaybeUninit<u8>>();
         ptr::write_bytes(buffer, 0, amount as usize);
@@ -402,7 +403,7 @@ unsafe extern "C" fn read(
         read_exact_at(disk, id, offset as u64, &mut buffer[..there])?;
         Ok(match there == whole {
             true => ffi::SQLITE_OK,
-            // The rest is zeros, as SQLite wants it.
+            // The rest of the buffer is zeroed, as SQLite requires.
             false => ffi::SQLITE_IOERR_SHORT_READ,
         })
     })
@@ -459,19 +460,19 @@ unsafe extern "C" fn file_size(file: *mut sqlite3_file, size: *mut sqlite3_int64
     let id = unsafe { id(file) };
     on_disk(ffi::SQLITE_IOERR_FSTAT, |disk| {
         let len = disk.len(id)?;
-        // SAFETY: SQLite passes a place for the number.
+        // SAFETY: SQLite passes a valid output pointer.
         unsafe { *size = len as i64 };
         Ok(ffi::SQLITE_OK)
     })
 }
 
-/// The lock file beside the database, held while it is open, keeps everybody else out.
+/// Does nothing: the lock file next to the database is held while it is open, and excludes all other users.
 unsafe extern "C" fn lock(_: *mut sqlite3_file, _: c_int) -> c_int {
     ffi::SQLITE_OK
 }
 
 unsafe extern "C" fn check_reserved_lock(_: *mut sqlite3_file, result: *mut c_int) -> c_int {
-    // SAFETY: SQLite passes a place for an int.
+    // SAFETY: SQLite passes a valid pointer to an int.
     unsafe { *result = 0 };
     ffi::SQLITE_OK
 }
@@ -480,12 +481,12 @@ unsafe extern "C" fn file_control(_: *mut sqlite3_file, _: c_int, _: *mut c_void
     ffi::SQLITE_NOTFOUND
 }
 
-/// What a [`Disk`] loses or keeps as a whole.
+/// Returns the size of the unit that a [`Disk`] keeps or loses as a whole.
 unsafe extern "C" fn sector_size(_: *mut sqlite3_file) -> c_int {
     512
 }
 
-/// Nothing is promised beyond what a [`Disk`] promises: a torn write may damage all of a sector that it touches.
+/// Reports no guarantees beyond those of a [`Disk`]: a torn write may corrupt any part of a sector that it touches.
 unsafe extern "C" fn device_characteristics(_: *mut sqlite3_file) -> c_int {
     0
 }

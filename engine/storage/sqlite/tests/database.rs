@@ -101,7 +101,7 @@ fn one_at_a_time_and_closing_makes_room() {
         let mut database = open(disk, &[FIRST]).unwrap();
         say(&mut database, disk, "hello").unwrap();
         let error = open(disk, &[FIRST]).map(drop).unwrap_err();
-        assert_eq!(error.to_string(), "words.db is open already");
+        assert_eq!(error.to_string(), "words.db is already open");
         database.close(disk, NOW).unwrap();
         let mut again = open(disk, &[FIRST]).unwrap();
         assert_eq!(words(&mut again, disk).len(), 1);
@@ -122,7 +122,7 @@ fn a_schema_grows_step_by_step_and_never_changes_its_past() {
         let error = open(disk, &[FIRST]).map(drop).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the schema of words has step 2, this program knows 1"
+            "the schema of words is at migration 2, but this program supports only up to 1"
         );
         const OTHER: Migration = Migration {
             sql: "CREATE TABLE words (word TEXT)",

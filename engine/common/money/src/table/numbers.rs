@@ -198,10 +198,10 @@ impl Marks {
             if cell.contains(is_minus) && Currencies::of_sign(&sign).is_some() {
                 return Ok(Some((Number::ZERO, sign)));
             }
-            return Err(table.error(row, column, "is no number such as 1234.50 or 1.234,50"));
+            return Err(table.error(row, column, "is not a valid number, such as 1234.50 or 1.234,50"));
         };
         if let Some(mark) = self.requested {
-            let cause = "does not have the decimal mark that `decimal` names";
+            let cause = "does not use the decimal mark set by `decimal`";
             let number = figure.with_mark(mark);
             let number = number.ok_or_else(|| table.error(row, column, cause))?;
             return Ok(Some((number, figure.label)));
@@ -215,7 +215,8 @@ impl Marks {
                 false => (both[1], both[0]),
             };
             let cause = format!(
-                "may have a decimal mark or a separator of thousands, and the other cells do not tell which: write {small}0 or {large}"
+                "may have a decimal mark or a thousands separator, and the other cells do not resolve the ambiguity: \
+                 write {small}0 or {large}"
             );
             return Err(table.error(row, column, cause));
         };

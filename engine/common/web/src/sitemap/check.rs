@@ -87,7 +87,7 @@ pub fn check(bytes: &[u8]) -> Checked {
     }
     match checker.read(&xml) {
         Ok(()) => checker.finish(),
-        Err(why) => checker.fault(format!("this is no well-formed XML: {why}")),
+        Err(why) => checker.fault(format!("the file is not well-formed XML: {why}")),
     }
     checker.checked
 }
@@ -127,7 +127,7 @@ impl Checker<'_> {
                 Event::GeneralRef(name) => self.text(&unescape(&format!("&{};", name.decode()?))?),
                 Event::Decl(_) if self.at > 0 => return Err("`<?xml` must come first".into()),
                 Event::Eof if self.open.is_empty() && self.has_root => return Ok(()),
-                Event::Eof => return Err("the file ends too early".into()),
+                Event::Eof => return Err("unexpected end of file".into()),
                 _ => {}
             }
         }
@@ -141,7 +141,7 @@ impl Checker<'_> {
             }
             _ if text::trim(piece).is_empty() => {}
             _ => self.fault(format!(
-                "`{}` stands outside a field",
+                "unexpected text `{}` outside a field",
                 text::prefix(piece.trim(), 60)
             )),
         }
@@ -162,7 +162,7 @@ impl Checker<'_> {
         };
         for (wanted, value) in rule.attributes {
             let Some(attribute) = tag.try_get_attribute(wanted)? else {
-                self.fault(format!("<{name}> needs the attribute {wanted}"));
+                self.fault(format!("<{name}> requires the attribute {wanted}"));
                 continue;
             };
             let given = unescape(&String::from_utf8_lossy(&attribute.value))?.into_owned();
@@ -202,18 +202,18 @@ impl Checker<'_> {
                 .find(|(rule, _)| rule.name == name);
             return match extension {
                 Some((rule, (_, wanted))) if wanted == space => Ok(rule),
-                Some((_, (_, wanted))) => Err(format!("<{name}> needs the namespace {wanted}")),
-                None => Err(format!("<{name}> is of no known extension")),
+                Some((_, (_, wanted))) => Err(format!("<{name}> requires the namespace {wanted}")),
+                None => Err(format!("<{name}> does not belong to a known extension")),
             };
         }
         let place = known
             .iter()
             .position(|rule| rule.name == name && space == parent.space);
-        let place = place.ok_or_else(|| format!("<{name}> does not belong into <{within}>"))?;
+        let place = place.ok_or_else(|| format!("<{name}> is not allowed in <{within}>"))?;
         parent.counts[place] += 1;
         let is_late = std::mem::replace(&mut parent.place, place) > place;
         if is_late && matches!(parent.rule.content, Content::Sequence(_)) {
-            return Err(format!("<{name}> must stand earlier in <{within}>"));
+            return Err(format!("<{name}> must appear earlier in <{within}>"));
         }
         match parent.counts[place] > *known[place].times.end() {
             true => Err(format!("<{within}> has too many <{name}>")),
@@ -224,7 +224,7 @@ impl Checker<'_> {
     fn judge(&mut self, name: &str, given: &str, (is_right, wanted): Value) {
         if !is_right(given) {
             self.fault(format!(
-                "{name} is `{}`, and must be {wanted}",
+                "{name} is `{}`, but must be {wanted}",
                 text::prefix(given, 80)
             ));
         }
@@ -275,7 +275,7 @@ impl Checker<'_> {
         if let Ok(origin) = Url::parse(url).map(|url| url.origin().ascii_serialization()) {
             let first = self.origin.get_or_insert_with(|| origin.clone()).clone();
             if origin != first {
-                self.fault(format!("{url} is not on {first}, as the first entry is"));
+                self.fault(format!("{url} is not on {first}, the origin of the first entry"));
             }
         }
     }

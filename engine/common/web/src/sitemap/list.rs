@@ -46,7 +46,7 @@ pub fn read_list(
     let header = find_header(begin).or_else(|| guess_header(name, begin));
 
     match (first, header) {
-        (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, and no list of URLs")),
+        (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, not a list of URLs")),
         (Some(b'{' | b'['), _) => {
             input.consume(start);
             read_json(input, each)
@@ -97,7 +97,7 @@ fn read_lines(
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {
                 let why =
-                    "it has several columns. Name them in a first line, such as `url,lastmod`";
+                    "the line has several columns; name them in a header line, such as `url,lastmod`";
                 return Err(refusal(number, why));
             }
             each(Listing {
@@ -221,7 +221,7 @@ fn read_table(
         let frequency = frequency.map(|word| serde_json::from_value(word.to_lowercase().into()));
         let priority = priority.map(|number| {
             let read = number.replace(',', ".").parse();
-            read.map_err(|_| refusal(line, format!("the priority `{number}` is no number")))
+            read.map_err(|_| refusal(line, format!("the priority `{number}` is not a valid number")))
         });
         each(Listing {
             url,

@@ -25,7 +25,7 @@ pub enum Incomplete {
         example: String,
     },
     /// The crawl stopped early.
-    #[error("the crawl has unread URLs, and lists only {listed} where {published} are published")]
+    #[error("the crawl has unfetched URLs, and lists only {listed} of the {published} published")]
     Unfinished {
         /// The number of URLs in the new sitemap.
         listed: u64,
@@ -34,7 +34,7 @@ pub enum Incomplete {
     },
     /// A single page is left of so many, which is how a maintenance or login page with the status 200 looks.
     #[error(
-        "only one page was found where {0} are published; the site may be showing a maintenance or login page"
+        "only one page was found, but {0} are published; the site may be showing a maintenance or login page"
     )]
     Collapsed(u64),
 }

@@ -49,23 +49,23 @@ pub enum Omission {
     Redirect,
     #[error("pages marked noindex")]
     Noindex,
-    #[error("pages that robots.txt forbids")]
+    #[error("pages disallowed by robots.txt")]
     Forbidden,
-    #[error("pages that name another canonical URL")]
+    #[error("pages with a different canonical URL")]
     NotCanonical,
-    #[error("copies of another page")]
+    #[error("duplicates of another page")]
     Duplicate,
     #[error("repeated URLs")]
     Repeated,
-    #[error("URLs outside the sitemap's host or folder")]
+    #[error("URLs outside the sitemap's host or directory")]
     Outside,
-    #[error("entries that are no http or https URL")]
+    #[error("entries that are not http or https URLs")]
     NoUrl,
     #[error("URLs with fewer than 12 or more than 2,048 characters")]
     Length,
-    #[error("links to a language that does not link back")]
+    #[error("links to a language version that does not link back")]
     OneWay,
-    #[error("dates that could not be read")]
+    #[error("dates that could not be parsed")]
     Date,
     #[error("priorities outside 0 to 1")]
     Priority,
@@ -98,7 +98,7 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut all = self.omitted.iter();
         all.try_for_each(|(why, Omitted { count, example })| {
-            writeln!(f, "left out: {why}: {count}, such as {example}")
+            writeln!(f, "omitted: {why}: {count}, such as {example}")
         })
     }
 }

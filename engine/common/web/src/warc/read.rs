@@ -48,7 +48,7 @@ impl Iterator for Reader<'_> {
         let read = read_record(self.input.as_mut()?).map_err(|error| {
             self.input = None;
             let why = match error.kind() {
-                io::ErrorKind::UnexpectedEof => "the file ends in the middle of it".to_owned(),
+                io::ErrorKind::UnexpectedEof => "the file ends in the middle of the record".to_owned(),
                 _ => error.to_string(),
             };
             WarcError {
@@ -72,14 +72,14 @@ fn read_record(input: &mut dyn BufRead) -> io::Result<Option<Record>> {
     }
     if !line.starts_with(b"WARC/") {
         return Err(io::Error::other(
-            "it does not begin with `WARC/`: this is no web archive",
+            "it does not begin with `WARC/`: this is not a web archive",
         ));
     }
     let mut record = Record::default();
     loop {
         line.clear();
         match head.read_until(b'\n', &mut line)? {
-            0 if head.limit() == 0 => return Err(io::Error::other("its header is over 1 MiB")),
+            0 if head.limit() == 0 => return Err(io::Error::other("its header exceeds 1 MiB")),
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),
             _ if line.trim_ascii().is_empty() => break,
             _ => push_field(&mut record.fields, &line),

@@ -74,7 +74,7 @@ fn indexes_texts_and_feeds() {
         Kind::Index,
         &[
             "sitemap loc https://h/1.xml 2026",
-            "sitemap loc ! the reference is relative, and its base cannot have paths",
+            "sitemap loc ! the reference is relative, but its base URL cannot have a path",
             "sitemap loc https://h/3.xml",
         ],
     );

@@ -17,13 +17,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::{collections::BTreeMap, fmt::Write};
 
-/// Names a document whose versions are listed.
+/// A request to list the versions of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VersionsRequest {
     /// The document.
     pub name: String,
-    /// `linearizable` sees every change that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every change that was acknowledged before the read began; `stale` reads the receiving node's
+    /// local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -31,19 +32,19 @@ pub struct VersionsRequest {
 /// The versions of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VersionsReply {
-    /// The versions, the oldest first.
+    /// The versions, oldest first.
     pub versions: Vec<VersionInfo>,
 }
 
-/// A version in a list.
+/// A summary of a version.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VersionInfo {
-    /// Its name.
+    /// The version's name.
     pub version: String,
-    /// When it was kept.
+    /// The time at which the version was saved.
     #[schemars(extend("format" = "date-time"))]
     pub kept_at: String,
-    /// Its size as it is stored, bytes.
+    /// The stored size in bytes.
     pub bytes: u64,
 }
 
@@ -60,14 +61,14 @@ operations! {
         .verb("versions", &[]),
         show: show_versions;
 
-    /// Keeps a document as it is now, as a version.
+    /// Saves the current state of a document as a version.
     Keep: VersionRequest => (), at Versions::PATH, by keep,
         Operation::change::<Self>(
             Method::POST,
             "documentsKeep",
             WRITES,
-            "Keep a document as it is now, as a version",
-            Reply::nothing("It is kept."),
+            "Save the current state of a document as a version",
+            Reply::nothing("The version was saved."),
         )
         .with_body::<Self>("The name of the version.")
         .refusing(&[&[P::NotFound, P::WrongStatus, P::QuotaReached], COMMAND])
@@ -81,7 +82,7 @@ operations! {
             "documentsForget",
             WRITES,
             "Delete a version of a document",
-            Reply::nothing("It is deleted."),
+            Reply::nothing("The version was deleted."),
         )
         .refusing(&[&[P::NotFound], COMMAND])
         .verb("forget", &[("version", "")]),
@@ -92,7 +93,7 @@ operations! {
         Operation::read::<Self>(
             "documentsCompare",
             READS,
-            "Tell what has changed in a document since a version",
+            "Show the changes to a document since a version",
             "The changes.",
         )
         .refusing(&[&[P::NotFound], READ])
@@ -127,7 +128,7 @@ fn show_versions(reply: &VersionsReply) -> String {
     reply.versions.iter().map(row).collect()
 }
 
-/// Names a version of a document.
+/// A reference to a version of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VersionRequest {
@@ -160,7 +161,7 @@ async fn carry_out(
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
-/// Names what is compared.
+/// A request to compare two states of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompareRequest {
@@ -168,10 +169,11 @@ pub struct CompareRequest {
     pub name: String,
     /// The earlier version.
     pub from: String,
-    /// The later version; without one, the document as it is now.
+    /// The later version. Defaults to the current state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// `linearizable` sees every change that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every change that was acknowledged before the read began; `stale` reads the receiving node's
+    /// local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -179,21 +181,21 @@ pub struct CompareRequest {
 /// The changes between two states of a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CompareReply {
-    /// Texts that changed, by name, whole and in pieces.
+    /// The changed texts, by name. Each is given in full, split into kept, inserted and deleted spans.
     pub texts: BTreeMap<String, Vec<Piece>>,
-    /// Everything else that changed, by name.
+    /// All other changed values, by name.
     pub values: BTreeMap<String, Values>,
 }
 
-/// A piece of a text that was compared.
+/// A span in a text diff.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Piece {
-    /// A text that stayed.
+    /// Unchanged text.
     Kept(String),
-    /// A new text.
+    /// Inserted text.
     Inserted(String),
-    /// A text that was deleted.
+    /// Deleted text.
     Deleted(String),
 }
 

@@ -124,7 +124,7 @@ fn whatever_byte_a_write_is_torn_at_the_old_or_the_new_value_comes_back() {
 fn bug_r4_writing_in_halves_is_found() {
     let found = check_every_tear(Some(Mutant::SplitRegisterWrite)).unwrap_err();
     assert!(
-        found.contains("neither old nor new") || found.contains("damaged"),
+        found.contains("neither old nor new") || found.contains("corrupt"),
         "{found}"
     );
 }
