@@ -75,7 +75,7 @@ impl Answer {
                 let encoder = running
                     .encoder
                     .as_mut()
-                    .ok_or_else(|| ErrorKind::Internal.because("an answer has no format"))?;
+                    .ok_or_else(|| ErrorKind::Internal.because("the result has no output format"))?;
                 while bytes.len() < PIECE_BYTES && rows < most {
                     let Some(batch) = running
                         .left
@@ -134,7 +134,7 @@ impl Answer {
             loop {
                 let is_last = piece.is_err() || self.is_over();
                 let sent = piece.map(Bytes::from).map_err(|error| {
-                    tracing::warn!(%error, "a query failed after the beginning of its answer was sent");
+                    tracing::warn!(%error, "query failed after the response had started");
                     BrokenOff
                 });
                 if sender.send(sent).await.is_err() || is_last {

@@ -8,19 +8,19 @@ use std::net::SocketAddr;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ColumnsSection {
-    /// Turns the column store on. All members of the cluster need the same.
+    /// Enables the column store. Must be the same on all cluster members.
     pub enabled: bool,
-    /// The address for PostgreSQL's clients.
+    /// The listen address for PostgreSQL clients.
     pub postgres_listen: Option<SocketAddr>,
-    /// The address for ClickHouse's clients over HTTP.
+    /// The listen address for ClickHouse HTTP clients.
     pub clickhouse_listen: Option<SocketAddr>,
-    /// The memory that all running queries share.
+    /// The memory limit shared by all running queries.
     #[serde(deserialize_with = "units::bytes")]
     pub query_bytes: u64,
-    /// The memory that the rows of one file take, which are sorted and merged together.
+    /// The in-memory size of the rows of one data file, which are sorted and merged as a unit.
     #[serde(deserialize_with = "units::bytes")]
     pub part_bytes: u64,
-    /// The most bytes that one statement may be sent, or write.
+    /// The maximum number of bytes that one statement can receive or write.
     #[serde(deserialize_with = "units::bytes")]
     pub upload_bytes: u64,
 }
@@ -59,9 +59,9 @@ impl ColumnsSection {
             _ if !self.enabled => Some(format!("{key} is set, but columns.enabled is false")),
             true => None,
             false => Some(format!(
-                "{key} is {address}, which other machines can reach, and clients need no keys: whoever reaches it can read and change all \
-                 tables. Set auth.mode = \"keys\", listen on 127.0.0.1, or say --insecure (node.insecure = true) when the network itself \
-                 keeps strangers out"
+                "{key} is {address}, which is reachable from other machines, and authentication is disabled: any \
+                 client can read and modify all tables. Set auth.mode = \"keys\", listen on 127.0.0.1, or pass \
+                 --insecure (node.insecure = true) if the network is trusted"
             )),
         })
     }

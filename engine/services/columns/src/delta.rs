@@ -109,7 +109,7 @@ impl Published {
         self.mark = None;
         for line in entry.lines().filter(|line| !line.trim().is_empty()) {
             let action: Value = serde_json::from_str(line).map_err(|error| {
-                format!("{LOG}/{} is damaged: {error}", entry_name(self.entries))
+                format!("{LOG}/{} is corrupt: {error}", entry_name(self.entries))
             })?;
             self.files
                 .extend(action["add"]["path"].as_str().map(str::to_owned));
@@ -126,7 +126,7 @@ impl Published {
         }
         self.entries += 1;
         self.mark.as_ref().map(drop).ok_or_else(|| {
-            "another program has written to this Delta table; publish into an empty folder"
+            "another program has written to this Delta table; publish to an empty directory"
                 .to_owned()
         })
     }

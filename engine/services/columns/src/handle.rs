@@ -105,7 +105,7 @@ pub(crate) fn error_of(problem: Problem) -> Error {
     let kind = match problem.kind {
         ProblemKind::OutcomeUnknown => {
             return ErrorKind::Unknown.because(format!(
-                "the change may or may not have been made: {}",
+                "the change may or may not have been applied: {}",
                 problem.detail
             ));
         }
@@ -160,7 +160,7 @@ impl Columns {
                 .await
                 .is_err()
             {
-                tracing::warn!("cutting the SQL transactions that did not finish in time");
+                tracing::warn!("aborting SQL transactions that did not finish before the timeout");
             }
         })
     }
@@ -249,7 +249,7 @@ impl Columns {
         }
         sent.map(drop).map_err(|error| match error.kind {
             ErrorKind::Unknown => ErrorKind::Unavailable
-                .because("the cluster does not confirm that it has the rows; nothing was changed"),
+                .because("the cluster did not acknowledge the uploaded rows; nothing was changed"),
             _ => error,
         })
     }
@@ -289,7 +289,7 @@ impl Columns {
             .filter(|files| files.len() == ends.len())
             .ok_or_else(|| {
                 ErrorKind::Unavailable
-                    .because("the rows that were sent to the cluster are gone; try again")
+                    .because("the uploaded rows are no longer available; try again")
             })
     }
 

@@ -45,7 +45,7 @@ impl Job<'_, '_> {
         {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
             false if self.is_late() => Err(ErrorKind::Cancelled.because(
-                "the statement was cancelled because its time is over (statement_timeout)",
+                "the statement was cancelled because it exceeded statement_timeout",
             )),
             false => Ok(()),
         }
@@ -105,7 +105,7 @@ impl Columns {
                 };
                 let done = contained(|| work(&job)).unwrap_or_else(|panic| {
                     Err(ErrorKind::Internal.because(format!(
-                        "the statement met a fault of this program, or a malformed file: {panic}"
+                        "internal error or malformed file: {panic}"
                     )))
                 });
                 drop(turn);

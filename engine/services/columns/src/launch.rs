@@ -32,8 +32,8 @@ const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Segments,
     files: "tables",
     lazy_since: Some(7),
-    remedy: "Put a good copy of this file in its place, and start the node again. Without one, drop the table whose queries \
-             name the file, and import it again",
+    remedy: "Replace this file with an intact copy and restart the node. If there is no copy, drop the table whose queries \
+     report this file, and import it again",
 };
 
 #[derive(Default)]
@@ -79,7 +79,7 @@ async fn listen(
         return Ok(None);
     };
     let listener = setup.listen(key, address).await?;
-    tracing::info!(address = %listener.local_addr(), key, "the column store listens");
+    tracing::info!(address = %listener.local_addr(), key, "column store listening");
     Ok(Some(listener))
 }
 

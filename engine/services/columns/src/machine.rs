@@ -44,7 +44,7 @@ impl Tables {
         }) {
             Some(file) => Err(SegmentsError::Damaged {
                 file,
-                why: "as was found before",
+                why: "detected earlier",
             }),
             None => Ok(Tables {
                 store,

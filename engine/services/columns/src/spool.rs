@@ -86,7 +86,7 @@ impl Spool {
 
     fn hold(&mut self, bytes: &[u8]) -> Result<()> {
         if self.len() + bytes.len() as u64 > self.most {
-            return Err(ErrorKind::Limit.because(format!("the rows of one statement may have at most {} bytes (columns.upload_bytes); send them in parts", self.most)));
+            return Err(ErrorKind::Limit.because(format!("the data of one statement exceeds {} bytes (columns.upload_bytes); split it into smaller batches", self.most)));
         }
         self.hash.update(bytes);
         self.memory.extend_from_slice(bytes);
@@ -118,9 +118,9 @@ impl Spool {
             let written = write_all_at(disk, file, self.stored, &self.memory);
             disk.close(file);
             written.map_err(|error| {
-                tracing::error!(%error, path = %self.path.display(), "the disk refuses new rows");
+                tracing::error!(%error, path = %self.path.display(), "failed to write new rows to disk");
                 ErrorKind::Storage.because(format!(
-                    "the rows cannot be written to {}: {error}",
+                    "cannot write rows to {}: {error}",
                     self.path.display()
                 ))
             })?;

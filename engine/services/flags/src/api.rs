@@ -39,7 +39,7 @@ pub const MANIFEST: Manifest = Manifest {
 
 const DEFINITION: Service = Service {
     name: "flags",
-    about: "Feature flags in flagd's format: who gets which variant. Official clients of OpenFeature ask at `/ofrep/v1`.",
+    about: "Feature flags in flagd format, with targeting rules and variants. Official OpenFeature clients use `/ofrep/v1`.",
     paths: typed_paths!("flags":
         List;
         Show, Apply;

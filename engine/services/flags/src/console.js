@@ -30,7 +30,7 @@ export function page(main, leaving, [kind, set, flag]) {
   const button = (set, { flag, is_on }) => {
     const verb = is_on ? "off" : "on";
     const turn = async () => {
-      if (!confirm(`Switch ${flag} ${verb} for everybody?`)) return;
+      if (!confirm(`Switch ${flag} ${verb} for all users?`)) return;
       const options = { method: "POST", body: JSON.stringify({ set }), headers: { "Content-Type": "application/json" } };
       await read(`/v1/flags/${verb}/${path(flag)}`, options).then(list, (error) => found.prepend(fault(error)));
     };
@@ -38,7 +38,7 @@ export function page(main, leaving, [kind, set, flag]) {
   };
   const submit = (event) => { event.preventDefault(); list() };
   main.append(make("h1", {}, "Feature flags"),
-    make("form", { submit, class: "buttons" }, make("label", { for: "set" }, "Set"), name, make("button", {}, "Show")), found);
+    make("form", { submit, class: "buttons" }, make("label", { for: "set" }, "Flag set"), name, make("button", {}, "Show")), found);
   list();
 }
 
@@ -60,6 +60,6 @@ function ask(main, leaving, set, flag) {
   };
   main.append(make("p", {}, make("a", { href: `#flags/set/${encodeURIComponent(set)}` }, "All flags")), make("h1", {}, flag),
     make("form", { submit, class: "buttons" }, make("label", { for: "user" }, "User"), user,
-      make("label", { for: "attributes" }, "Other attributes"), more, make("button", {}, "Who gets what")),
+      make("label", { for: "attributes" }, "Other attributes"), more, make("button", {}, "Evaluate")),
     answer);
 }

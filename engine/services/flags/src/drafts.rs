@@ -66,13 +66,13 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// There is no such draft.
-    #[error("there is no draft {0}")]
+    #[error("draft {0} not found")]
     Unknown(u64),
     /// The author approves.
-    #[error("the set is protected: somebody else than the author of a draft approves it")]
+    #[error("the flag set is protected: a draft must be approved by a user other than its author")]
     OwnDraft,
     /// There are too many drafts.
-    #[error("{MAX_DRAFTS} drafts wait, and no more are kept")]
+    #[error("too many pending drafts: the limit is {MAX_DRAFTS}")]
     TooMany,
     /// The set refuses the definition.
     #[error("{0}")]

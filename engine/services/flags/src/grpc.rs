@@ -292,7 +292,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
             "ResolveObject" => unary(request, |asked| self.resolve::<ResolvedObject>(asked)).await,
             "ResolveAll" if SERVICE == V1 => unary(request, |asked| self.resolve_all(asked)).await,
             "EventStream" => stream(request, |asked: Request<Nothing>| self.events(asked)).await,
-            _ => Status::unimplemented("there is no such method").into_http(),
+            _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
@@ -308,7 +308,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
                 };
                 unary(request, answer).await
             }
-            _ => Status::unimplemented("there is no such method").into_http(),
+            _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
@@ -328,11 +328,11 @@ impl<const SERVICE: usize> Face<SERVICE> {
         }
         if SERVICE == V1 && answer.value.is_none() {
             // Its clients cannot be told to take their own default in any other way.
-            return Err(Status::not_found(format!("`{flag_key}` has no value here")));
+            return Err(Status::not_found(format!("`{flag_key}` has no value for this context")));
         }
         let metadata = set.flags.get(&flag_key).map(Flag::metadata);
         let reply = A::new(&answer, versioned(&set, metadata));
-        let reply = reply.ok_or_else(|| Status::invalid_argument("its values are of another type"));
+        let reply = reply.ok_or_else(|| Status::invalid_argument("the flag's values have a different type"));
         reply.map(Response::new)
     }
 

@@ -173,13 +173,13 @@ impl Edit<'_> {
         let set = self.set;
         if !self.is_approved && is_protected(reader, set)? {
             return Err(Fault::Refused(format!(
-                "the flag set `{set}` is protected: this needs a key with the scope `admin`"
+                "flag set `{set}` is protected: this operation requires a key with the `admin` scope"
             )));
         }
         let found = definition_of(reader, set, None)?.map(|applied| applied.definition);
         found.ok_or_else(|| {
             Fault::Refused(format!(
-                "there is no flag set `{set}`: `engine flags apply FILE` makes one"
+                "flag set `{set}` not found: create it with `engine flags apply FILE`"
             ))
         })
     }
@@ -192,13 +192,13 @@ impl Edit<'_> {
     ) -> Result<Hold, Fault<String>> {
         let (set, flag) = (self.set, overlay.flag);
         let (before, own) = rules_and_variants(definition, flag).ok_or_else(|| {
-            Fault::Refused(format!("the set `{set}` has no flag `{flag}`, or is not in flagd's format with flagd's bucketing"))
+            Fault::Refused(format!("flag set `{set}` has no flag `{flag}`, or does not use the flagd format and flagd bucketing"))
         })?;
         let mut variants = Map::new();
         for name in overlay.variants {
             let lacking = || {
                 Fault::Refused(format!(
-                    "the flag `{flag}` has no variant `{name}`; its variants are {own}"
+                    "flag `{flag}` has no variant `{name}` (available: {own})"
                 ))
             };
             variants.insert(name.clone(), own.get(name).ok_or_else(lacking)?.clone());
@@ -248,7 +248,7 @@ impl Edit<'_> {
                 others.iter().find(|hold| hold.flag == overlay.flag)
             {
                 return Err(Fault::Refused(format!(
-                    "the flag `{flag}` belongs to the running experiment `{holder}`"
+                    "flag `{flag}` is in use by the running experiment `{holder}`"
                 )));
             }
             let hold = self.overlay(&mut definition, overlay)?;

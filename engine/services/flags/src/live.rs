@@ -224,7 +224,7 @@ impl LiveFlags {
             Some(set) if is_enough(set) => Ok(set.clone()),
             Some(set) => Err(Problem::new(
                 P::Unavailable,
-                format!("the newest version of the flag set is {}", set.version),
+                format!("the requested version is not available: the latest version of the flag set is {}", set.version),
             )),
             None => Err(no_set(name)),
         }
@@ -315,7 +315,7 @@ impl LiveFlags {
         }
         let host = &self.0.backend.host;
         let silent = || {
-            let detail = "the cluster does not answer, so this node may not know the newest flags";
+            let detail = "the cluster is not responding, so this node's flags may be stale";
             Problem::new(P::Unavailable, detail)
         };
         if failed.is_some_and(|at| at >= since) {
@@ -372,7 +372,7 @@ impl LiveFlags {
                 Ok((flags, _)) => flags,
                 Err(fault) => {
                     // It was checked by a program that knew more.
-                    tracing::error!(set = name, %fault, "a flag set cannot be read");
+                    tracing::error!(set = name, %fault, "cannot parse flag set");
                     FlagSet::default()
                 }
             };
@@ -430,7 +430,7 @@ pub(crate) fn no_set(name: &str) -> Problem {
     Problem::new(
         P::NotFound,
         format!(
-            "there is no flag set `{name}`: `--set` names another one, and `engine flags apply FILE` makes one"
+            "flag set `{name}` not found: select another with `--set`, or create it with `engine flags apply FILE`"
         ),
     )
 }

@@ -64,18 +64,18 @@ pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Ope
     let body = RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Body,
-        about: "As the clients of the protocol send it.",
+        about: "The request body defined by the protocol.",
     };
     Operation {
         head: Head::No,
         id,
-        summary: "As the clients of the protocol expect",
+        summary: "Compatibility endpoint for feature flag clients",
         access: Access::Scope(READS),
         effect: Effect::Read,
         parameters: &[],
         types: None,
         request: if is_get { None } else { Some(body) },
-        reply: Reply::text("application/json", "As the clients of the protocol expect."),
+        reply: Reply::text("application/json", "The response defined by the protocol."),
         refusals: &[READ, &[P::NotFound]],
         method,
         run,

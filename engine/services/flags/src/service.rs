@@ -39,14 +39,15 @@ pub enum Command {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The set has another version by now.
-    #[error("the set has version {0} by now")]
+    #[error("the flag set is now at version {0}")]
     OtherVersion(u64),
     /// There are too many sets.
-    #[error("there are {MAX_SETS} sets, and no more are kept")]
+    #[error("too many flag sets: the limit is {MAX_SETS}")]
     TooManySets,
     /// The file changes a flag that an experiment holds.
     #[error(
-        "the flag `{flag}` belongs to the running experiment `{holder}`: leave its rules and variants as they are, or stop the experiment"
+        "flag `{flag}` is in use by the running experiment `{holder}`: leave its rules and variants unchanged, or stop \
+         the experiment"
     )]
     Held {
         /// The flag.
@@ -56,7 +57,8 @@ pub enum Refusal {
     },
     /// The file has the rule of an experiment that is over.
     #[error(
-        "the flag `{flag}` has the rule of the experiment `{holder}`, which is over: take a version from before its start or after its end"
+        "flag `{flag}` contains the rule of experiment `{holder}`, which has ended: use a version from before or after \
+         the experiment"
     )]
     Ended {
         /// The flag.

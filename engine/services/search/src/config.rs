@@ -7,15 +7,15 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SearchSection {
-    /// Turns search on. All members of the cluster need the same.
+    /// Enables search. Must be the same on all cluster members.
     pub enabled: bool,
-    /// The memory for blocks of index files.
+    /// The size of the block cache for index files.
     #[serde(deserialize_with = "units::bytes")]
     pub cache_bytes: u64,
-    /// The memory for new documents, before they are indexed together.
+    /// The size of the buffer for new documents, which are indexed in batches.
     #[serde(deserialize_with = "units::bytes")]
     pub buffer_bytes: u64,
-    /// The largest body of a bulk request.
+    /// The maximum body size of a bulk request.
     #[serde(deserialize_with = "units::bytes")]
     pub bulk_bytes: u64,
 }

@@ -49,8 +49,9 @@ impl Reach<'_> {
 
     async fn propose_definition(self, command: ExtendedCommand) -> Result<(), Refusal> {
         if !self.is_upgraded().await {
-            let message = "a member is down or runs an earlier version, which would ignore [scaled_float], [search_as_you_type], \
-                           [index_options], subfields of a completion, or the defaults under [index.mapping]; start or upgrade it, and retry";
+            let message = "a member is down or runs an older version that would ignore [scaled_float], [search_as_you_type], \
+             [index_options], completion subfields, or the defaults under [index.mapping]; start or upgrade it, and \
+             retry";
             return Err(Problem::new(ProblemKind::Unavailable, message).into());
         }
         self.propose_extended(command).await.map(drop)

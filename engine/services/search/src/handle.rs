@@ -167,7 +167,7 @@ impl<'a> Reach<'a> {
         let off = || {
             Problem::new(
                 ProblemKind::NotFound,
-                "this node has no search: its configuration says `search.enabled = false`",
+                "search is disabled on this node (`search.enabled = false`)",
             )
         };
         let handle = parts.get::<SearchHandle>().ok_or_else(off)?;
@@ -310,7 +310,7 @@ impl<'a> Reach<'a> {
         while let Some(first) = writes.next() {
             let (mut bytes, mut batch) = (bytes_of(&first), vec![first]);
             if bytes > most {
-                results.push(Err(format!("the document needs {bytes} bytes, and the limit is {most} (limits.command_bytes)").into()));
+                results.push(Err(format!("the document takes {bytes} bytes, but the limit is {most} (limits.command_bytes)").into()));
                 continue;
             }
             while let Some(next) =

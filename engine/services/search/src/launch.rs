@@ -19,9 +19,9 @@ const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Segments,
     files: "indexes",
     lazy_since: Some(6),
-    remedy: "Put a good copy of this file in its place, and start the node again. Without one, move `groups/search/indexes` \
-             out of its data folder: the next start rebuilds the indexes if the log still has everything. If that start \
-             fails, move all of `groups/search` away, and index the documents again",
+    remedy: "Replace this file with an intact copy and restart the node. If there is no copy, move `groups/search/indexes` out \
+     of the data directory: the next start rebuilds the indexes if the log is still complete. If that start fails, \
+     move all of `groups/search` out and reindex the documents",
 };
 
 /// The data version that introduced extended commands.

@@ -86,7 +86,7 @@ impl Indexes {
             store.close(disk);
             return Err(SegmentsError::Damaged {
                 file,
-                why: "as was found before",
+                why: "detected earlier",
             });
         }
         let files = SegmentFiles {
@@ -140,7 +140,7 @@ fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Resul
     // To skip it would make this replica differ from the others.
     let unknown = |_| {
         ErrorKind::Storage.because(format!(
-            "entry {} is a command of a later version: upgrade this node",
+            "entry {} contains a command from a newer version: upgrade this node",
             command.index
         ))
     };

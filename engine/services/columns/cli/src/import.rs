@@ -19,43 +19,42 @@ use std::{
 /// The most bytes from a pipe, which are held in memory so that they can be sent again.
 const MAX_PIPED_BYTES: u64 = 2 << 30;
 
-/// Add the rows of CSV, xlsx, JSON, Parquet or Arrow files to a table, which is made if there is none
+/// Import CSV, xlsx, JSON, Parquet or Arrow files into a table, creating it if needed
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Each file is one transaction: the table gets all its rows or none. Separator, encoding, header and types are found out, and gzip, zip, zstd
-and LZ4 are unpacked.
+#[command(after_help = "Each file is imported in one transaction: all rows or none. The delimiter, encoding, header and types are detected, and gzip, zip, zstd
+and LZ4 are decompressed.
 
 Examples:
   engine columns import sales.csv
   engine columns import 2026-*.csv --table sales --order-by day --type zip=text --on-error skip")]
 pub struct Import {
-    /// The files; - is standard input
+    /// Files to import; - reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The table [default: the name of each file]
+    /// Target table [default: the name of each file]
     #[arg(long, short)]
     table: Option<String>,
-    /// A row that does not fit refuses its file, is skipped, or gets null for the bad value [default: refuse]
+    /// Action on an invalid row: reject the file, skip the row, or set the invalid value to null [default: refuse]
     #[arg(long, value_parser = ["refuse", "skip", "null"])]
     on_error: Option<String>,
-    /// Drop the table, and make it anew of these files
+    /// Drop the table and recreate it from these files
     #[arg(long)]
     replace: bool,
-    /// Sort a new table by these columns, so that queries on them skip most rows
+    /// Sort a new table by these columns, so that queries that filter on them skip most rows
     #[arg(long, value_name = "COLUMN,...")]
     order_by: Option<String>,
-    /// The type of a column of a new table, such as zip=text; may be repeated
+    /// Column type for a new table, such as zip=text; may be repeated
     #[arg(long = "type", value_name = "COLUMN=TYPE")]
     types: Vec<String>,
     #[command(flatten)]
     options: holdfast_tabular::Options,
-    /// Say whether the first line has the names of the columns, where it is guessed wrongly
+    /// Whether the first line is a header [default: detected]
     #[arg(long, value_parser = ["true", "false"])]
     header: Option<String>,
-    /// The format, where the content does not tell it
+    /// File format [default: detected from the content]
     #[arg(long, value_parser = ["csv", "jsonl", "parquet", "arrow"])]
     format: Option<String>,
-    /// A name for this import: run again with the same name within a day, it adds nothing
+    /// Idempotency key: repeating the import with the same key within a day adds no rows
     #[arg(long, value_name = "NAME")]
     idempotency_key: Option<String>,
 }
@@ -76,7 +75,7 @@ fn table_of(file: &Path) -> Result<String, Failure> {
         .collect();
     match words.join("_") {
         name if name.is_empty() => Err(Failure::Invalid(
-            "say with --table where the rows go".into(),
+            "cannot derive a table name from the file name; pass --table".into(),
         )),
         name if name.starts_with(|first: char| first.is_ascii_digit()) => Ok(format!("t_{name}")),
         name => Ok(name),
@@ -91,7 +90,7 @@ fn in_flags(message: &str) -> String {
         ("encoding=", "--encoding "),
         ("header=", "--header "),
         (
-            "give its type, or say what happens to bad rows",
+            "set its type, or choose how to handle invalid rows",
             "see --type and --on-error",
         ),
     ];
@@ -167,12 +166,12 @@ impl Import {
                     if problem.kind == holdfast_api::ProblemKind::BadRequest =>
                 {
                     let advice = if problem.detail.starts_with("line ") && self.on_error.is_none() {
-                        "; --on-error skip or --on-error null imports the rest"
+                        "; use --on-error skip or --on-error null to import the rest"
                     } else {
                         ""
                     };
                     Failure::Incomplete(format!(
-                        "{}: {}. Nothing of this file was imported{advice}",
+                        "{}: {}. No rows were imported from this file{advice}",
                         file.display(),
                         in_flags(&problem.detail)
                     ))
@@ -204,7 +203,7 @@ fn tell(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
         writeln!(out, "created {table} ({})", columns.join(", "))?;
     }
     let counts = [
-        (reply.skipped, "rows left out"),
+        (reply.skipped, "rows skipped"),
         (reply.nulled, "values set to null"),
     ]
     .into_iter()
@@ -218,7 +217,7 @@ fn tell(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
         file.display(),
         rows(reply.rows),
         if reply.replayed {
-            "were added before to"
+            "already added to"
         } else {
             "added to"
         }

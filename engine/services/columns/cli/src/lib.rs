@@ -79,7 +79,7 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
     let mut bytes = 0;
     while let Some(frame) = opened.body.frame().await {
         let broken = |_| {
-            Failure::Incomplete("the answer broke off, so it is not whole; the node's log has the reason if the query failed".into())
+            Failure::Incomplete("the response was truncated; if the query failed, see the node's log for the cause".into())
         };
         let piece = frame.map_err(broken)?.into_data().unwrap_or_default();
         out.write_all(&piece)?;
@@ -91,7 +91,7 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
 
 fn decoded<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, Failure> {
     serde_json::from_slice(body).map_err(|error| {
-        ClientError::Unknown(format!("the node's answer cannot be read: {error}")).into()
+        ClientError::Unknown(format!("cannot decode the node's response: {error}")).into()
     })
 }
 

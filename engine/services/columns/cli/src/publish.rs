@@ -16,14 +16,14 @@ use std::{
 /// The most bytes of an entry of the log.
 const MAX_ENTRY_BYTES: u64 = 256 << 20;
 
-/// Publish a table as Delta Lake, for Spark, Trino, DuckDB and others
+/// Publish a table in Delta Lake format, for Spark, Trino, DuckDB and others
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Run it again to publish the newest version. If rows were only added since, only these are written. Readers see each version whole.")]
+#[command(after_help = "Run it again to publish the latest version. If rows were only appended, only the new rows are written. Each version \
+ becomes visible to readers atomically.")]
 pub struct Publish {
-    /// The table
+    /// Table to publish
     table: String,
-    /// A folder that is empty, or that this table was published to before
+    /// Target directory: empty, or one that this table was previously published to
     folder: PathBuf,
 }
 
@@ -37,7 +37,7 @@ fn read_log(folder: &Path) -> Result<Published, String> {
             Ok(entry) => published.read(&String::from_utf8_lossy(&entry))?,
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.to_string()),
             Err(_) if published.entries == 0 && has_files(&folder.join(LOG)) => {
-                return Err("its log lacks the first entry; publish into an empty folder".into());
+                return Err("the first entry of the Delta log is missing; publish to an empty directory".into());
             }
             Err(_) => return Ok(published),
         }
@@ -62,7 +62,7 @@ impl Publish {
             if mark.version == version {
                 return Ok(writeln!(
                     io::stdout(),
-                    "version {version} of {} is published already",
+                    "version {version} of {} is already published",
                     self.table
                 )?);
             }
@@ -98,11 +98,11 @@ impl Publish {
             id,
             entry.as_bytes(),
         )
-        .map_err(|error| at_folder(format!("the log cannot be written: {error}")))?;
+        .map_err(|error| at_folder(format!("cannot write the Delta log: {error}")))?;
         let written = rows(table.summary.rows - kept);
         Ok(writeln!(
             io::stdout(),
-            "version {version} of {} is version {} in {}: {written} written",
+            "published version {version} of {} as Delta version {} in {}: {written} written",
             self.table,
             published.entries,
             self.folder.display()

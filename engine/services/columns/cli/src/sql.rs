@@ -21,27 +21,26 @@ const MAX_TARGET_BYTES: usize = 7000;
 const FORMATS: [&str; 7] = ["table", "csv", "tsv", "json", "jsonl", "arrow", "parquet"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Several statements are one transaction, and the rows of the last one are printed.
+#[command(after_help = "Multiple statements run in one transaction, and the result of the last one is printed.
 
 Examples:
   engine sql 'SHOW TABLES'
   engine sql 'SELECT city, sum(amount) FROM sales GROUP BY city ORDER BY 2 DESC'
   engine sql 'SELECT * FROM sales VERSION AS OF 3' --output sales.parquet")]
 pub struct Sql {
-    /// The statements [default: those of --file, or of standard input]
+    /// SQL statements [default: read from --file or standard input]
     #[arg(allow_hyphen_values = true)]
     sql: Option<String>,
     /// Read the statements from this file
     #[arg(long, short, value_name = "FILE", conflicts_with = "sql")]
     file: Option<PathBuf>,
-    /// The format of the rows [default: by the name of --output, or else table]
+    /// Output format [default: inferred from the --output file name, otherwise table]
     #[arg(long, value_parser = FORMATS)]
     format: Option<String>,
-    /// Write the rows to this file
+    /// Write the result to this file
     #[arg(long, short, value_name = "FILE")]
     output: Option<String>,
-    /// A name for these changes: run again with the same name within a day, they are not made twice
+    /// Idempotency key: repeating the command with the same key within a day does not apply the changes again
     #[arg(long, value_name = "NAME")]
     idempotency_key: Option<String>,
 }
@@ -56,7 +55,8 @@ impl Sql {
             return Ok(sql);
         }
         if self.file.is_none() && self.sql.is_none() && io::stdin().is_terminal() {
-            return Err(Failure::Invalid("give a statement, as in: engine sql 'SHOW TABLES'. For a prompt, use psql with columns.postgres_listen".into()));
+            return Err(Failure::Invalid("no statement given; example: engine sql 'SHOW TABLES'. For an interactive prompt, set \
+             columns.postgres_listen and use psql".into()));
         }
         let path = self.file.as_deref().unwrap_or(Path::new("-"));
         let bytes = read_input(path, MAX_BYTES)
@@ -81,7 +81,7 @@ impl Sql {
             && io::stdout().is_terminal()
         {
             return Err(Failure::Invalid(format!(
-                "{format} is not for a terminal; give --output"
+                "cannot write {format} to a terminal; pass --output"
             )));
         }
         let statements =
@@ -115,7 +115,7 @@ impl Sql {
             .iter()
             .for_each(|notice| eprintln!("note: {notice}"));
         let done = if reply.replayed {
-            "done before".into()
+            "already applied".into()
         } else if statements.len() > 1 {
             format!("{} statements", statements.len())
         } else {

@@ -12,7 +12,7 @@ use polars_compute::cast::cast_default;
 
 pub(crate) fn unreadable(error: impl std::fmt::Display) -> Error {
     ErrorKind::Value.because(format!(
-        "the file cannot be read: {}",
+        "cannot read the file: {}",
         holdfast_sql::excerpt(&error.to_string())
     ))
 }
@@ -100,7 +100,7 @@ pub(crate) fn sql_type(of: &Of) -> Result<Type> {
         Of::Dictionary(_, values, _) => return sql_type(values),
         other => {
             return Err(Error::unsupported(format!(
-                "the type {}",
+                "type {}",
                 format!("{other:?}").split('(').next().unwrap_or_default()
             )));
         }
@@ -112,7 +112,7 @@ pub(crate) fn from_arrow(array: &dyn Arrow) -> Result<Array> {
     let (of, ty) = (array.dtype().to_storage(), sql_type(array.dtype())?);
     let converted = |to: &Of| cast_default(array, to).map_err(unreadable);
     let form = |array: Box<dyn Arrow>| {
-        Array::from_arrow(&*array).ok_or_else(|| Error::unsupported(format!("the type {of:?}")))
+        Array::from_arrow(&*array).ok_or_else(|| Error::unsupported(format!("type {of:?}")))
     };
     let numbers = match of {
         Of::Null => return Ok(Array::repeat(ty, &Value::Null, array.len())),
@@ -153,7 +153,7 @@ pub(crate) fn from_arrow(array: &dyn Arrow) -> Result<Array> {
         ($($native:ty)+) => { None$(.or_else(|| numbers.downcast_ref::<PrimitiveArray<$native>>().map(|numbers| whole_numbers(numbers, ty, value))))+ };
     }
     first_of!(i64 i32 i128 i16 i8 u64 u32 u16 u8)
-        .unwrap_or_else(|| Err(Error::unsupported(format!("the type {of:?}"))))
+        .unwrap_or_else(|| Err(Error::unsupported(format!("type {of:?}"))))
 }
 
 fn whole_numbers<T: polars_arrow::types::NativeType + Ord + Into<i128>>(
@@ -176,7 +176,7 @@ fn whole_numbers<T: polars_arrow::types::NativeType + Ord + Into<i128>>(
         .flatten()
         .any(|bound| !ty.holds(value(bound.into())))
     {
-        return Err(ErrorKind::Range.because(format!("a value is out of range for {ty}")));
+        return Err(ErrorKind::Range.because(format!("value out of range for {ty}")));
     }
     if !ty.is_wide() {
         return Ok(Array::ints(

@@ -31,7 +31,7 @@ pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
 
 fn conflict(name: &Name, what: &str) -> Error {
     ErrorKind::Conflict.because(format!(
-        "another transaction has {what} table {name} meanwhile; try again"
+        "a concurrent transaction {what} table {name}; retry the transaction"
     ))
 }
 
@@ -68,7 +68,7 @@ impl Catalog {
         match self.keys.get(&key.name) {
             Some((fingerprint, _)) if *fingerprint != key.fingerprint => Err(ErrorKind::KeyReused
                 .because(format!(
-                    "the idempotency key {} was used for another request",
+                    "idempotency key {} was already used for a different request",
                     key.name
                 ))),
             known => Ok(known.map(|(_, done)| Done {
@@ -202,11 +202,11 @@ impl Change<'_> {
     fn add(&mut self, name: &Name, table: Table) -> Result<()> {
         if self.catalog.tables.len() >= MAX_TABLES {
             return Err(
-                ErrorKind::Limit.because(format!("there may be at most {MAX_TABLES} tables"))
+                ErrorKind::Limit.because(format!("too many tables: the limit is {MAX_TABLES}"))
             );
         }
         match self.catalog.tables.insert(name.clone(), table) {
-            Some(_) => Err(ErrorKind::Exists.because(format!("table {name} exists already"))),
+            Some(_) => Err(ErrorKind::Exists.because(format!("table {name} already exists"))),
             None => Ok(()),
         }
     }
@@ -261,7 +261,7 @@ impl Change<'_> {
                 self.mutant,
             ),
             Step::Insert(_, Inserted::File(name)) => {
-                let file = (self.files)(*name).ok_or_else(|| ErrorKind::Conflict.because("the rows of this transaction have waited too long for its commit; try again"))?;
+                let file = (self.files)(*name).ok_or_else(|| ErrorKind::Conflict.because("the uploaded rows expired before the transaction committed; retry the transaction"))?;
                 let ids = table.take_ids(file.rows);
                 table.parts.push_back(Part {
                     ids,

@@ -86,7 +86,7 @@ fn column(field: &Field, arrays: &[Box<dyn Arrow>]) -> Result<Array> {
 }
 
 fn misfit() -> holdfast_sql::Error {
-    unreadable("its footer does not fit its content")
+    unreadable("the footer does not match the content")
 }
 
 /// The batches of a file.
@@ -135,7 +135,7 @@ pub fn import<'a>(
                         match state.map_err(unreadable)? {
                             read::StreamState::Some(batch) => of_arrow(&fields, batch),
                             read::StreamState::Waiting => {
-                                Err(unreadable("the stream has no end mark"))
+                                Err(unreadable("the end-of-stream marker is missing"))
                             }
                         }
                     }),
@@ -158,7 +158,7 @@ pub fn import_parquet<'a>(
     let schema = infer_schema(&metadata).map_err(unreadable)?;
     let (fields, mut memory) = (
         fields_of(&schema, nested)?,
-        Reservation::new("a row group of the file"),
+        Reservation::new("reading a row group"),
     );
     let (own, budget) = (fields.clone(), budget.clone());
     let batches = metadata
@@ -199,7 +199,7 @@ pub fn import_parquet<'a>(
             }
             match columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {
                 true => Ok(Batch { rows, columns }),
-                false => Err(unreadable("its columns differ in length")),
+                false => Err(unreadable("the columns have different lengths")),
             }
         });
     Ok((fields, Box::new(batches)))

@@ -254,7 +254,7 @@ pub(crate) fn encode(
 }
 
 pub(crate) fn failed(error: impl std::fmt::Display) -> Error {
-    ErrorKind::Internal.because(format!("rows could not be encoded: {error}"))
+    ErrorKind::Internal.because(format!("cannot encode rows: {error}"))
 }
 
 pub(crate) fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor {
@@ -291,7 +291,7 @@ pub(crate) fn decode(
 impl File {
     /// Reads the footer.
     pub(crate) fn open(files: &mut dyn Files, name: FileName) -> Result<File> {
-        let broken = || ErrorKind::Value.because("it is no file of a table");
+        let broken = || ErrorKind::Value.because("not a valid table file");
         let end = name.length.checked_sub(8).ok_or_else(broken)?;
         let length = u32::from_le_bytes(
             files

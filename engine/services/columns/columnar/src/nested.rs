@@ -84,7 +84,7 @@ fn write_nested(array: &dyn Arrow, row: usize, out: &mut Vec<u8>) -> Result<()> 
         ($($list:ty),+) => { None$(.or_else(|| any.downcast_ref::<$list>().map(|list| list.value(row))))+ };
     }
     let elements = first_of!(ListArray<i64>, ListArray<i32>, FixedSizeListArray, MapArray)
-        .ok_or_else(|| unreadable("a list has an unknown form"))?;
+        .ok_or_else(|| unreadable("unknown list layout"))?;
     out.push(b'[');
     write_all(&*elements, out)?;
     out.push(b']');

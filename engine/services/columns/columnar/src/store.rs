@@ -142,7 +142,7 @@ impl Store {
             parts,
             mut uploads,
         } = saved.ok_or_else(|| {
-            std::io::Error::other("the tables were written by a later version: upgrade this node")
+            std::io::Error::other("the tables were written by a newer version: upgrade this node")
         })?;
         let mut all = Vec::new();
         for of_table in parts {
@@ -275,13 +275,13 @@ impl Store {
         // To skip it would make this replica differ from the others.
         let command = postcard::from_bytes(payload).map_err(|_| {
             std::io::Error::other(format!(
-                "entry {index} is a command of a later version: upgrade this node"
+                "entry {index} contains a command from a newer version: upgrade this node"
             ))
         })?;
         (self.applied, self.is_saved) = (index, false);
         self.uploads
             .retain(|_, upload| upload.time + UPLOAD_PATIENCE > now);
-        let lost = || ErrorKind::Conflict.because("an upload has waited too long; try again");
+        let lost = || ErrorKind::Conflict.because("the upload expired; try again");
         let done = match command {
             Command::Commit(transaction) => self.commit(&transaction, payload.len(), now),
             Command::CommitUploaded(upload) => {

@@ -77,10 +77,10 @@ impl Schema {
         match name == Self::ROW_NAME || self.columns.iter().any(|column| column.field.name == name)
         {
             true => Err(ErrorKind::Exists
-                .because(format!("the table has a column {} already", quote(name)))),
+                .because(format!("column {} already exists", quote(name)))),
             false if name.is_empty() || name.len() > 255 || name.contains('\0') => {
                 Err(ErrorKind::Invalid
-                    .because("the name of a column must have 1 to 255 bytes, none of them 0"))
+                    .because("a column name must be 1 to 255 bytes long and contain no NUL bytes"))
             }
             false => Ok(()),
         }
@@ -97,7 +97,7 @@ impl Schema {
         self.check_name(&field.name)?;
         if self.columns.len() == MAX_COLUMNS {
             return Err(
-                ErrorKind::Limit.because(format!("a table may have at most {MAX_COLUMNS} columns"))
+                ErrorKind::Limit.because(format!("a table can have at most {MAX_COLUMNS} columns"))
             );
         }
         if planted!(mutant, ColumnIdReused) {
@@ -247,7 +247,7 @@ impl Table {
             .ok_or_else(|| {
                 let since = Type::TimestampTz.show(&oldest.time.into());
                 ErrorKind::Version.because(format!(
-                    "there is no such version: those from {} (made at {since}) to {} are kept",
+                    "version not found: versions {} (created at {since}) to {} are retained",
                     oldest.number, newest.number
                 ))
             })

@@ -83,7 +83,7 @@ impl Rows for View {
             return Ok(None);
         }
         let Array::Int(ids) = part.read(files, *group, numbers, None)? else {
-            unreachable!("rows have whole numbers");
+            unreachable!("row ids are integers");
         };
         Ok(Some(bits(ids.values(), |id| {
             (*id as u64) < self.next_row && !deleted.contains(*id as u64)

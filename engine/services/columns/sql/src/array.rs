@@ -183,7 +183,7 @@ impl Array {
         };
         assert!(
             last.is_none_or(|last| (last as usize) < self.len()),
-            "the array has every row that is taken"
+            "row index out of bounds"
         );
         // SAFETY: all places are within the array, as was just checked.
         Array::of_kernel(unsafe { take_unchecked(self.arrow(), &places) })
@@ -308,7 +308,7 @@ impl Builder {
     /// Adds a text to an array of texts.
     pub fn push_text(&mut self, text: &[u8]) {
         let Growing::Text(array) = &mut self.0 else {
-            unreachable!("the array has texts");
+            unreachable!("the array is a text array");
         };
         array.push_value(text);
     }

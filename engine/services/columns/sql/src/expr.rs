@@ -374,7 +374,7 @@ impl fmt::Display for Op {
             Op::Coalesce => "coalesce",
             Op::In(values) => return write!(f, "IN {} values", values.len()),
             Op::Matches(pattern) => return write!(f, "MATCHES '{}'", pattern.source),
-            Op::Among(_) => "IN the keys of a join",
+            Op::Among(_) => "IN join keys",
             Op::Function(function) => function.name(),
             Op::Random(_) => "random",
         })

@@ -191,7 +191,7 @@ fn read_offset(mut text: &str) -> Option<i64> {
 pub fn zone(name: &str) -> Result<TimeZone> {
     TimeZone::get(name).map_err(|_| {
         ErrorKind::Value.because(format!(
-            "there is no time zone \"{}\"; use a name such as Europe/Berlin",
+            "unknown time zone \"{}\"; use a name such as Europe/Berlin",
             excerpt(name)
         ))
     })

@@ -32,19 +32,19 @@ pub const IMPORT_PATH: &str = "/v1/columns/tables/{table}/rows";
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TableImport")]
 pub struct ImportReply {
-    /// The number of rows that the table has got.
+    /// The number of rows imported.
     pub rows: u64,
-    /// The version of the table that has them, unless nothing was changed.
+    /// The table version that contains the rows. Absent if nothing changed.
     pub version: Option<u64>,
-    /// The columns, if the import has made the table.
+    /// The columns of the table, if the import created it.
     pub created: Vec<ColumnReply>,
-    /// The number of rows that were left out.
+    /// The number of rows skipped.
     pub skipped: u64,
-    /// The number of values that became null.
+    /// The number of values set to null.
     pub nulled: u64,
-    /// The first of the rows that did not fit, and what was guessed.
+    /// Notes on the first invalid rows and on inferred settings.
     pub notes: Vec<String>,
-    /// True if an earlier request with this idempotency key has imported the rows.
+    /// Whether an earlier request with this idempotency key already imported the rows.
     pub replayed: bool,
 }
 
@@ -52,24 +52,24 @@ pub(super) const IMPORT: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "columnsImport",
-    summary: "Add the rows of a file to a table, which is made if there is none",
+    summary: "Import a file into a table, creating the table if needed",
     access: Access::Scope(WRITES),
     effect: Effect::Change,
     parameters: &[
         Parameter::query(
             "format",
             Kind::Choice(&["csv", "jsonl", "parquet", "arrow"]),
-            "The format, where the content does not tell it.",
+            "The file format. Detected from the content by default.",
         ),
         Parameter::query(
             "on_error",
             Kind::Choice(&["refuse", "skip", "null"]),
-            "A row that does not fit refuses the whole file (the default), is left out, or gets a null.",
+            "The action on an invalid row: reject the whole file (the default), skip the row, or set the invalid value to null.",
         ),
         Parameter::query(
             "header",
             Kind::Choice(&["true", "false"]),
-            "Tells whether the first line has the names of the columns, where it is guessed wrongly.",
+            "Whether the first line is a header. Detected by default.",
         ),
         Parameter::query("encoding", Kind::Text, help::ENCODING),
         Parameter::query("delimiter", Kind::Text, help::DELIMITER),
@@ -80,17 +80,17 @@ pub(super) const IMPORT: Operation = Operation {
         Parameter::query(
             "types",
             Kind::Text,
-            "The types of some columns of a new table, such as `zip=text;price=numeric(10,2)`.",
+            "Column types for a new table, such as `zip=text;price=numeric(10,2)`.",
         ),
         Parameter::query(
             "order_by",
             Kind::Text,
-            "The columns by which a new table is sorted, with commas between them.",
+            "The comma-separated sort columns of a new table.",
         ),
         Parameter::query(
             "replace",
             Kind::Switch,
-            "Drops the table and makes it anew, in one transaction.",
+            "Drops and recreates the table in one transaction.",
         ),
         IDEMPOTENCY,
     ],
@@ -98,9 +98,9 @@ pub(super) const IMPORT: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Stream("columns.upload_bytes"),
-        about: "xlsx; or CSV, JSON objects, Parquet or Arrow, also within gzip, zip, zstd or LZ4.",
+        about: "An xlsx file, or CSV, JSON objects, Parquet or Arrow, optionally compressed with gzip, zip, zstd or LZ4.",
     }),
-    reply: Reply::json::<ImportReply>("All rows are in the table."),
+    reply: Reply::json::<ImportReply>("The import was committed."),
     refusals: OF_CHANGES,
     run: |call| Box::pin(import(call)),
 };
@@ -135,12 +135,12 @@ fn choice<T: Copy>(
 fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
     let typed = |pair: &str| {
         let (name, ty) = pair.rsplit_once('=').ok_or_else(|| {
-            Problem::bad_request(format!("a type is given as name=type, not as `{pair}`"))
+            Problem::bad_request(format!("invalid column type `{pair}`: expected name=type"))
         })?;
         Ok((
             name.trim().to_owned(),
             parse_type(ty)
-                .map_err(|error| Problem::bad_request(format!("the type of {name}: {error}")))?,
+                .map_err(|error| Problem::bad_request(format!("invalid type for column {name}: {error}")))?,
         ))
     };
     let import = Import {

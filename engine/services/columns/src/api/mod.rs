@@ -26,7 +26,7 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "columns",
-    about: "Tables that are stored by column and asked in SQL. The clients of PostgreSQL and ClickHouse use them on ports of their own.",
+    about: "Column-oriented tables, queried with SQL. PostgreSQL and ClickHouse clients connect on separate ports.",
     paths: &[
         Path {
             template: QUERY_PATH,
@@ -59,7 +59,7 @@ const DEFINITION: Service = Service {
                 name: "table",
                 place: Place::Path,
                 kind: Kind::Text,
-                about: "The table, as SQL names it.",
+                about: "The table name, in SQL syntax.",
             }],
             operations: &[import::IMPORT],
         },
@@ -69,7 +69,8 @@ const DEFINITION: Service = Service {
 
 const IDEMPOTENCY: Parameter = Parameter::header(
     "Idempotency-Key",
-    "A name for this request. Sent again with the same name, it changes nothing, and the answer says so. The last 100,000 are remembered for a day.",
+    "A unique key for this request. A retry with the same key changes nothing, and its response is marked as replayed. \
+     The last 100,000 keys are retained for a day.",
 );
 const OF_READS: &[&[P]] = &[
     &[
@@ -96,7 +97,7 @@ fn columns(parts: &Parts) -> Result<&Columns, Problem> {
     parts.get().ok_or_else(|| {
         Problem::new(
             P::NotFound,
-            "this node has no column store: its configuration says `columns.enabled = false`",
+            "the column store is disabled on this node (`columns.enabled = false`)",
         )
     })
 }

@@ -39,38 +39,38 @@ const MEDIA_TYPES: [&str; 7] = [
 const FORMAT: Parameter = Parameter::query(
     "format",
     Kind::Choice(&FORMATS),
-    "The format of the rows. Without it, `Accept` decides, and otherwise it is JSON.",
+    "The result format. Defaults to the `Accept` header, or else JSON.",
 );
 
-/// Statements with the values of their parameters.
+/// SQL statements and their parameter values.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SqlRequest {
-    /// Statements with semicolons between them.
+    /// Semicolon-separated SQL statements.
     pub sql: String,
-    /// The values of `$1`, `$2` and so on. A text takes the type that its place asks for.
+    /// The values of `$1`, `$2` and so on. The type of a string value is inferred from its context.
     #[serde(default)]
     #[schemars(with = "Vec<serde_json::Value>")]
     pub parameters: Vec<Box<RawValue>>,
 }
 
-/// The answer to statements whose last one has no rows.
+/// The response when the last statement returns no rows.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SqlChange")]
 pub struct ChangeReply {
-    /// The kind of the last statement, such as `INSERT`.
+    /// The command tag of the last statement, such as `INSERT`.
     pub command: String,
-    /// The number of rows that all statements have inserted, updated or deleted.
+    /// The total number of rows inserted, updated or deleted.
     pub changed: u64,
-    /// The new version of the table that was changed last, unless none was.
+    /// The new version of the last table modified, if any.
     pub version: Option<u64>,
-    /// True if an earlier request with this idempotency key has made the changes.
+    /// Whether an earlier request with this idempotency key already applied the changes.
     pub replayed: bool,
-    /// Things that the caller should know.
+    /// Notices and warnings.
     pub notices: Vec<String>,
 }
 
-/// The answer to a statement.
+/// The result of a statement.
 #[derive(JsonSchema)]
 #[serde(untagged)]
 #[expect(
@@ -79,9 +79,9 @@ pub struct ChangeReply {
 )]
 enum SqlAnswer {
     Rows {
-        /// Each has a `name` and a `type`.
+        /// The result columns, each with a `name` and a `type`.
         columns: Vec<std::collections::BTreeMap<String, String>>,
-        /// Each has a value for each column.
+        /// The result rows, each with one value per column.
         rows: Vec<Vec<serde_json::Value>>,
     },
     Change(ChangeReply),
@@ -94,7 +94,8 @@ const ANSWER: table::Reply = table::Reply {
         others: MEDIA_TYPES.split_at(1).1,
     },
     ..table::Reply::nothing(
-        "The rows of the last statement, or else what was changed. An error after the first megabyte breaks the connection off.",
+        "The rows returned by the last statement, or else a summary of the changes. An error after the first megabyte \
+         aborts the connection.",
     )
 };
 
@@ -102,7 +103,7 @@ pub(super) const QUERY: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "columnsQuery",
-    summary: "Ask a query in SQL",
+    summary: "Run a SQL query",
     access: Access::Scope(READS),
     effect: Effect::Read,
     parameters: &[
@@ -121,7 +122,7 @@ pub(super) const SQL: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "columnsSql",
-    summary: "Run statements of SQL as one transaction",
+    summary: "Run SQL statements in one transaction",
     access: Access::Scope(WRITES),
     effect: Effect::Change,
     parameters: &[FORMAT, IDEMPOTENCY],
@@ -131,7 +132,7 @@ pub(super) const SQL: Operation = Operation {
             others: &["application/sql"],
         },
         limit: BodyLimit::Body,
-        about: "The statements, as they are or within JSON.",
+        about: "The statements, as plain SQL or wrapped in JSON.",
     }),
     refusals: OF_CHANGES,
     types: None,
@@ -157,7 +158,7 @@ fn format(call: &Call<'_>, query: &mut Query) -> Result<&'static str, Problem> {
             .find(|format| *format == named)
             .ok_or_else(|| {
                 Problem::bad_request(format!(
-                    "there is no format `{named}`; there are {}",
+                    "unknown format `{named}` (available: {})",
                     FORMATS.join(", ")
                 ))
             }),
@@ -185,7 +186,7 @@ async fn query(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     .await
     .map_err(|error| match error.kind {
         ErrorKind::Denied if error.message.contains("read-only") => Problem::bad_request(format!(
-            "this statement changes tables: send it to POST {SQL_PATH}"
+            "this statement modifies tables: use POST {SQL_PATH}"
         )),
         _ => problem(error),
     })
@@ -204,7 +205,7 @@ async fn statements(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> 
                 sql: text.to_owned(),
                 parameters: Vec::new(),
             },
-            Err(_) => return Err(Problem::bad_request("SQL must be in UTF-8")),
+            Err(_) => return Err(Problem::bad_request("the SQL text is not valid UTF-8")),
         };
     run(session, request, format).await.map_err(problem)
 }
@@ -241,7 +242,7 @@ fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Re
             *request.statement,
             Statement::Control(Control::Begin(_) | Control::Commit | Control::Rollback)
         ) {
-            return Err(ErrorKind::Unsupported.because("the statements of one request are one transaction, so BEGIN and COMMIT can stand only around all of them"));
+            return Err(ErrorKind::Unsupported.because("a request runs in one transaction, so BEGIN and COMMIT may only enclose all of its statements"));
         }
         // The session has no later transaction that a default could apply to.
         for assignment in &mut request.assignments {
@@ -271,7 +272,7 @@ async fn run(
 
     let last = requests
         .pop()
-        .ok_or_else(|| ErrorKind::Syntax.because("there is no statement"))?;
+        .ok_or_else(|| ErrorKind::Syntax.because("the request contains no statement"))?;
     for request in &requests {
         session.execute(request).await?;
     }

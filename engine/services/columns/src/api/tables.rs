@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TableColumn")]
 pub struct ColumnReply {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// Its type in SQL.
+    /// The SQL type.
     #[serde(rename = "type")]
     pub ty: String,
-    /// False if it is `NOT NULL`.
+    /// Whether the column accepts null.
     pub nullable: bool,
-    /// The SQL for its value in rows that give none.
+    /// The SQL expression for the default value.
     pub default: Option<String>,
 }
 
@@ -36,18 +36,18 @@ impl ColumnReply {
     }
 }
 
-/// The size of a table.
+/// The name and size of a table.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TableSummary {
-    /// Its name, as SQL writes it.
+    /// The table name, in SQL syntax.
     pub name: String,
-    /// The number of its rows.
+    /// The number of rows.
     pub rows: u64,
-    /// The number of its newest version.
+    /// The latest version.
     pub version: u64,
-    /// The number of its files on the node that was asked. New rows may be only in the log.
+    /// The number of data files on the responding node. Recent rows may exist only in the log.
     pub files: usize,
-    /// Their bytes.
+    /// The total size of the data files, in bytes.
     pub bytes: u64,
 }
 
@@ -62,7 +62,7 @@ fn summary(name: &Name, table: &Table) -> TableSummary {
     }
 }
 
-/// Asks for all tables.
+/// A request to list all tables.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListRequest {}
@@ -71,14 +71,14 @@ pub struct ListRequest {}
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TableList")]
 pub struct ListReply {
-    /// By their names.
+    /// The tables, sorted by name.
     pub tables: Vec<TableSummary>,
 }
 
 operations! {
     /// Lists the tables.
     List: ListRequest => ListReply, at "/v1/columns/tables", by list,
-        Operation::read::<Self>("columnsList", READS, "List the tables", "All tables.")
+        Operation::read::<Self>("columnsList", READS, "List tables", "All tables.")
             .refusing(OF_READS)
             .verb("list", &[]);
 
@@ -108,11 +108,11 @@ async fn list(asked: Asked<'_>, _: ListRequest) -> HandlerResult<ListReply> {
     .into())
 }
 
-/// Names a table.
+/// A request that identifies a table.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TableRequest {
-    /// The table, as SQL names it.
+    /// The table name, in SQL syntax.
     pub table: String,
 }
 
@@ -120,18 +120,18 @@ pub struct TableRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TableDescription")]
 pub struct TableReply {
-    /// Its name and size.
+    /// The name and size.
     #[serde(flatten)]
     pub summary: TableSummary,
-    /// A number that no other table of this cluster has had.
+    /// The table id. Ids are never reused within a cluster.
     pub id: u64,
     /// The oldest version that can still be read.
     pub oldest_version: u64,
-    /// The column `_row` is below this in all its rows, and not in later ones.
+    /// The next value of the `_row` column: existing rows have lower values, and later rows do not.
     pub next_row: u64,
-    /// Its columns.
+    /// The columns.
     pub columns: Vec<ColumnReply>,
-    /// The columns by which its files are sorted.
+    /// The columns by which the data files are sorted.
     pub order_by: Vec<String>,
 }
 

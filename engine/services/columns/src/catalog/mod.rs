@@ -71,7 +71,7 @@ impl Scene {
         let name = qualify(&self.catalog, &self.search_path, name);
         match is_system(&name.schema) {
             true => Err(ErrorKind::Invalid.because(format!(
-                "the tables of the schema {} can only be read as they are now",
+                "tables in schema {} are read-only and have no history",
                 name.schema
             ))),
             false => self.catalog.find(&name),
@@ -157,7 +157,7 @@ impl Scene {
             ),
             Statement::Show(name) => {
                 let value = self.environment.settings.get(name).ok_or_else(|| {
-                    ErrorKind::Invalid.because(format!("there is no setting {name}"))
+                    ErrorKind::Invalid.because(format!("unknown setting {name}"))
                 })?;
                 texts(&[name], vec![vec![value.as_str().into()]])
             }
@@ -219,7 +219,7 @@ impl Scene {
                 };
                 texts(names, columns.into_iter().map(row).collect())
             }
-            _ => unreachable!("other statements have queries, or no answer"),
+            _ => unreachable!("other statements run as queries or return no rows"),
         })
     }
 
@@ -271,7 +271,7 @@ impl sql::Catalog for Scene {
         {
             Some(at) => self.own.get(&at).cloned().ok_or_else(|| {
                 self.wanted.set(Some(at));
-                ErrorKind::Unavailable.because(format!("{full} is not read yet"))
+                ErrorKind::Unavailable.because(format!("{full} has not been loaded yet"))
             }),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),

@@ -185,7 +185,7 @@ async fn read(
             let body = match encoding.filter(|_| body.len() > 0) {
                 Some(encoding) => unpacked(job, &body, &Default::default())?.ok_or_else(|| {
                     Error::unsupported(format!(
-                        "a body in {encoding:?} that is not gzip, zstd or lz4"
+                        "a request body with encoding {encoding:?} that is not gzip, zstd or lz4"
                     ))
                 })?,
                 None => body,
@@ -195,7 +195,7 @@ async fn read(
             }
             if text::end_of_insert(query.as_bytes()).is_some() {
                 return Err(ErrorKind::Unsupported.because(
-                    "the data of an insert must be in the body, not in the parameter query",
+                    "INSERT data must be in the request body, not in the query parameter",
                 ));
             }
             let begin = body.read(*job.disk.borrow_mut(), 0, MAX_SQL_BYTES + 1)?;
@@ -204,7 +204,7 @@ async fn read(
                 .unwrap_or((begin.len(), begin.len()));
             let rest = str::from_utf8(&begin[..end]).map_err(|_| {
                 ErrorKind::Syntax.because(format!(
-                    "SQL must be UTF-8, and have at most {MAX_SQL_BYTES} bytes"
+                    "the SQL text must be valid UTF-8 and at most {MAX_SQL_BYTES} bytes long"
                 ))
             })?;
             Ok((
@@ -267,7 +267,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
         .parse_clauses(text::with_parameters(&sql, &values)?)
         .await?;
     let (Some(parsed), true) = (statements.pop(), statements.is_empty()) else {
-        return Err(ErrorKind::Syntax.because("a request must have exactly one statement"));
+        return Err(ErrorKind::Syntax.because("a request must contain exactly one statement"));
     };
     settings.apply(&mut session, parsed.settings.into_iter().collect())?;
 
@@ -295,7 +295,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
         })),
         Statement::Control(_) => {
             return Err(ErrorKind::Unsupported
-                .because("there are no sessions over HTTP: each request stands alone"));
+                .because("sessions are not supported over HTTP: each request is independent"));
         }
         _ => None,
     };

@@ -83,7 +83,7 @@ impl Encode for NativeWriter {
                 out.extend((0..batch.rows).map(|row| u8::from(array.is_null(row))));
             } else if array.validity().is_some() {
                 return Err(ErrorKind::Internal.because(format!(
-                    "the column {} has a null that was not foreseen",
+                    "unexpected null in column {}",
                     quote(&field.name)
                 )));
             }
@@ -111,13 +111,13 @@ fn read_number(input: &mut impl BufRead) -> Result<usize> {
         let mut byte = [0];
         input
             .read_exact(&mut byte)
-            .map_err(|_| ErrorKind::Value.because("the data end in the middle of a block"))?;
+            .map_err(|_| ErrorKind::Value.because("unexpected end of data inside a block"))?;
         number |= usize::from(byte[0] & 0x7f) << shift;
         if byte[0] < 0x80 {
             return Ok(number);
         }
     }
-    Err(ErrorKind::Value.because("the data are not in the format Native"))
+    Err(ErrorKind::Value.because("the data is not in Native format"))
 }
 
 fn read_name(input: &mut impl BufRead) -> Result<String> {
@@ -195,7 +195,7 @@ impl Written {
         if self.ty.holds(number) {
             Ok(Value::Int(number))
         } else {
-            Err(ErrorKind::Range.because(format!("a value is out of range for {}", self.ty)))
+            Err(ErrorKind::Range.because(format!("value out of range for {}", self.ty)))
         }
     }
 }
@@ -210,7 +210,7 @@ fn read_column(
         .strip_prefix("Nullable(")
         .and_then(|name| name.strip_suffix(')'));
     let written = written(inner.unwrap_or(name))
-        .ok_or_else(|| Error::unsupported(format!("the type {}", excerpt(name))))?;
+        .ok_or_else(|| Error::unsupported(format!("type {}", excerpt(name))))?;
     grow(rows * 17)?;
     let nulls = exactly(input, if inner.is_some() { rows } else { 0 })?;
     let (fixed, mut column) = (
@@ -240,7 +240,7 @@ fn read_block(input: &mut impl BufRead, budget: &Budget) -> Result<Option<(Vec<F
     let (columns, rows, mut memory) = (
         read_number(input)?,
         read_number(input)?,
-        Reservation::new("a block of the insert"),
+        Reservation::new("an INSERT block"),
     );
     let column = |_| {
         let (name, ty) = (read_name(input)?, read_name(input)?);
@@ -268,7 +268,7 @@ pub(crate) fn read<'a>(
                 (fields, batch) if fields == own => Ok(batch),
                 _ => {
                     Err(ErrorKind::Value
-                        .because("the blocks of an insert must have the same columns"))
+                        .because("all blocks of an INSERT must have the same columns"))
                 }
             }
         });

@@ -70,11 +70,11 @@ pub(crate) fn check_no_effect(name: &str, value: &str) -> Result<()> {
         Some(("compress" | "decompress", _)) => {
             "use Content-Encoding instead of ClickHouse's own compression".to_owned()
         }
-        Some((_, only)) => format!("it can only be '{only}'"),
-        None => "leave it out".to_owned(),
+        Some((_, only)) => format!("the only supported value is '{only}'"),
+        None => "remove it".to_owned(),
     };
     Err(ErrorKind::Unsupported.because(format!(
-        "the setting {} = '{}' is not supported; {advice}",
+        "setting {} = '{}' is not supported; {advice}",
         excerpt(name),
         excerpt(value)
     )))

@@ -74,7 +74,7 @@ pub(super) fn with_parameters(sql: &str, parameters: &BTreeMap<String, String>) 
         let value = parameters
             .get(&format!("param_{}", name.trim()))
             .ok_or_else(|| {
-                ErrorKind::Invalid.because(format!("there is no value for the parameter {name}"))
+                ErrorKind::Invalid.because(format!("no value supplied for parameter {name}"))
             })?;
         result += &sql[done..at];
         result += &constant(value, ty.trim())?;
@@ -109,7 +109,7 @@ fn constant(value: &str, ty: &str) -> Result<String> {
             .trim()
             .strip_prefix('[')
             .and_then(|list| list.strip_suffix(']'))
-            .ok_or_else(|| ErrorKind::Value.because("an array must stand in brackets"))?;
+            .ok_or_else(|| ErrorKind::Value.because("an array must be enclosed in square brackets"))?;
         let (mut items, mut start, mut at) = (Vec::new(), 0, 0);
         while at <= list.len() && !list.trim().is_empty() {
             if list.as_bytes().get(at).is_none_or(|byte| *byte == b',') {

@@ -83,7 +83,7 @@ impl Reading {
                 }
                 _ if order.is_none() && moment(text, Some(DateOrder::DayFirst)).is_some() => {
                     return Err(misfit(
-                        ": no date tells days from months, so say dates=dmy or dates=mdy",
+                        ": the day/month order is ambiguous; set dates=dmy or dates=mdy",
                     ));
                 }
                 _ => return Err(misfit("")),

@@ -136,7 +136,7 @@ impl TextRows {
         let text = plain(file)?;
         let begin = text.text();
         if begin.contains('\0') {
-            return Err(ErrorKind::Value.because("the file is no CSV, JSON or Parquet"));
+            return Err(ErrorKind::Value.because("the file is not CSV, JSON or Parquet"));
         }
         let line = begin.split(['\n', '\r']).next().unwrap_or_default();
         let has_arrays = serde_json::from_str::<Vec<serde_json::Value>>(line).is_ok();
@@ -165,7 +165,7 @@ impl TextRows {
             header,
         } = lay_out(is_header(&top, expected))?
         else {
-            unreachable!("it is a table");
+            unreachable!("the layout is a table");
         };
         syntax.has_escaped_null = false;
         let has_names = !names

@@ -272,7 +272,8 @@ impl Guess {
                 lenient(mark, None),
                 (is_ambiguous && self.delimiter != b',').then(|| {
                     format!(
-                        "1{0}250 is read as 1250 and 1{1}250 as 1.25, though no number proves it; if that is wrong, say decimal=point or decimal=comma",
+                        "the decimal mark is ambiguous: reading 1{0}250 as 1250 and 1{1}250 as 1.25; to override, set \
+                         decimal=point or decimal=comma",
                         mark.other().as_char(), mark.as_char()
                     )
                 }),
@@ -286,7 +287,8 @@ impl Guess {
             (Some(ty), _) => (ty, reading, doubt),
             (None, Some((line, text))) if !is_tolerated => {
                 let note = format!(
-                    "\"{text}\" in line {line} is no {} like most values, so the column is text; give its type, or say what happens to bad rows",
+                    "imported as text because \"{text}\" on line {line} is not a valid {}, unlike most values; set its \
+                     type, or choose how to handle invalid rows",
                     first.ty()
                 );
                 (
@@ -299,7 +301,7 @@ impl Guess {
                 Type::Text,
                 reading,
                 Some(
-                    "no date tells days from months, so they stay text; say dates=dmy or dates=mdy"
+                    "imported as text because the day/month order is ambiguous; set dates=dmy or dates=mdy"
                         .into(),
                 ),
             ),

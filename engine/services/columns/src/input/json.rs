@@ -89,7 +89,7 @@ impl<'a> Objects<'a> {
             self.input.consume(used);
             if self.bytes.len() > MAX_ROW_BYTES {
                 return Err(ErrorKind::Limit.because(format!(
-                    "line {}: the object has more than {MAX_ROW_BYTES} bytes",
+                    "line {}: the object exceeds {MAX_ROW_BYTES} bytes",
                     began.unwrap_or(0)
                 )));
             }
@@ -113,7 +113,7 @@ impl Records for Objects<'_> {
             .unwrap_or_else(|error| {
                 let why = error.to_string();
                 record.fault = Some(format!(
-                    "{} is no object of JSON: {}",
+                    "{} is not a valid JSON object: {}",
                     excerpt(text.trim()),
                     why.split(" at line").next().unwrap_or_default()
                 ));
@@ -122,7 +122,7 @@ impl Records for Objects<'_> {
         for (name, json) in members {
             if self.names.len() > MAX_NAMES {
                 return Err(ErrorKind::Limit.because(format!(
-                    "line {line}: the objects have more than {MAX_NAMES} different members"
+                    "line {line}: the objects have more than {MAX_NAMES} distinct keys"
                 )));
             }
             let place = *self.places.entry(name).or_insert_with_key(|name| {
@@ -138,7 +138,7 @@ impl Records for Objects<'_> {
                 b'"' => match serde_json::from_str::<String>(json.get()) {
                     Ok(text) => Cell::String(record.add(&text)),
                     Err(_) => {
-                        record.fault = Some(format!("{} is no valid text", excerpt(json.get())));
+                        record.fault = Some(format!("{} is not a valid string", excerpt(json.get())));
                         Cell::Null
                     }
                 },

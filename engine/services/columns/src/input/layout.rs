@@ -34,19 +34,19 @@ pub(super) fn open<'a>(
     let begin = window.text();
     let layout = match input.options.format.as_str() {
         "" if begin.contains('\0') => {
-            return Err(ErrorKind::Value.because("the file is no CSV, JSON, Parquet or Arrow"));
+            return Err(ErrorKind::Value.because("the file is not CSV, JSON, Parquet or Arrow"));
         }
         "json" | "jsonl" | "ndjson" => Layout::Json,
         "" if has_objects(begin) => Layout::Json,
         "" | "csv" | "tsv" => table_layout(import, begin, targets.as_ref(), report)?,
         other => {
             return Err(ErrorKind::Unsupported.because(format!(
-                "there is no format {other}; there are csv, jsonl, parquet and arrow"
+                "unknown format {other} (available: csv, jsonl, parquet, arrow)"
             )));
         }
     };
     if window.has_windows_1252() {
-        report.note("the file is not UTF-8, so it is read as Windows-1252; name any other one as in encoding=windows-1250".into());
+        report.note("the file is not valid UTF-8 and is read as Windows-1252; to override, set an encoding such as encoding=windows-1250".into());
     }
     if matches!(layout, Layout::Json) && import.table.decimal == Some(Mark::Comma) {
         import
@@ -90,7 +90,7 @@ pub(super) fn open<'a>(
         });
     }
     if columns.is_empty() && targets.is_none() {
-        return Err(ErrorKind::Value.because("the file has no rows that tell its columns"));
+        return Err(ErrorKind::Value.because("cannot infer the columns: the file has no rows"));
     }
     let converter = Converter {
         records: layout.records(reopen()?, names)?,
@@ -105,7 +105,7 @@ pub(super) fn open<'a>(
     });
     absent.for_each(|(field, _)| {
         report.note(format!(
-            "the file has no column {}, so its rows get the default",
+            "the file has no column {}; using the default value",
             quote(&field.name)
         ))
     });
@@ -183,7 +183,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
         }
         _ => {
             return Err(Error::unsupported(format!(
-                "the format {} for new rows",
+                "input format {}",
                 options.format
             )));
         }
@@ -294,7 +294,7 @@ pub(super) fn table_layout(
         _ => rows_above(detected.header),
     };
     let first = rows.get(titles).ok_or_else(|| {
-        ErrorKind::Value.because("the file is empty, or a quote in its first line is not closed")
+        ErrorKind::Value.because("the file is empty, or its first line has an unterminated quote")
     })?;
     // A header may have years, but then it has texts above numbers, too.
     let labels_data = |at: usize| {
@@ -324,7 +324,7 @@ pub(super) fn table_layout(
     let titles = if has_header { titles } else { start };
     rows[start..titles].iter().for_each(|row| {
         report.note(format!(
-            "line {} is skipped as a title above the header",
+            "skipped line {}: treated as a title above the header",
             row.line
         ))
     });
@@ -341,11 +341,11 @@ pub(super) fn table_layout(
             .collect(),
     };
     if !has_header && import.has_header.is_none() {
-        report.note("the first line is taken as a row, since it has numbers or dates; header=true says otherwise".into());
+        report.note("the first line is treated as data because it contains numbers or dates; to override, set header=true".into());
     }
     let is_proven = names_target.is_some() || has_years || (0..width).any(labels_data);
     if has_header && import.has_header.is_none() && !is_proven {
-        report.note("the first line is taken as the header, though nothing proves it; header=false says otherwise".into());
+        report.note("the first line is assumed to be the header; to override, set header=false".into());
     }
     syntax.width = Some(names.len());
     Ok(Layout::Table {

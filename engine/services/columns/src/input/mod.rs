@@ -29,16 +29,16 @@ const READ_BYTES: usize = 256 << 10;
 /// The most notes of an import.
 const MAX_NOTES: usize = 20;
 
-/// Says what an import does with a row that does not fit.
+/// The action that an import takes on an invalid row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnError {
-    /// Nothing of the file is imported.
+    /// Rejects the whole file.
     #[default]
     Refuse,
-    /// The row is left out.
+    /// Skips the row.
     Skip,
-    /// The value becomes null. A row that cannot be mended so is left out.
+    /// Sets the invalid value to null. Skips the row if it is still invalid.
     Null,
 }
 
@@ -81,7 +81,7 @@ impl Report {
     fn note(&mut self, note: String) {
         match self.notes.len() {
             ..MAX_NOTES => self.notes.push(note),
-            MAX_NOTES => self.notes.push("further notes are left out".into()),
+            MAX_NOTES => self.notes.push("further notes omitted".into()),
             _ => {}
         }
     }
@@ -146,7 +146,7 @@ fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
             (Ok(text), _) => to.read(text)?,
             (Err(_), _) => {
                 return Err(ErrorKind::Value
-                    .because("a text is not UTF-8; a column of the type bytea takes any bytes"));
+                    .because("a text value is not valid UTF-8; use a bytea column for arbitrary bytes"));
             }
         });
     }
@@ -179,7 +179,7 @@ fn no_target(targets: &Targets, name: &str) -> Error {
         .map(|(field, _)| field.name.as_str())
         .collect();
     ErrorKind::NoColumn.because(format!(
-        "the file has a column \"{}\", which the table lacks; the table has {}",
+        "column \"{}\" of the file does not exist in the table (available: {})",
         columnar::sql::excerpt(name),
         columnar::sql::excerpt(&names.join(", "))
     ))
@@ -231,7 +231,7 @@ impl Import {
         });
         unknown.map_or(Ok(()), |(name, _)| {
             Err(ErrorKind::NoColumn.because(format!(
-                "a type is given for \"{name}\", and the file has no such column"
+                "a type is specified for column \"{name}\", which is not in the file"
             )))
         })
     }
@@ -267,7 +267,7 @@ impl Input {
             (Some(exchange), ..) => columnar::import(exchange, reader(), budget)?,
             (None, "parquet" | "arrow" | "arrowstream", _) => {
                 return Err(
-                    ErrorKind::Value.because(format!("the file is not in the format {format}"))
+                    ErrorKind::Value.because(format!("the file is not in {format} format"))
                 );
             }
             (None, "native", _) => native::read(reader(), budget)?,

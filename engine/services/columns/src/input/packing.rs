@@ -38,7 +38,7 @@ fn copy(job: &Job<'_, '_>, mut from: impl Read) -> Result<Spool> {
     loop {
         job.check()?;
         let read = from.read(&mut buffer).map_err(|error| {
-            ErrorKind::Value.because(format!("the data cannot be unpacked: {error}"))
+            ErrorKind::Value.because(format!("cannot decompress the data: {error}"))
         })?;
         to.add(*job.disk.borrow_mut(), &buffer[..read])?;
         if read == 0 {

@@ -100,7 +100,7 @@ impl Filled {
                 let (value, is_rounded) = self.reading.read(text, self.field.ty)?;
                 if is_rounded && !std::mem::replace(&mut self.has_rounded, true) {
                     report.note(format!(
-                        "line {}, column {}: {text} is rounded to fit {}, as later ones may be",
+                        "line {}, column {}: rounded {text} to fit {}; later values may also be rounded",
                         record.line,
                         quote(&self.field.name),
                         self.field.ty
@@ -120,7 +120,7 @@ impl Filled {
                 Ok(Some(self.default.clone()))
             }
             Value::Null if !self.field.nullable => {
-                Err(ErrorKind::NotNull.because("it has no value, and the column is NOT NULL"))
+                Err(ErrorKind::NotNull.because("missing value in a NOT NULL column"))
             }
             value => Ok(Some(value)),
         }
@@ -154,7 +154,7 @@ impl Converter<'_> {
                 Err(error) if self.on_error == OnError::Null && column.field.nullable => {
                     report.nulled += 1;
                     report.note(format!(
-                        "{}; it became null",
+                        "{}; value set to null",
                         placed(error, &column.field.name)
                     ));
                     Some(Value::Null)
@@ -178,7 +178,7 @@ impl Converter<'_> {
                 Err(error) if self.on_error == OnError::Refuse => return Err(error),
                 Err(error) => {
                     report.skipped += 1;
-                    report.note(format!("{error}; the row is left out"));
+                    report.note(format!("{error}; row skipped"));
                     continue;
                 }
             }

@@ -67,7 +67,7 @@ impl<'a> Separated<'a> {
         for written in self.reader.cells() {
             if written.form == Form::Broken {
                 record.fault = Some(format!(
-                    "text follows the closing quote of cell {}; a quote within quotes must be written twice",
+                    "unexpected text after the closing quote of field {}; a quote inside a quoted field must be doubled",
                     record.cells.len() + 1
                 ));
             }
@@ -117,12 +117,12 @@ impl<'a> Separated<'a> {
             .any(|at| record.get(at).is_some_and(|text| !text.is_empty()));
         if has_more || record.cells.len() < width || !self.syntax.is_lenient {
             let advice = if has_more && self.syntax.has_quotes {
-                "; a value with the separator in it needs quotes"
+                "; quote values that contain the delimiter"
             } else {
                 ""
             };
             record.fault = Some(format!(
-                "it has {} values, and there are {width} columns{advice}",
+                "the row has {} values, expected {width}{advice}",
                 record.cells.len()
             ));
         }
@@ -151,7 +151,7 @@ impl Records for Separated<'_> {
                 line if !self.syntax.has_quotes => self.cut_escaped(line, record),
                 // PostgreSQL and ClickHouse do not take it for the end of a row either.
                 _ if !self.syntax.is_lenient && text.ends_with('\r') => {
-                    record.fault = Some("a value with a carriage return needs quotes".into());
+                    record.fault = Some("a value that contains a carriage return must be quoted".into());
                 }
                 _ => self.take_csv(record),
             }

@@ -118,7 +118,7 @@ pub(crate) fn encoder(
         "native" => (Box::new(NativeWriter::new(fields)), "application/octet-stream"),
         "null" => (Box::new(Nothing), TEXT),
         _ if bare == "table" || bare.starts_with("pretty") => (Box::new(table::Table::new(fields)), TEXT),
-        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(format!("there is no format {format}; there are table, json, jsonl, csv, tsv, arrow and parquet"))),
-        _ => return Err(Error::unsupported(format!("the format {format}"))),
+        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(format!("unknown format {format} (available: table, json, jsonl, csv, tsv, arrow, parquet)"))),
+        _ => return Err(Error::unsupported(format!("format {format}"))),
     })
 }

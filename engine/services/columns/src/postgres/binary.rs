@@ -107,7 +107,7 @@ fn decimal_text(mut fields: Fields<'_>) -> Result<String> {
         .map(|_| fields.short())
         .collect::<Result<Vec<_>>>()?;
     if sign & !NEGATIVE != 0 || weight > 10 {
-        return Err(ErrorKind::Range.because("a decimal is too large, or no number"));
+        return Err(ErrorKind::Range.because("a numeric value is out of range or NaN"));
     }
     let digit = |power: i32| {
         format!(
@@ -139,7 +139,7 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
     let value = match ty {
         _ if size(ty) > 0 && size(ty) as usize != bytes.len() => {
             return Err(
-                ErrorKind::Value.because(format!("{} bytes are no binary {ty}", bytes.len()))
+                ErrorKind::Value.because(format!("invalid length for a binary {ty}: {} bytes", bytes.len()))
             );
         }
         Type::Bool => Value::Bool(bytes[0] != 0),
@@ -171,7 +171,7 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
     };
     match value {
         Value::Int(number) if !ty.holds(number) => {
-            Err(ErrorKind::Range.because(format!("a value is out of range for {ty}")))
+            Err(ErrorKind::Range.because(format!("value out of range for {ty}")))
         }
         value => Ok(value),
     }
@@ -190,7 +190,7 @@ pub(super) fn parameter(bytes: &[u8], oid: u32) -> Result<(Type, Value)> {
         }
         _ => {
             return Err(Error::unsupported(format!(
-                "the binary form of the type number {oid}"
+                "binary format for type OID {oid}"
             )));
         }
     };
@@ -205,7 +205,7 @@ fn array_text(mut fields: Fields<'_>) -> Result<String> {
         Vec::new(),
     );
     if !(0..=1).contains(&dimensions) || Type::of_oid(oid).is_none() && oid != 1043 {
-        return Err(Error::unsupported("this array"));
+        return Err(Error::unsupported("this array type"));
     }
     fields.bytes(8 * dimensions as usize)?;
     while !fields.0.is_empty() {
@@ -227,7 +227,7 @@ pub(crate) fn exactly(input: &mut impl Read, length: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length.min(1 << 16));
     match input.take(length as u64).read_to_end(&mut bytes)? == length {
         true => Ok(bytes),
-        false => Err(ErrorKind::Value.because("the data end in the middle of a row")),
+        false => Err(ErrorKind::Value.because("unexpected end of data inside a row")),
     }
 }
 
@@ -237,7 +237,7 @@ pub(crate) fn read_copy<'a>(
     fields: Vec<Field>,
 ) -> Result<(Vec<Field>, Batches<'a>)> {
     if exactly(&mut input, COPY_HEAD.len())? != COPY_HEAD {
-        return Err(ErrorKind::Value.because("the data are not in the binary format of COPY"));
+        return Err(ErrorKind::Value.because("the data is not in COPY binary format"));
     }
     let own = fields.clone();
     let mut batch = move || {
@@ -248,7 +248,7 @@ pub(crate) fn read_copy<'a>(
                 count if usize::from(count) == own.len() => {}
                 count => {
                     return Err(ErrorKind::Value.because(format!(
-                        "a row has {count} values for {} columns",
+                        "a row has {count} values, expected {}",
                         own.len()
                     )));
                 }
@@ -256,7 +256,7 @@ pub(crate) fn read_copy<'a>(
             let mut value =
                 |field: &Field| match usize::try_from(Fields(&exactly(&mut input, 4)?).int()?) {
                     Ok(length) if length > 64 << 20 => {
-                        Err(ErrorKind::Limit.because("a value has more than 64 MiB"))
+                        Err(ErrorKind::Limit.because("a value exceeds 64 MiB"))
                     }
                     Ok(length) => {
                         read(&exactly(&mut input, length)?, field.ty).inspect(|_| size += length)

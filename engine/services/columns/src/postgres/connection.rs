@@ -104,7 +104,7 @@ impl Connection {
                 _ => {
                     return self
                         .wire
-                        .fatal("08P01", "this kind of message is not supported")
+                        .fatal("08P01", "unsupported message type")
                         .await;
                 }
             };
@@ -275,7 +275,7 @@ impl Connection {
                 (b'H' | b'S', _) => {}
                 _ => {
                     return Err(ErrorKind::Cancelled
-                        .because("the client has given up COPY")
+                        .because("the client aborted COPY")
                         .into());
                 }
             }

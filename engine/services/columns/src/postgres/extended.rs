@@ -50,7 +50,7 @@ fn parameter(
 }
 
 fn missing(what: &str, name: &str) -> Error {
-    ErrorKind::Invalid.because(format!("there is no {what} \"{name}\""))
+    ErrorKind::Invalid.because(format!("{what} \"{name}\" does not exist"))
 }
 
 impl Connection {
@@ -62,7 +62,7 @@ impl Connection {
         if matches!(kind, b'P' | b'B') && self.prepared.len().max(self.portals.len()) > MAX_OPEN {
             return Err(ErrorKind::Limit
                 .because(format!(
-                    "a session may have at most {MAX_OPEN} prepared statements or portals"
+                    "a session can have at most {MAX_OPEN} prepared statements or portals"
                 ))
                 .into());
         }
@@ -128,7 +128,7 @@ impl Connection {
         let mut statements = self.parse(text).await?;
         if statements.len() > 1 {
             return Err(
-                ErrorKind::Syntax.because("a prepared statement can have only one statement")
+                ErrorKind::Syntax.because("a prepared statement cannot contain multiple statements")
             );
         }
         let mut prepared = Prepared {
@@ -170,7 +170,7 @@ impl Connection {
         })?;
         if values.len() != prepared.parameters.len() {
             return Err(ErrorKind::Invalid.because(format!(
-                "the statement has {} parameters, and {} values were sent",
+                "the statement requires {} parameters, but {} were supplied",
                 prepared.parameters.len(),
                 values.len()
             )));

@@ -74,7 +74,7 @@ impl Door {
         });
         Box::pin(async move {
             while let Ok(slot) = slots.clone().acquire_owned().await {
-                let Ok((stream, peer)) = listener.accept().await.inspect_err(|error| tracing::warn!(%error, "a connection of PostgreSQL's protocol could not be accepted")) else {
+                let Ok((stream, peer)) = listener.accept().await.inspect_err(|error| tracing::warn!(%error, "failed to accept a PostgreSQL connection")) else {
                     host.sleep(ACCEPT_PAUSE).await;
                     continue;
                 };
@@ -117,7 +117,7 @@ impl Open {
                     .fatal(
                         "53300",
                         &format!(
-                            "there are {} connections already (limits.connections)",
+                            "too many connections: the limit is {} (limits.connections)",
                             self.door.connections
                         ),
                     )
@@ -179,9 +179,9 @@ impl Open {
                     return Ok(None);
                 }
                 (_, Some(_)) => Err(ErrorKind::Denied
-                    .because("this node takes only connections with TLS; use sslmode=require")),
+                    .because("this node requires TLS; use sslmode=require")),
                 (version, _) if version >> 16 == 3 => self.log_in(&mut wire, version, fields).await,
-                _ => Err(Error::unsupported("this version of the protocol")),
+                _ => Err(Error::unsupported("this protocol version")),
             };
             return Ok(Some((wire, greeted)));
         }

@@ -124,7 +124,7 @@ impl CopyRows {
                     rows: Err(DataRows::new(fields, &[1])),
                 });
             }
-            other => return Err(Error::unsupported(format!("the format {other} of COPY"))),
+            other => return Err(Error::unsupported(format!("COPY format {other}"))),
         };
         lines.delimiter = options.delimiter.unwrap_or(lines.delimiter);
         lines.null = options.null.clone().map_or(lines.null, String::into_bytes);

@@ -26,7 +26,7 @@ pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Resul
             {
                 session
                     .notices
-                    .push(format!("a startup parameter was not applied: {error}"));
+                    .push(format!("ignored a startup parameter: {error}"));
             }
             result => result?,
         }
@@ -45,7 +45,7 @@ fn settings_in(options: &str) -> Result<Vec<(String, String)>> {
         };
         let Some((name, value)) = setting.split_once('=') else {
             return Err(Error::unsupported(
-                format!("the startup option {argument} {setting}").trim_end(),
+                format!("startup option {argument} {setting}").trim_end(),
             ));
         };
         settings.push((name.replace('-', "_"), value.to_owned()));

@@ -136,7 +136,7 @@ impl Wire {
             self.fatal(
                 "08P01",
                 &format!(
-                    "this is not PostgreSQL's protocol, or a message has more than {most} bytes"
+                    "invalid message length: not the PostgreSQL protocol, or the message exceeds {most} bytes"
                 ),
             )
             .await?;
@@ -169,7 +169,7 @@ impl Wire {
 pub(super) struct Fields<'a>(pub &'a [u8]);
 
 fn malformed() -> Error {
-    ErrorKind::Invalid.because("a message of the client is malformed")
+    ErrorKind::Invalid.because("malformed client message")
 }
 
 impl<'a> Fields<'a> {
@@ -202,6 +202,6 @@ impl<'a> Fields<'a> {
 
 pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
     str::from_utf8(bytes).map_err(|_| {
-        ErrorKind::Value.because("a text is not UTF-8, which is the only encoding here")
+        ErrorKind::Value.because("invalid UTF-8; no other encoding is supported")
     })
 }

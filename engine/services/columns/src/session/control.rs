@@ -9,7 +9,7 @@ use holdfast_columnar::sql::{
 const MAX_SAVEPOINTS: usize = 100;
 
 pub(super) fn aborted() -> Error {
-    ErrorKind::Aborted.because("the transaction has failed: statements are refused until ROLLBACK")
+    ErrorKind::Aborted.because("the transaction is aborted: statements are rejected until ROLLBACK")
 }
 
 impl Transaction {
@@ -54,7 +54,7 @@ impl Session {
                 .iter()
                 .rposition(|savepoint| savepoint.name == name);
             found.ok_or_else(|| {
-                ErrorKind::Invalid.because(format!("there is no savepoint {}", quote(name)))
+                ErrorKind::Invalid.because(format!("savepoint {} does not exist", quote(name)))
             })
         };
         let tag = match control {
@@ -82,7 +82,7 @@ impl Session {
             }
             Control::Savepoint(_) if transaction.savepoints.len() == MAX_SAVEPOINTS => {
                 return Err(ErrorKind::Limit.because(format!(
-                    "a transaction may have at most {MAX_SAVEPOINTS} savepoints at a time"
+                    "a transaction can have at most {MAX_SAVEPOINTS} active savepoints"
                 )));
             }
             Control::Savepoint(name) => {

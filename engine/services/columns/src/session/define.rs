@@ -19,7 +19,7 @@ pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
     let name = name.within(&scene.environment.schema);
     if is_system(&name.schema) {
         return Err(
-            ErrorKind::Invalid.because(format!("the schema {} belongs to the engine", name.schema))
+            ErrorKind::Invalid.because(format!("schema {} is reserved for system tables", name.schema))
         );
     }
     match [&name.schema, &name.table]
@@ -28,7 +28,7 @@ pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
     {
         true => Ok(name),
         false => Err(ErrorKind::Invalid
-            .because("the name of a table must have 1 to 255 bytes, none of them 0")),
+            .because("a table name must be 1 to 255 bytes long and contain no NUL bytes")),
     }
 }
 
@@ -60,7 +60,7 @@ pub(super) fn schema_of(scene: &Scene, fields: &[Field], sort_by: &[String]) -> 
 fn defined(scene: &Scene, columns: &[ColumnDefinition], sort_by: &[String]) -> Result<Schema> {
     let mut schema = Schema::default();
     if columns.is_empty() {
-        return Err(ErrorKind::Invalid.because("a table needs at least one column"));
+        return Err(ErrorKind::Invalid.because("a table must have at least one column"));
     }
     columns
         .iter()
@@ -77,7 +77,7 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Resul
     match (scene.catalog.find(&name), create.if_there) {
         (Err(_), _) => {}
         (Ok((there, _)), IfThere::Fail) => {
-            return Err(ErrorKind::Exists.because(format!("table {there} exists already")));
+            return Err(ErrorKind::Exists.because(format!("table {there} already exists")));
         }
         (Ok(_), IfThere::Skip) => return Ok(changes),
         (Ok((there, _)), IfThere::Replace) => {
@@ -116,7 +116,7 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Resul
         .effects
         .push(Effect::Step(Step::Create(name.clone(), schema.clone())));
     changes.notices.extend(create.has_keys.then(|| {
-        "keys are not enforced: PRIMARY KEY only sorts the rows, and rows may repeat".to_owned()
+        "key constraints are not enforced: PRIMARY KEY only sets the sort order, and duplicates are allowed".to_owned()
     }));
     if let Some(query) = query {
         let filler =
@@ -141,7 +141,7 @@ pub(super) fn create_schema(scene: &Scene, create: &Create) -> Result<Changes> {
             .effects
             .push(Effect::Step(Step::Create(create.name.clone(), columns)));
     } else if create.if_there == IfThere::Fail {
-        return Err(ErrorKind::Exists.because(format!("schema {} exists already", quote(schema))));
+        return Err(ErrorKind::Exists.because(format!("schema {} already exists", quote(schema))));
     }
     Ok(changes)
 }
@@ -163,7 +163,7 @@ pub(super) fn drop_empty_schema(
 ) -> Result<Changes> {
     if let Some((table, _)) = user_tables(&scene.catalog).find(|(name, _)| name.schema == schema) {
         return Err(ErrorKind::Invalid.because(format!(
-            "schema {} has the table {table}; DROP SCHEMA ... CASCADE drops its tables",
+            "schema {} still contains table {table}; use DROP SCHEMA ... CASCADE to drop its tables too",
             quote(schema)
         )));
     }
@@ -206,7 +206,7 @@ pub(super) fn alter(
             Alteration::Add(column, _) => {
                 if add(scene, &mut schema, column)?.is_null() && !column.field.nullable {
                     return Err(ErrorKind::NotNull.because(format!(
-                        "the new column {} is NOT NULL, so it needs a DEFAULT",
+                        "new column {} is NOT NULL and requires a DEFAULT",
                         quote(&column.field.name)
                     )));
                 }
@@ -216,7 +216,7 @@ pub(super) fn alter(
                 let dropped = schema.columns.remove(schema.find(column)?);
                 if schema.sort_by.contains(&dropped.id) || schema.columns.is_empty() {
                     return Err(ErrorKind::Invalid.because(format!(
-                        "the column {} cannot be dropped: it sorts the table, or is its last",
+                        "cannot drop column {}: it is part of the sort key, or the table's only column",
                         quote(column)
                     )));
                 }

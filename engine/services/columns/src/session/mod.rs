@@ -184,7 +184,7 @@ impl Session {
             rows: 0,
             savepoints: Vec::new(),
             uploads: Uploads(self.columns.clone(), Vec::new()),
-            memory: Reservation::new("the rows of a transaction"),
+            memory: Reservation::new("buffering the transaction's rows"),
         })
     }
 
@@ -216,7 +216,7 @@ impl Session {
         let request = |parsed: Parsed| {
             if let Some(format) = parsed.format {
                 return Err(ErrorKind::Unsupported.because(format!(
-                    "FORMAT {format} is supported only on ClickHouse's port; use COPY, or the parameter format over REST"
+                    "FORMAT {format} is supported only on the ClickHouse port; use COPY, or the format parameter of the REST API"
                 )));
             }
             for (name, value) in &parsed.settings {
@@ -402,7 +402,7 @@ impl Session {
         };
         let (mut scene, mut memory, patience) = (
             Scene::new(&self.columns, catalog, environment, search_path),
-            Reservation::new("the data of another service"),
+            Reservation::new("loading data from another service"),
             self.patience(),
         );
         loop {
@@ -624,7 +624,7 @@ fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
         scanned.pieces, scanned.rows, scanned.skipped
     ));
     plan.push(format!(
-        "Answer: {rows} rows in {:.1} ms",
+        "Result: {rows} rows in {:.1} ms",
         took.as_secs_f64() * 1e3
     ));
     Ok(lines("QUERY PLAN", plan))

@@ -100,7 +100,7 @@ pub(super) fn changes(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Re
             load(job, scene, target, input)
         }
         _ => Err(ErrorKind::Unsupported
-            .because("this statement needs a client that sends rows; use engine columns import")),
+            .because("this statement requires a client that streams rows; use engine columns import")),
     }
 }
 
@@ -246,7 +246,7 @@ impl Filler {
         };
         if let Some(twice) = (0..given.len()).find(|at| given[..*at].contains(&given[*at])) {
             return Err(ErrorKind::Invalid.because(format!(
-                "the column {} is given twice",
+                "column {} is specified twice",
                 quote(&names[twice])
             )));
         }
@@ -297,7 +297,7 @@ impl Filler {
             };
             match array.validity() {
                 Some(_) if !column.field.nullable => Err(ErrorKind::NotNull.because(format!(
-                    "the column {} of table {} is NOT NULL, and a row has no value for it",
+                    "null value in column {} of table {} violates its NOT NULL constraint",
                     quote(&column.field.name),
                     self.table
                 ))),

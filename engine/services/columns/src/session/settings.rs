@@ -191,14 +191,14 @@ impl Settings {
                     Ok(self.get(&format!("default_{name}")).to_owned())
                 }
                 None if is_free || fixed.is_some() => Ok(String::new()),
-                None => Err(Error::unsupported(format!("the setting {name}"))),
+                None => Err(Error::unsupported(format!("setting {name}"))),
             };
         };
 
         let lower = value.to_lowercase();
         let unsupported = |advice: &str| {
             ErrorKind::Unsupported.because(format!(
-                "the setting {} = '{}' is not supported; {advice}",
+                "setting {} = '{}' is not supported; {advice}",
                 excerpt(name),
                 excerpt(value)
             ))
@@ -239,7 +239,7 @@ impl Settings {
             }
             "statement_timeout" => timeout_of(value).map(|_| value.to_owned()),
             _ if is_free => Ok(value.to_owned()),
-            _ => Err(unsupported("leave it out")),
+            _ => Err(unsupported("remove it")),
         }
     }
 
@@ -248,7 +248,7 @@ impl Settings {
             && !self.session.contains_key(name);
         if is_full || name.len() + value.len() > MAX_BYTES {
             return Err(ErrorKind::Limit.because(format!(
-                "a session may have at most {MAX_SETTINGS} settings of {MAX_BYTES} bytes"
+                "a session can have at most {MAX_SETTINGS} settings of up to {MAX_BYTES} bytes each"
             )));
         }
         Ok(())

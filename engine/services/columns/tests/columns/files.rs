@@ -79,7 +79,7 @@ fn a_row_that_does_not_fit_is_named_and_the_user_chooses() {
     assert!(
         engine
             .out(&["columns", "import", &file, "--on-error", "skip"])
-            .contains("rows left out: 3")
+            .contains("rows skipped: 3")
     );
     for _ in 0..2 {
         engine.out(&[
@@ -143,7 +143,7 @@ fn a_guess_that_may_be_wrong_is_told_or_not_made() {
         (b"n,ip\n1,10.100.200.123\n2,192.168.100.101\n", "ip text"),
         ("n,price\n1,$5.00\n2,€6.00\n".as_bytes(), "price text"),
         (b"amount\n1,5\n2,5\n", "amount numeric(18,2)"),
-        (b"Ann,x\nBob,y\n", "taken as the header"),
+        (b"Ann,x\nBob,y\n", "assumed to be the header"),
         (b"n,city\n1,\xcc\xee\xf1\xea\xe2\xe0\n", "Windows-1252"),
     ];
     for (content, expected) in files {

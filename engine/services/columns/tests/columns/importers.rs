@@ -179,7 +179,7 @@ fn check(
         match import(&case) {
             Err(message) if rejecting.contains(&importer) => {
                 assert!(
-                    message.contains("decimal mark or a separator of thousands"),
+                    message.contains("decimal mark or a thousands separator"),
                     "{context}: {message}"
                 );
             }

@@ -79,7 +79,7 @@ db.execute("vacuum t")
 same(db.execute("select * from t version as of 1").fetchall(), [(11, 1)])
 same(one("select count(*) from t timestamp as of %s", one("select time from holdfast.versions where name = 't' and version = 2")), 11)
 same(db.execute("select m, note from t where id = 11").fetchall(), [(1, "old")])
-with refused(errors.DatabaseError, "are kept"):
+with refused(errors.DatabaseError, "are retained"):
     db.execute("select * from t version as of 1000")
 
 # Zone maps skip rows, and memory and time are bounded.

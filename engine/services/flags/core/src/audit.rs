@@ -177,7 +177,7 @@ impl FlagSet {
         if let Some(flag) = too_expensive(self) {
             let place = flags.and_then(|flags| flags.get(flag.key()));
             let reason = format!(
-                "an evaluation can need more than {MAX_STEPS} steps: put the values into one list of `in`, or split the flag"
+                "evaluation can take more than {MAX_STEPS} steps: combine the values into one `in` list, or split the flag"
             );
             let field = format!("{list}.{}", flag.key());
             audit
@@ -219,7 +219,7 @@ impl Audit<'_> {
                     let reason = diagnosis.unwrap_or_else(|| {
                         let known: Vec<&str> = shape.implemented().collect();
                         format!(
-                            "is not supported and has no effect; the members here are {}",
+                            "is not supported and has no effect (supported fields: {})",
                             known.join(", ")
                         )
                     });
@@ -255,7 +255,7 @@ impl Shape {
         }
         if name == "environments" {
             return Some(
-                "a set holds one environment: apply the response of the client API for one of them"
+                "a flag set holds one environment: apply the client API response for a single environment"
                     .to_owned(),
             );
         }
@@ -263,6 +263,6 @@ impl Shape {
         let plain = |name: &str| name.replace(['_', '-', '$'], "").to_lowercase();
         let mut known = self.implemented();
         let meant = known.find(|known| osa_distance(&plain(known), &plain(name)) <= 1)?;
-        Some(format!("is written `{meant}`"))
+        Some(format!("unknown field; did you mean `{meant}`?"))
     }
 }

@@ -64,13 +64,13 @@ type Refused = String;
 /// The reason why a library cannot draw the percentages of a set.
 pub(crate) fn drawn_otherwise(library: &str) -> Refused {
     format!(
-        "its percentages are drawn in another way; `\"$bucketing\": \"{library}\"` in the file changes that"
+        "the flag uses a different bucketing algorithm; set `\"$bucketing\": \"{library}\"` in the file to match this library"
     )
 }
 
 /// The reason why a library cannot evaluate a flag whose rules ask for another one.
 pub(crate) fn needs(flag: &str) -> Refused {
-    format!("it depends on the flag `{flag}`")
+    format!("the flag depends on flag `{flag}`")
 }
 
 /// The cases of a flag in flagd's format.
@@ -86,9 +86,9 @@ pub(crate) fn cases<'a>(set: &'a FlagSet, flag: &'a Flag) -> Result<Vec<Case<'a>
     match &flag.rules {
         Rules::None => reader.push(Condition::All(Vec::new()), Then::Variant(None))?,
         Rules::Logic(rules) => reader.collect(rules, Condition::All(Vec::new()))?,
-        Rules::Broken(_) => return Err("its rules cannot be read".to_owned()),
+        Rules::Broken(_) => return Err("the flag's rules are invalid".to_owned()),
         Rules::Unleash(_) | Rules::GrowthBook(_) => {
-            return Err(format!("the file is written for {}", set.format));
+            return Err(format!("the file is in {} format", set.format));
         }
     }
     Ok(reader.cases)
@@ -104,7 +104,7 @@ impl<'a> Reader<'a> {
     fn push(&mut self, when: Condition<'a>, then: Then<'a>) -> Result<(), Refused> {
         self.cases.push(Case { when, then });
         match self.cases.len() > MAX_CASES {
-            true => Err(format!("its rules have more than {MAX_CASES} cases")),
+            true => Err(format!("the rules have more than {MAX_CASES} cases")),
             false => Ok(()),
         }
     }
@@ -126,17 +126,17 @@ impl<'a> Reader<'a> {
                     None => "targetingKey",
                     Some(Node::Attribute(attribute)) => match simple(attribute).as_deref() {
                         Some([name]) => name,
-                        _ => return Err("its percentages are not by one attribute".to_owned()),
+                        _ => return Err("the percentage split is not keyed on a single attribute".to_owned()),
                     },
-                    Some(_) => return Err("its percentages are not by one attribute".to_owned()),
+                    Some(_) => return Err("the percentage split is not keyed on a single attribute".to_owned()),
                 };
-                let shares = shares(self.flag, split, by).ok_or("its percentages are computed")?;
+                let shares = shares(self.flag, split, by).ok_or("the percentage split has computed variants or weights")?;
                 self.push(when.clone(), Then::Split(shares))?;
                 self.push(when, Then::Variant(None))
             }
             node => match chosen(self.flag, node) {
                 Some(name) => self.push(when, Then::Variant(name)),
-                None => Err("its variant is computed".to_owned()),
+                None => Err("the variant is computed".to_owned()),
             },
         }
     }
@@ -163,29 +163,29 @@ impl<'a> Reader<'a> {
                     test(one, Test::In(list.items().iter().collect()))?
                 }
                 [Node::Attribute(_), Node::List(_) | Node::Constants(_)] => {
-                    return Err("a list of it is computed".to_owned());
+                    return Err("a rule uses a computed list".to_owned());
                 }
                 [Node::Value(Value::String(part)), Node::Attribute(whole)] => {
                     test(whole, Test::Contains(part))?
                 }
-                _ => return Err("it looks for something in a computed value".to_owned()),
+                _ => return Err("a rule applies `in` to a computed value".to_owned()),
             },
             Node::Affix(side, parts) => match parts.as_ref() {
                 [Node::Attribute(one), Node::Value(Value::String(affix))] => {
                     test(one, Test::Affix(*side, affix))?
                 }
-                _ => return Err("it compares computed texts".to_owned()),
+                _ => return Err("a rule compares computed strings".to_owned()),
             },
             Node::Version(versions) => version(versions)?,
             Node::Attribute(attribute) => {
                 let name = simple(attribute).unwrap_or_default().join(".");
                 let hint = format!("{{\"==\": [{{\"var\": \"{name}\"}}, true]}}");
                 return Err(format!(
-                    "`{name}` alone is its condition; {hint} could be told"
+                    "a rule uses `{name}` alone as a condition; write {hint} instead"
                 ));
             }
             Node::VariantOf(name) => return Err(needs(name)),
-            _ => return Err("it has an operator that they do not know".to_owned()),
+            _ => return Err("a rule uses an operator that the library does not support".to_owned()),
         })
     }
 }
@@ -234,7 +234,7 @@ fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
 }
 
 fn test<'a>(attribute: &'a Attribute, test: Test<'a>) -> Result<Condition<'a>, Refused> {
-    let path = simple(attribute).ok_or("an attribute of it has a computed name or a default")?;
+    let path = simple(attribute).ok_or("an attribute has a computed name or a default value")?;
     Ok(Condition::Test(path.join("."), test))
 }
 
@@ -243,12 +243,12 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
         (Node::Attribute(attribute), constant) => (attribute, constant, false),
         (constant, Node::Attribute(attribute)) => (attribute, constant, true),
         (Node::Timestamp, _) | (_, Node::Timestamp) => {
-            return Err("it depends on the time".to_owned());
+            return Err("a rule depends on the current time".to_owned());
         }
         (Node::VariantOf(name), _) | (_, Node::VariantOf(name)) => return Err(needs(name)),
-        _ => return Err("it compares computed values".to_owned()),
+        _ => return Err("a rule compares computed values".to_owned()),
     };
-    let constant = value(constant).ok_or("it compares computed values")?;
+    let constant = value(constant).ok_or("a rule compares computed values")?;
     let range = match (how, is_turned) {
         (Comparison::Like | Comparison::Same, _) => Range::Same,
         (Comparison::Unlike | Comparison::Different, _) => Range::Other,
@@ -283,7 +283,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
                 None => Ok(same),
             }
         }
-        _ => Err("it compares the order of texts".to_owned()),
+        _ => Err("a rule compares strings by order".to_owned()),
     }
 }
 
@@ -291,7 +291,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
 fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
     let (Node::Attribute(attribute), Other::Known(wanted)) = (&versions.one, &versions.other)
     else {
-        return Err("it compares computed versions".to_owned());
+        return Err("a rule compares computed versions".to_owned());
     };
     let is = |range, version: &Cow<'_, Version>| {
         let version = Cow::Owned(version.clone().into_owned());

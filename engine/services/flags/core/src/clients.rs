@@ -272,7 +272,7 @@ fn texts(value: &mut Value) {
 /// Checks that one of flagd's libraries gives the same values.
 fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, String> {
     if matches!(flag.rules, Rules::Unleash(_) | Rules::GrowthBook(_)) {
-        return Err(format!("the file is written for {}", set.format));
+        return Err(format!("the file is in {} format", set.format));
     }
     if let Some(need) = flag.needs.first() {
         return Err(needs(&need.flag));
@@ -283,8 +283,8 @@ fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, String> 
     match has_percentages(&flag.source) || is_shared {
         true if set.algorithm != Algorithm::Murmur3 => Err(drawn_otherwise("flagd")),
         true if library == Library::FlagdPython => {
-            let reason = "it has percentages, and flagd's evaluator for Python gives users other variants than all others \
-                          do: let the provider ask the server (ResolverType.RPC)";
+            let reason = "the flag has a percentage split, and flagd's Python evaluator assigns different variants than the other \
+             evaluators: use server-side evaluation (ResolverType.RPC)";
             Err(reason.to_owned())
         }
         _ => Ok(Value::Null),

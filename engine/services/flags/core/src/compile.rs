@@ -112,14 +112,14 @@ impl<'t> Compiler<'t> {
             return Err(fault("must be an object".to_owned()));
         };
         if let Some(name) = members.repeated() {
-            return Err(fault(format!("`{name}` stands there twice")));
+            return Err(fault(format!("duplicate key `{name}`")));
         }
         if members
             .0
             .iter()
             .any(|(name, _)| name.len() > MAX_NAME_BYTES)
         {
-            return Err(fault(format!("a name has at most {MAX_NAME_BYTES} bytes")));
+            return Err(fault(format!("a name must be at most {MAX_NAME_BYTES} bytes long")));
         }
         let rules = members.0.into_iter();
         self.names = rules
@@ -146,7 +146,7 @@ impl<'t> Compiler<'t> {
         }
         let mut node = self.node(rules)?;
         if let Some(unknown) = settle(&mut node, &place) {
-            let reason = format!("may choose `{unknown}`, and the flag has no such variant");
+            let reason = format!("can select `{unknown}`, which is not a variant of the flag");
             self.fault(rules, reason);
             self.faults.last_mut().expect("it was noted").is_doubt = true;
         }
@@ -216,7 +216,7 @@ impl<'t> Compiler<'t> {
             }
             several => {
                 let reason = format!(
-                    "has {} members; a rule has one, its operator",
+                    "has {} keys; a rule must have exactly one, its operator",
                     several.len()
                 );
                 Err(self.fault(rule, reason))
@@ -305,8 +305,8 @@ impl<'t> Compiler<'t> {
                 Err(self.fault(
                     given,
                     match meant {
-                        Some(meant) => format!("there is no such operator; `{meant}` is one"),
-                        None => "there is no such operator".to_owned(),
+                        Some(meant) => format!("unknown operator; did you mean `{meant}`?"),
+                        None => "unknown operator".to_owned(),
                     },
                 ))
             }
@@ -321,7 +321,7 @@ impl<'t> Compiler<'t> {
         make: impl FnOnce(Box<[Node]>) -> Node,
     ) -> Result<Node, Broken> {
         match arguments.len() < least {
-            true => Err(self.fault(given, format!("needs at least {least} values"))),
+            true => Err(self.fault(given, format!("requires at least {least} arguments"))),
             false => Ok(make(self.parts(arguments)?)),
         }
     }
@@ -332,7 +332,7 @@ impl<'t> Compiler<'t> {
         arguments: &[&'t RawValue],
     ) -> Result<[Node; N], Broken> {
         if arguments.len() != N {
-            let reason = format!("needs {N} values, and has {}", arguments.len());
+            let reason = format!("requires {N} arguments, found {}", arguments.len());
             return Err(self.fault(given, reason));
         }
         let parts = self.parts(arguments)?.into_vec();
@@ -401,12 +401,12 @@ impl<'t> Compiler<'t> {
     ) -> Result<Node, Broken> {
         let parts: [Node; 2] = match arguments.len() {
             2 => self.exactly(given, arguments)?,
-            _ => return self.nothing(given, "needs a text, and its beginning or end"),
+            _ => return self.nothing(given, "requires a string and a prefix or suffix"),
         };
         let is_text = |part: &Node| !matches!(part, Node::Value(value) if !value.is_string());
         match parts.iter().all(is_text) {
             true => Ok(Node::Affix(side, Box::new(parts))),
-            false => self.nothing(given, "compares texts only"),
+            false => self.nothing(given, "requires string arguments"),
         }
     }
 
@@ -416,14 +416,14 @@ impl<'t> Compiler<'t> {
         arguments: &[&'t RawValue],
     ) -> Result<Node, Broken> {
         let [one, range, other] = arguments else {
-            return self.nothing(given, "needs a version, an operator and another version");
+            return self.nothing(given, "requires a version, an operator and another version");
         };
         let range = match value(range) {
             Value::String(name) => Range::named(&name),
             _ => None,
         };
         let Some(range) = range else {
-            return self.nothing(given, format!("its operators are {}", Range::NAMES));
+            return self.nothing(given, format!("the supported operators are {}", Range::NAMES));
         };
         let (one, other) = (self.part("[0]", one)?, self.part("[2]", other)?);
         let known = |node: &Node| match node {
@@ -431,7 +431,7 @@ impl<'t> Compiler<'t> {
             _ => None,
         };
         if known(&one) == Some(None) || known(&other) == Some(None) {
-            return self.nothing(given, "one of these is no version such as 1.2.3");
+            return self.nothing(given, "an argument is not a valid version, such as 1.2.3");
         }
         let other = match known(&other).flatten() {
             Some(version) => Other::Known(version),
@@ -450,7 +450,7 @@ impl<'t> Compiler<'t> {
         if parts.is_empty() {
             return self.nothing(
                 given,
-                "needs variants and their weights, such as [\"on\", 10]",
+                "requires variants with weights, such as [\"on\", 10]",
             );
         }
         let mut variants = Vec::new();
@@ -475,7 +475,7 @@ impl<'t> Compiler<'t> {
                 _ => true,
             };
             if !is_weight {
-                return self.nothing(part, "a weight is a whole number, and not negative");
+                return self.nothing(part, "a weight must be a non-negative integer");
             }
             variants.push(self.part(&format!("{field}[0]"), variant)?);
             weights.push(weight);
@@ -486,12 +486,12 @@ impl<'t> Compiler<'t> {
             Some(known) => match sum_up(&known) {
                 Some((known, total)) => Weights::Known(known.into(), total),
                 None => {
-                    return self.nothing(given, "the weights are more than 2147483647 together");
+                    return self.nothing(given, "the sum of the weights exceeds 2147483647");
                 }
             },
         };
         if let [only] = parts {
-            self.fault(only, "is the only variant, so that everybody gets it; name the others and their weights, too");
+            self.fault(only, "is the only variant, so all users get it; add the other variants and their weights");
             self.faults.last_mut().expect("it was noted").is_doubt = true;
         }
         Ok(Node::Split(Box::new(Split {
@@ -511,7 +511,7 @@ impl<'t> Compiler<'t> {
             // Shared rules are read first, and belong to no flag.
             _ if self.field.starts_with("$evaluators") => Err(self.fault(
                 given,
-                "stands in the rules of flags, and not in `$evaluators`",
+                "is allowed only in a flag's rules, not in `$evaluators`",
             )),
             Value::String(name) => {
                 let name: Box<str> = name.into();
@@ -528,9 +528,9 @@ impl<'t> Compiler<'t> {
     /// The place of a shared rule.
     fn refer(&mut self, name: &str) -> Result<usize, Broken> {
         match self.names.get(name).cloned() {
-            None => Err(format!("there is no rule `{name}` in `$evaluators`")),
+            None => Err(format!("rule `{name}` not found in `$evaluators`")),
             Some(Shared::Broken(fault)) => Err(fault),
-            Some(Shared::Reading) => Err(format!("the shared rule `{name}` refers to itself")),
+            Some(Shared::Reading) => Err(format!("shared rule `{name}` refers to itself")),
             Some(Shared::Read(place, height)) => {
                 self.deepest = self.deepest.max(self.depth + height);
                 match self.depth + height > MAX_DEPTH {
@@ -594,7 +594,7 @@ fn settle(node: &mut Node, place: &impl Fn(&str) -> Option<usize>) -> Option<Str
 }
 
 fn too_deep() -> String {
-    format!("more than {MAX_DEPTH} rules are inside each other")
+    format!("rules are nested more than {MAX_DEPTH} levels deep")
 }
 
 fn known(weight: &Node) -> Option<Val<'_>> {

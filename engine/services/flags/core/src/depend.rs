@@ -37,9 +37,9 @@ pub(crate) fn check(flags: &mut [Flag]) -> Vec<Fault> {
             continue;
         };
         let reason = match unknown {
-            Some(need) => format!("there is no flag `{}`", need.flag),
+            Some(need) => format!("flag `{}` not found", need.flag),
             None => format!(
-                "the flag needs itself in the end, or more than {MAX_CHAIN} others in a row"
+                "the flag has a circular dependency, or a dependency chain longer than {MAX_CHAIN} flags"
             ),
         };
         let fault = Fault {

@@ -9,7 +9,7 @@ pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
     let source = Source(text.trim_start_matches('\u{feff}'));
     let whole = source.read()?;
     let Some((flag, members)) = Members::of(whole).and_then(|all| find(&all, key)) else {
-        return Err(source.fault(whole, key, "there is no such flag"));
+        return Err(source.fault(whole, key, "flag not found"));
     };
     let (member, state) = match (
         Members::of(whole).is_some_and(|all| all.get("flags").is_some()),

@@ -117,12 +117,12 @@ impl fmt::Display for Step {
                 value: Some(value),
             } => write!(f, "{name} is {value}"),
             Step::Condition { rule, holds } => {
-                let verb = if *holds { "holds" } else { "does not hold" };
+                let verb = if *holds { "is true" } else { "is false" };
                 write!(f, "{rule} {verb}")
             }
             Step::Flag { name, variant } => {
                 let variant = variant.as_deref().unwrap_or("off");
-                write!(f, "the flag `{name}` is {variant}")
+                write!(f, "flag `{name}` is {variant}")
             }
             Step::Bucket {
                 unit,
@@ -130,7 +130,7 @@ impl fmt::Display for Step {
                 total,
             } => write!(
                 f,
-                "`{unit}` is in bucket {bucket} of {total} (the first is 0)"
+                "`{unit}` is in bucket {bucket} of {total} (zero-based)"
             ),
         }
     }
@@ -158,7 +158,7 @@ impl<'a> Answer<'a> {
 
     /// The answer of rules that need too many steps.
     pub(crate) fn too_long() -> Answer<'a> {
-        let message = format!("its rules need more than {MAX_STEPS} steps");
+        let message = format!("evaluation exceeded {MAX_STEPS} steps");
         Answer::failed(ErrorCode::General, message)
     }
 
@@ -168,7 +168,7 @@ impl<'a> Answer<'a> {
         match self.value.and_then(Kind::of) {
             Some(own) if own != kind => Answer::failed(
                 ErrorCode::TypeMismatch,
-                format!("its values are {own}, not {kind}"),
+                format!("the flag's values are {own}, not {kind}"),
             ),
             _ => self,
         }
@@ -210,7 +210,7 @@ impl FlagSet {
         notes: Option<&mut Vec<Step>>,
     ) -> Answer<'a> {
         let Some(flag) = self.get(key) else {
-            let message = format!("there is no flag `{key}`");
+            let message = format!("flag `{key}` not found");
             return Answer::failed(ErrorCode::FlagNotFound, message);
         };
         match &flag.rules {
@@ -240,7 +240,7 @@ impl FlagSet {
             Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time, draws),
             Rules::GrowthBook(feature) => feature.evaluate(self, flag, context),
             Rules::Broken(fault) => {
-                let message = format!("its rules cannot be read: {fault}");
+                let message = format!("the flag's rules are invalid: {fault}");
                 Answer::failed(ErrorCode::ParseError, message)
             }
         }
@@ -260,7 +260,7 @@ impl Flag {
     pub(crate) fn answer(&self, name: &str, reason: Reason) -> Answer<'_> {
         match self.place(name) {
             Some(place) => self.at(place, reason),
-            None => Answer::failed(ErrorCode::General, format!("it has no variant `{name}`")),
+            None => Answer::failed(ErrorCode::General, format!("the flag has no variant `{name}`")),
         }
     }
 

@@ -104,7 +104,7 @@ impl<'t> Reader<'t> {
                         self.fault(
                             flag,
                             format!("flags[{at}].key"),
-                            "must be there, and a text",
+                            "is required and must be a string",
                         )
                     })
                 });
@@ -115,7 +115,7 @@ impl<'t> Reader<'t> {
         if let Some(name) = named.repeated() {
             let place = named.0.iter().rfind(|(known, _)| known == name);
             let place = place.map_or(flags, |(_, flag)| *flag);
-            return Err(self.fault(place, format!("flags.{name}"), "stands there twice"));
+            return Err(self.fault(place, format!("flags.{name}"), "duplicate key"));
         }
         match named.0.len() > MAX_FLAGS {
             true => Err(self.fault(flags, "flags", format!("has more than {MAX_FLAGS} flags"))),
@@ -126,14 +126,14 @@ impl<'t> Reader<'t> {
     fn flag(&mut self, key: &str, flag: &'t RawValue) -> Result<Flag, Fault> {
         let field = |name: &str| format!("flags.{key}.{name}");
         if !(1..=MAX_NAME_BYTES).contains(&key.len()) {
-            let reason = format!("a flag's name has 1 to {MAX_NAME_BYTES} bytes");
+            let reason = format!("a flag name must be 1 to {MAX_NAME_BYTES} bytes long");
             return Err(self.fault(flag, "flags", reason));
         }
         let Some(members) = Members::of(flag) else {
             return Err(self.fault(flag, format!("flags.{key}"), "must be an object"));
         };
         if let Some(name) = members.repeated() {
-            return Err(self.fault(flag, field(name), "stands there twice"));
+            return Err(self.fault(flag, field(name), "duplicate key"));
         }
         for (name, value) in &members.0 {
             // Lists of flags have their names there.
@@ -144,9 +144,9 @@ impl<'t> Reader<'t> {
             let distance = |known: &str| osa_distance(&plain(known), &plain(name));
             let meant = MEMBERS.iter().find(|known| distance(known) <= 2);
             if let Some(meant) = meant {
-                return Err(self.fault(value, field(name), format!("is written `{meant}`")));
+                return Err(self.fault(value, field(name), format!("unknown field; did you mean `{meant}`?")));
             }
-            let reason = format!("does nothing; a flag has {}", MEMBERS.join(", "));
+            let reason = format!("has no effect (supported fields: {})", MEMBERS.join(", "));
             let mut doubt = self.fault(value, field(name), reason);
             doubt.is_doubt = true;
             self.compiler.faults.push(doubt);
@@ -173,7 +173,7 @@ impl<'t> Reader<'t> {
                     .as_ref()
                     .filter(|name| place(&variants, name).is_none())
                 {
-                    let reason = format!("there is no variant `{unknown}`");
+                    let reason = format!("variant `{unknown}` not found");
                     let fault = self.fault(name, field("defaultVariant"), reason);
                     self.compiler.faults.push(fault);
                 }
@@ -223,29 +223,29 @@ impl<'t> Reader<'t> {
             return Err(self.fault(flag, field, "is missing"));
         };
         let Some(all) = Members::of(place) else {
-            let reason = "must be an object: the name and the value of each variant";
+            let reason = "must be an object that maps variant names to values";
             return Err(self.fault(place, field, reason));
         };
         if let Some(name) = all.repeated() {
-            return Err(self.fault(place, format!("{field}.{name}"), "stands there twice"));
+            return Err(self.fault(place, format!("{field}.{name}"), "duplicate key"));
         }
         let mut variants = Vec::new();
         let mut kind = None;
         for (name, value) in all.0 {
             let field = format!("{field}.{name}");
             if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
-                let reason = format!("a variant's name has 1 to {MAX_NAME_BYTES} bytes");
+                let reason = format!("a variant name must be 1 to {MAX_NAME_BYTES} bytes long");
                 return Err(self.fault(value, field, reason));
             }
             let read: Value = serde_json::from_str(value.get())
                 .map_err(|_| self.fault(value, &field, "is nested too deeply"))?;
             let Some(own) = Kind::of(&read) else {
-                let reason = "must be true or false, a text, a number or an object";
+                let reason = "must be a boolean, a string, a number or an object";
                 return Err(self.fault(value, field, reason));
             };
             let known = *kind.get_or_insert(own);
             if own != known {
-                let reason = format!("all variants have the same type, and the others are {known}");
+                let reason = format!("all variants must have the same type, and the others are {known}");
                 return Err(self.fault(value, field, reason));
             }
             variants.push((name.into(), read));
@@ -262,7 +262,7 @@ impl<'t> Reader<'t> {
         variants.sort_by(|(one, _): &(Box<str>, Value), (other, _)| one.cmp(other));
         match kind {
             Some(kind) => Ok((variants.into(), kind)),
-            None => Err(self.fault(place, field, "a flag has at least one variant")),
+            None => Err(self.fault(place, field, "a flag must have at least one variant")),
         }
     }
 
@@ -274,7 +274,7 @@ impl<'t> Reader<'t> {
         let is_plain = |value: &Value| value.is_string() || value.is_boolean() || value.is_number();
         match read.iter().find(|(_, value)| !is_plain(value)) {
             Some((name, _)) => {
-                let reason = "must be a text, a number, true or false";
+                let reason = "must be a string, a number or a boolean";
                 Err(self.fault(place, format!("{field}.{name}"), reason))
             }
             None => Ok(read),

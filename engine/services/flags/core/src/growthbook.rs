@@ -26,7 +26,7 @@ pub(crate) fn read(
         return Err(source.fault(place, "features", "must be a list or an object"));
     };
     if let Some(name) = features.repeated() {
-        return Err(source.fault(place, format!("features.{name}"), "stands there twice"));
+        return Err(source.fault(place, format!("features.{name}"), "duplicate key"));
     }
     if features.0.len() > MAX_FLAGS {
         let reason = format!("has more than {MAX_FLAGS} features");

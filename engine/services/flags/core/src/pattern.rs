@@ -3,8 +3,7 @@
 use regex_lite::{Regex, RegexBuilder};
 
 /// The warning for a pattern that [is inexact](Pattern::is_inexact).
-pub(crate) const INEXACT: &str = "ignores the case of ASCII letters only, because it has an escaped code point or a \
-                                  non-ASCII range: list both cases";
+pub(crate) const INEXACT: &str = "is case-insensitive only for ASCII letters, because it contains an escaped code point or a non-ASCII range: list both cases";
 
 /// A regular expression.
 #[derive(Clone, Debug)]

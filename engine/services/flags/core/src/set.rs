@@ -128,8 +128,8 @@ impl Kind {
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Kind::Boolean => "true and false",
-            Kind::String => "texts",
+            Kind::Boolean => "booleans",
+            Kind::String => "strings",
             Kind::Number => "numbers",
             Kind::Object => "objects",
         })
@@ -205,10 +205,10 @@ impl FlagSet {
         let source = Source(text.trim_start_matches('\u{feff}'));
         let whole = source.read()?;
         let Some(members) = Members::of(whole) else {
-            return Err(source.fault(whole, "", "a flag file is a JSON object with `flags`"));
+            return Err(source.fault(whole, "", "a flag file must be a JSON object with `flags`"));
         };
         if let Some(name) = members.repeated() {
-            return Err(source.fault(whole, name, "stands there twice"));
+            return Err(source.fault(whole, name, "duplicate key"));
         }
         let features = members
             .get("features")

@@ -39,17 +39,17 @@ impl<'t> Source<'t> {
             let reason = text.split(" at line ").next().unwrap_or_default();
             let hint = match reason {
                 _ if !self.0.trim_start().starts_with(['{', '[']) && self.0.contains("flags:") => {
-                    "; it looks like YAML, which `yq -o json FILE` makes JSON of"
+                    "; the file looks like YAML: convert it with `yq -o json FILE`"
                 }
                 "key must be a string" | "trailing comma" | "expected value" => {
-                    "; JSON has no comments, and no comma behind the last member"
+                    "; JSON does not allow comments or trailing commas"
                 }
                 _ => "",
             };
             Fault {
                 line: error.line().max(1),
                 field: String::new(),
-                reason: format!("this is no JSON: {reason}{hint}"),
+                reason: format!("invalid JSON: {reason}{hint}"),
                 is_doubt: false,
             }
         })

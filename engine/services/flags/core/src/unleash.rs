@@ -85,7 +85,7 @@ pub(crate) fn read(
             metadata: Map::new(),
         };
         if flags.insert(name.clone(), flag).is_some() {
-            return Err(source.fault(place, format!("features.{name}"), "stands there twice"));
+            return Err(source.fault(place, format!("features.{name}"), "duplicate feature name"));
         }
     }
     let mut set = FlagSet::new(flags.into_values().collect());

@@ -31,7 +31,7 @@ fn written_as_json(text: &str) -> Result<Cow<'_, str>, Fault> {
     let mut writer = Writer::default();
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| {
-            let reason = format!("this is no YAML: {}", error.info());
+            let reason = format!("invalid YAML: {}", error.info());
             fault(error.marker().line(), reason)
         })?;
         writer.write(event, span.start.line())?;
@@ -76,7 +76,7 @@ impl Writer {
                 if self.documents > 1 {
                     return Err(fault(
                         line,
-                        "a flag file has one document, and a second one begins here",
+                        "a flag file must contain one YAML document, but a second one starts here",
                     ));
                 }
             }
@@ -87,7 +87,7 @@ impl Writer {
                 if is_name && style == ScalarStyle::Plain && text == "<<" {
                     return Err(fault(
                         line,
-                        "`<<` is not known here: write the members out, or name the whole value",
+                        "merge keys (`<<`) are not supported: list the fields explicitly, or use an alias for the whole value",
                     ));
                 }
                 let scalar = match is_name {
@@ -101,7 +101,7 @@ impl Writer {
                     Some(Scalar::FloatingPoint(number)) => json!(number.0),
                     Some(Scalar::String(text)) => json!(text),
                     None => {
-                        return Err(fault(line, "this value has a type that is not known here"));
+                        return Err(fault(line, "this value has an unsupported type"));
                     }
                 };
                 self.json.push_str(&value.to_string());
@@ -114,7 +114,7 @@ impl Writer {
                     .get(&anchor)
                     .map(|(start, end)| &self.json[*start..*end]);
                 let Some(known) = known else {
-                    return Err(fault(line, "this value contains itself"));
+                    return Err(fault(line, "this alias is recursive"));
                 };
                 // Of its lines, none is here.
                 let known = known.replace('\n', " ");
@@ -133,7 +133,7 @@ impl Writer {
         match self.json.len() > MAX_BYTES {
             true => Err(fault(
                 line,
-                format!("the file is more than {MAX_BYTES} bytes of JSON"),
+                format!("the file expands to more than {MAX_BYTES} bytes of JSON"),
             )),
             false => Ok(()),
         }
@@ -141,7 +141,7 @@ impl Writer {
 
     fn begin(&mut self, is_object: bool, anchor: usize, line: usize) -> Result<(), Fault> {
         if self.is_name() {
-            return Err(fault(line, "a name is a text"));
+            return Err(fault(line, "a mapping key must be a string"));
         }
         self.separate(line);
         self.open.push(Open {

@@ -34,49 +34,49 @@ pub(super) const OF_CHANGES: &[&[P]] = &[
     COMMAND,
 ];
 
-/// A flag file to put into force.
+/// A request to apply a flag file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ApplyRequest {
-    /// The flag file: flagd's, as JSON or YAML, or one of Unleash or GrowthBook.
+    /// The flag file, in flagd (JSON or YAML), Unleash or GrowthBook format.
     #[schemars(extend("format" = "file"))]
     pub definition: String,
-    /// The set, such as an environment.
+    /// The flag set, such as an environment name.
     #[serde(default = "default_set")]
     pub set: String,
-    /// Says what the change is for.
+    /// A description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The version that the file was made from. The request is refused if the set has another one by now.
+    /// The version that the file is based on. The request is rejected if it is no longer the current version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_version: Option<u64>,
 }
 
-/// The version of a set that is in force.
+/// The active version of a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct InForceReply {
-    /// The set.
+    /// The flag set.
     pub set: String,
-    /// Its version.
+    /// The active version.
     pub version: u64,
-    /// False if the set was so already.
+    /// Whether a new version was created. False if the set was unchanged.
     pub is_new: bool,
-    /// The number of its flags.
+    /// The number of flags.
     pub count: u64,
-    /// Flags that were off, and are on again.
+    /// Flags that were disabled and that this change re-enabled.
     pub switched_on: Vec<String>,
-    /// Parts that work as they are written, and perhaps not as they are meant.
+    /// Warnings about parts of the file that are valid but may not behave as intended.
     pub doubts: Vec<FaultReply>,
 }
 
-/// A fault of a flag file.
+/// An error or warning in a flag file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FaultReply {
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: u64,
-    /// The member.
+    /// The path of the field.
     pub field: String,
-    /// The reason.
+    /// The message.
     pub reason: String,
 }
 
@@ -91,41 +91,41 @@ impl From<Fault> for FaultReply {
 }
 
 operations! {
-    /// Puts a flag file into force.
+    /// Applies a flag file.
     Apply: ApplyRequest => InForceReply, at "/v1/flags/definition", by handle_apply,
         Operation::change::<Self>(
             Method::PUT,
             "flagsApply",
             WRITES,
-            "Put a flag file into force, on all nodes",
-            Reply::json::<InForceReply>("It is in force."),
+            "Apply a flag file on all nodes",
+            Reply::json::<InForceReply>("The active version."),
         )
         .with_body::<Self>("The flag file.")
         .refusing(&[&[P::PreconditionFailed, P::QuotaReached, P::WrongStatus], READ, COMMAND])
         .verb("apply", &[("definition", "")]),
         show: show_apply;
 
-    /// Puts an earlier version into force again, as a new one.
+    /// Restores an earlier version as a new version.
     Rollback: RollbackRequest => InForceReply, at "/v1/flags/history", by rollback,
         Operation::change::<Self>(
             Method::POST,
             "flagsRollback",
             WRITES,
-            "Put an earlier version into force again, as a new one",
-            Reply::json::<InForceReply>("It is in force."),
+            "Roll back to an earlier version, as a new version",
+            Reply::json::<InForceReply>("The active version."),
         )
-        .with_body::<Self>("The version.")
+        .with_body::<Self>("The version to restore.")
         .refusing(OF_CHANGES)
         .verb("rollback", &[("version", "")]),
         show: Apply::show;
 
-    /// Switches a flag on.
+    /// Enables a flag.
     SwitchOn: SwitchRequest => InForceReply, at "/v1/flags/on/{+flag}", by |asked, request| switch_to(asked, request, true),
-        switching::<Self>("flagsOn", "Switch a flag on").verb("on", &[]), show: Apply::show;
+        switching::<Self>("flagsOn", "Enable a flag").verb("on", &[]), show: Apply::show;
 
-    /// Switches a flag off: everybody gets the default of the program that asks.
+    /// Disables a flag, so that all clients use the default value in their code.
     SwitchOff: SwitchRequest => InForceReply, at "/v1/flags/off/{+flag}", by |asked, request| switch_to(asked, request, false),
-        switching::<Self>("flagsOff", "Switch a flag off: everybody gets the default of the program that asks").verb("off", &[]),
+        switching::<Self>("flagsOff", "Disable a flag, so that all clients use the default value in their code").verb("off", &[]),
         show: Apply::show;
 }
 
@@ -144,15 +144,15 @@ async fn handle_apply(asked: Asked<'_>, request: ApplyRequest) -> HandlerResult<
 
 fn show_apply(reply: &InForceReply) -> String {
     let mut text = match reply.is_new {
-        true => format!("version {} of `{}` is in force", reply.version, reply.set),
+        true => format!("version {} of `{}` is active", reply.version, reply.set),
         false => format!(
-            "`{}` is so already, in version {}",
+            "`{}` is unchanged at version {}",
             reply.set, reply.version
         ),
     };
     let _ = writeln!(text, ": {} flags", reply.count);
     if !reply.switched_on.is_empty() {
-        let _ = writeln!(text, "on again: {}", reply.switched_on.join(", "));
+        let _ = writeln!(text, "re-enabled: {}", reply.switched_on.join(", "));
     }
     for FaultReply {
         line,
@@ -171,7 +171,7 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
         true => Ok(()),
         false => {
             let detail =
-                format!("set: must have 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` and `.`");
+                format!("set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`");
             Err(Problem::bad_request(detail).with("field", "set"))
         }
     }
@@ -186,7 +186,7 @@ async fn check_unprotected(asked: &Asked<'_>, set: &str) -> Result<(), Problem> 
         true => Err(Problem::new(
             P::WrongStatus,
             format!(
-                "the set `{set}` is protected: `engine flags propose FILE` makes a draft of the change, and somebody else approves it"
+                "flag set `{set}` is protected: create a draft with `engine flags propose FILE` and have another user approve it"
             ),
         )),
         false => Ok(()),
@@ -290,7 +290,7 @@ pub(super) fn switched_on(before: Option<&Arc<LiveSet>>, flags: &FlagSet) -> Vec
 pub(super) fn refusal(refusal: Refusal) -> Problem {
     match refusal {
         Refusal::OtherVersion(version) => {
-            let detail = format!("{refusal}: look at what has changed, and apply it again");
+            let detail = format!("{refusal}: review the changes and apply again");
             Problem::new(P::PreconditionFailed, detail).with("version", version)
         }
         Refusal::TooManySets => Problem::new(P::QuotaReached, refusal.to_string()),
@@ -300,13 +300,13 @@ pub(super) fn refusal(refusal: Refusal) -> Problem {
     }
 }
 
-/// A version to go back to.
+/// A request to roll back a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RollbackRequest {
-    /// The version.
+    /// The version to restore.
     pub version: u64,
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
 }
@@ -319,13 +319,13 @@ async fn rollback(asked: Asked<'_>, request: RollbackRequest) -> HandlerResult<I
     apply(&asked, set, read_stored(&found.definition)?, note, None).await
 }
 
-/// A flag to switch on or off.
+/// A request to enable or disable a flag.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SwitchRequest {
-    /// The flag.
+    /// The flag key.
     pub flag: String,
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
 }
@@ -344,7 +344,7 @@ async fn switch_to(
         tries += 1;
         let current = newest(&asked, &set).await?;
         let changed = switch(&current.definition, &flag, is_on).map_err(|_| {
-            let detail = format!("there is no flag `{flag}` in the set `{set}`");
+            let detail = format!("flag `{flag}` not found in flag set `{set}`");
             Problem::new(P::NotFound, detail)
         })?;
         let note = format!("{flag} {}", if is_on { "on" } else { "off" });
@@ -370,8 +370,8 @@ pub(super) async fn newest(asked: &Asked<'_>, set: &str) -> Result<Arc<LiveSet>,
 }
 
 const fn switching<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    let reply = Reply::json::<InForceReply>("It is in force.");
+    let reply = Reply::json::<InForceReply>("The active version.");
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
-        .with_body::<T>("The set.")
+        .with_body::<T>("The flag set.")
         .refusing(OF_CHANGES)
 }

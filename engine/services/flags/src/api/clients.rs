@@ -12,31 +12,31 @@ use std::{collections::BTreeMap, fmt::Write};
 /// Most flags that are named beside a reason.
 const SHOWN: usize = 10;
 
-/// The flags of a set that some client libraries are not sent.
+/// The flags of a set that are withheld from some client libraries.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClientsReply {
-    /// Each flag and library.
+    /// One entry per flag and library.
     pub left_out: Vec<LeftOutReply>,
 }
 
-/// A flag that a client library is not sent, since it would give other values.
+/// A flag that is withheld from a client library because the library would evaluate it differently.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeftOutReply {
-    /// The library.
+    /// The client library.
     pub library: String,
-    /// The flag.
+    /// The flag key.
     pub flag: String,
-    /// The reason.
+    /// The reason that the flag is withheld.
     pub reason: String,
 }
 
 operations! {
-    /// Lists the flags that client libraries are not sent.
+    /// Lists the flags that are withheld from client libraries.
     Clients: ListFlagsRequest => ClientsReply, at "/v1/flags/clients", by clients,
         Operation::read::<Self>(
             "flagsClients",
             READS,
-            "List the flags that client libraries cannot evaluate themselves, with the reasons",
+            "List the flags that client libraries cannot evaluate locally, with reasons",
             "The flags.",
         )
         .refusing(&[&[P::NotFound], READ])
@@ -75,7 +75,7 @@ fn show_clients(reply: &ClientsReply) -> String {
         let _ = writeln!(text, "{library}\t{flags}{more}\t{reason}");
     }
     if text.is_empty() {
-        text.push_str("every library is sent all flags\n");
+        text.push_str("all libraries receive all flags\n");
     }
     text
 }

@@ -25,17 +25,17 @@ const MAX_CONTEXTS: usize = 10_000;
 /// Users that are made up for a comparison without contexts.
 const MADE_UP: usize = 1_000;
 
-/// A flag file to compare with the one in force.
+/// A request to compare a flag file with the active version.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompareRequest {
     /// The flag file.
     #[schemars(extend("format" = "file"))]
     pub definition: String,
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
-    /// Contexts of users. Without any, a thousand targeting keys are made up.
+    /// The evaluation contexts to compare. If empty, 1,000 targeting keys are generated.
     #[serde(default)]
     pub contexts: Vec<Map<String, Value>>,
 }
@@ -43,44 +43,44 @@ pub struct CompareRequest {
 /// The flags that differ.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ComparedReply {
-    /// Each flag that differs.
+    /// One entry per flag that differs.
     pub flags: Vec<DifferenceReply>,
-    /// The number of contexts.
+    /// The number of contexts evaluated.
     pub contexts: u64,
 }
 
 /// A flag that differs.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DifferenceReply {
-    /// Its name.
+    /// The flag key.
     pub flag: String,
     /// `added`, `removed` or `changed`.
     pub change: String,
-    /// The contexts that get another variant.
+    /// The contexts whose variant changes, grouped by old and new variant.
     pub moves: Vec<MoveReply>,
 }
 
-/// Contexts that get another variant.
+/// A group of contexts whose variant changes in the same way.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MoveReply {
-    /// The variant before, or the reason why there was none.
+    /// The old variant, or the evaluation reason if there was none.
     pub from: String,
-    /// The variant afterwards, or the reason why there is none.
+    /// The new variant, or the evaluation reason if there is none.
     pub to: String,
-    /// The number of these contexts.
+    /// The number of contexts in the group.
     pub count: u64,
-    /// The first of them.
+    /// The first context in the group.
     pub example: Value,
 }
 
 operations! {
-    /// Compares a flag file with the one in force, and changes nothing.
+    /// Compares a flag file with the active version without applying it.
     Compare: CompareRequest => ComparedReply, at "/v1/flags/diff", by handle_compare,
         Operation::change::<Self>(
             Method::POST,
             "flagsDiff",
             WRITES,
-            "Tell who would get something else with a flag file, and change nothing",
+            "Show how a flag file would change evaluations, without applying it",
             Reply::json::<ComparedReply>("The flags that differ."),
         )
         .with_body::<Self>("The flag file.")
@@ -133,7 +133,7 @@ pub(super) async fn compare(
     contexts: Vec<Map<String, Value>>,
 ) -> Result<ComparedReply, Problem> {
     if contexts.len() > MAX_CONTEXTS {
-        let detail = format!("contexts: at most {MAX_CONTEXTS}");
+        let detail = format!("contexts: at most {MAX_CONTEXTS} are allowed");
         return Err(Problem::bad_request(detail).with("field", "contexts"));
     }
     let (definition, mut new, _) = read(definition)?;

@@ -25,38 +25,39 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A change to propose.
+/// A request to create a draft.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProposeRequest {
     /// The flag file, as for `apply`.
     #[schemars(extend("format" = "file"))]
     pub definition: String,
-    /// The set, such as an environment.
+    /// The flag set, such as an environment name.
     #[serde(default = "default_set")]
     pub set: String,
-    /// Says what the change is for.
+    /// A description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// A flag file that waits for an approval.
+/// A flag file awaiting approval.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DraftReply {
-    /// Its number.
+    /// The draft number.
     pub draft: u64,
-    /// The set.
+    /// The flag set.
     pub set: String,
-    /// The version that it was made from; 0 if there was none.
+    /// The version that the draft is based on, or 0 for a new set.
     pub from_version: u64,
-    /// When it was proposed.
+    /// The time at which the draft was proposed.
     #[schemars(extend("format" = "date-time"))]
     pub proposed_at: String,
-    /// The key id of the person or program that proposed it.
+    /// The id of the API key that proposed the draft.
     pub author: String,
-    /// Says what it is for.
+    /// A description of the change.
     pub note: String,
-    /// True if the set has changed since. Such a draft cannot be approved: propose the change again.
+    /// Whether the set has changed since the draft was proposed. An outdated draft cannot be approved: propose the
+    /// change again.
     pub is_outdated: bool,
 }
 
@@ -96,7 +97,7 @@ fn refused(refused: Refusal) -> Problem {
     let kind = match refused {
         Refusal::Set(service::Refusal::OtherVersion(version)) => {
             let detail = format!(
-                "the set has version {version} by now: look at what has changed, and propose the change again"
+                "the flag set is now at version {version}: review the changes and propose again"
             );
             return Problem::new(P::PreconditionFailed, detail).with("version", version);
         }
@@ -115,13 +116,13 @@ async fn find(asked: &Asked<'_>, draft: u64) -> Result<Draft, Problem> {
 }
 
 operations! {
-    /// Proposes a flag file, which is not in force until somebody approves it.
+    /// Proposes a flag file, which takes effect only after approval.
     Propose: ProposeRequest => DraftReply, at "/v1/flags/drafts", by propose,
         Operation::change::<Self>(
             Method::POST,
             "flagsPropose",
             WRITES,
-            "Propose a flag file, which is in force once it is approved",
+            "Propose a flag file for approval",
             Reply::json::<DraftReply>("The draft."),
         )
         .with_body::<Self>("The flag file.")
@@ -134,32 +135,32 @@ operations! {
         Operation::read::<Self>(
             "flagsDrafts",
             super::READS,
-            "List the flag files that wait for an approval",
+            "List drafts awaiting approval",
             "The drafts.",
         )
         .verb("drafts", &[]),
         show: |reply| reply.drafts.iter().map(DraftReply::line).collect();
 
-    /// Shows a draft, and who would get something else with it.
+    /// Shows a draft and how it would change evaluations.
     Review: DraftRequest => ReviewReply, at "/v1/flags/drafts/{draft}", by review,
         Operation::read::<Self>(
             "flagsReview",
             super::READS,
-            "Show a draft, and who would get something else with it",
+            "Show a draft and how it would change evaluations",
             "The draft.",
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("review", &[]),
         show: |reply| reply.draft.line() + &Compare::show(&reply.difference);
 
-    /// Puts a draft into force.
+    /// Approves and applies a draft.
     Approve: DraftRequest => InForceReply, at Review::PATH, by approve,
         Operation::change::<Self>(
             Method::POST,
             "flagsApprove",
             WRITES,
-            "Put a draft into force",
-            Reply::json::<InForceReply>("It is in force."),
+            "Approve and apply a draft",
+            Reply::json::<InForceReply>("The active version."),
         )
         .refusing(OF_CHANGES)
         .verb("approve", &[]),
@@ -172,33 +173,33 @@ operations! {
             "flagsWithdraw",
             WRITES,
             "Delete a draft",
-            Reply::nothing("It is gone."),
+            Reply::nothing("The draft was deleted."),
         )
         .refusing(&[&[P::NotFound], COMMAND])
         .verb("withdraw", &[]),
         show: |()| "done\n".to_owned();
 
-    /// Protects a set: from now on, somebody else than the author approves each change. A flag can still be switched off.
+    /// Protects a set: each change then requires approval by a user other than its author. Flags can still be disabled.
     Protect: ProtectRequest => (), at "/v1/flags/protected/{set}", by protect,
         Operation::change::<Self>(
             Method::PUT,
             "flagsProtect",
             Scope::ADMIN,
-            "Let a set change only when somebody else than the author approves",
-            Reply::nothing("It is protected."),
+            "Protect a flag set: require a second user to approve each change",
+            Reply::nothing("The flag set is protected."),
         )
         .refusing(&[COMMAND])
         .verb("protect", &[]),
         show: |()| "done\n".to_owned();
 
-    /// Ends the protection of a set.
+    /// Removes the protection from a set.
     Unprotect: ProtectRequest => (), at Protect::PATH, by unprotect,
         Operation::change::<Self>(
             Method::DELETE,
             "flagsUnprotect",
             Scope::ADMIN,
-            "Let a set change without an approval again",
-            Reply::nothing("It is not protected."),
+            "Unprotect a flag set: allow changes without approval",
+            Reply::nothing("The flag set is not protected."),
         )
         .refusing(&[COMMAND])
         .verb("unprotect", &[]),
@@ -222,7 +223,7 @@ async fn propose(asked: Asked<'_>, request: ProposeRequest) -> HandlerResult<Dra
     };
     let carried = asked.propose::<Drafts>(&command).await?;
     let Outcome::Proposed(draft) = carried.outcome.map_err(refused)? else {
-        unreachable!("a proposal has a number");
+        unreachable!("a proposal returns a draft number");
     };
     let found = find(&asked, draft).await?;
     Ok(Answer::from(DraftReply::from(found)).replayed(carried.replayed))
@@ -231,11 +232,11 @@ async fn propose(asked: Asked<'_>, request: ProposeRequest) -> HandlerResult<Dra
 fn show_propose(reply: &DraftReply) -> String {
     let number = reply.draft;
     format!(
-        "draft {number}: `engine flags review {number}` shows it, and `approve {number}` puts it into force\n"
+        "draft {number}: run `engine flags review {number}` to view it, and `approve {number}` to apply it\n"
     )
 }
 
-/// Asks for all drafts.
+/// A request to list all drafts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListDraftsRequest {}
@@ -243,7 +244,7 @@ pub struct ListDraftsRequest {}
 /// All drafts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DraftsReply {
-    /// The oldest first.
+    /// The drafts, oldest first.
     pub drafts: Vec<DraftReply>,
 }
 
@@ -255,22 +256,22 @@ async fn list_drafts(asked: Asked<'_>, _: ListDraftsRequest) -> HandlerResult<Dr
     Ok(Answer::from(DraftsReply { drafts }))
 }
 
-/// Names a draft.
+/// A request that identifies a draft.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DraftRequest {
-    /// Its number.
+    /// The draft number.
     pub draft: u64,
 }
 
-/// A draft, and what it would change.
+/// A draft and its effect on evaluations.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReviewReply {
     /// The draft.
     pub draft: DraftReply,
     /// The flag file.
     pub definition: String,
-    /// The difference from the file in force.
+    /// The differences from the active version.
     pub difference: ComparedReply,
 }
 
@@ -297,7 +298,7 @@ async fn approve(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<InFor
         is_new,
     } = carried.outcome.map_err(refused)?
     else {
-        unreachable!("an approval puts a version into force");
+        unreachable!("an approval applies a version");
     };
     // Whoever asks this node next finds the change.
     let _ = super::live(asked.parts).set(&set, Some(version)).await;
@@ -326,18 +327,18 @@ async fn carry_out(asked: Asked<'_>, command: Command) -> Result<Answer<()>, Pro
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
-/// Names a set.
+/// A request that identifies a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProtectRequest {
-    /// The set.
+    /// The flag set.
     pub set: String,
 }
 
 async fn protect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()> {
     check_name(&request.set)?;
     if asked.identity.actor == Actor::Anonymous {
-        let detail = "people are told apart by their API keys, and this node asks for none";
+        let detail = "protection requires API keys to identify users, but authentication is disabled on this node";
         return Err(Problem::bad_request(detail));
     }
     let command = Command::Protect {

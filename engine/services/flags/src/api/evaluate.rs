@@ -23,7 +23,7 @@ impl JsonSchema for ContextParameter {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "type": "object",
-            "description": "Attributes of a user, such as `targetingKey`, which names it.",
+            "description": "The evaluation context: user attributes, such as `targetingKey`, which identifies the user.",
             "additionalProperties": {},
         })
     }
@@ -60,19 +60,19 @@ impl<'de> Deserialize<'de> for ContextParameter {
     }
 }
 
-/// Asks for a flag.
+/// A request to evaluate a flag.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EvaluateRequest {
-    /// The flag.
+    /// The flag key.
     pub flag: String,
-    /// Attributes of the user; `targetingKey` names it.
+    /// The evaluation context: user attributes, with `targetingKey` identifying the user.
     #[serde(default)]
     pub context: ContextParameter,
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
-    /// The answer must come from this version of the set or a newer one.
+    /// The minimum version of the set to evaluate against.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<u64>,
 }
@@ -80,20 +80,20 @@ pub struct EvaluateRequest {
 /// The value of a flag for a user.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EvaluatedReply {
-    /// The value. It is absent where the default of the program that asks counts.
+    /// The value. Absent if the client should use the default value in its code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
     /// The name of the variant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
-    /// The reason, as OpenFeature names it.
+    /// The OpenFeature evaluation reason.
     pub reason: String,
-    /// The fault, if the reason is `ERROR`.
+    /// The error message, if the reason is `ERROR`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The version of the set.
     pub version: u64,
-    /// The steps to this value, if they were asked for.
+    /// The evaluation steps, if requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<String>,
 }
@@ -143,21 +143,21 @@ operations! {
         Operation::read::<Self>(
             "flagsEvaluate",
             READS,
-            "Tell what a flag is for a user",
+            "Evaluate a flag for a user",
             "The value.",
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("eval", &[]),
         show: show_evaluate;
 
-    /// Evaluates a flag, and says how the answer came about.
+    /// Evaluates a flag and returns the evaluation steps.
     Explain: EvaluateRequest => EvaluatedReply, at "/v1/flags/explain/{+flag}",
         by |asked, request| evaluate(asked, request, true),
         Operation::read::<Self>(
             "flagsExplain",
             READS,
-            "Tell why a flag is what it is for a user",
-            "The value, and the steps to it.",
+            "Explain how a flag evaluates for a user",
+            "The value and the evaluation steps.",
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("explain", &[]),
@@ -169,7 +169,7 @@ fn show_evaluate(reply: &EvaluatedReply) -> String {
         (Some(Value::String(text)), _) => format!("{text}\n"),
         (Some(value), _) => format!("{value}\n"),
         (None, Some(error)) => format!("no value: {error}\n"),
-        (None, None) => "the default of the program that asks\n".to_owned(),
+        (None, None) => "the client's default value\n".to_owned(),
     }
 }
 

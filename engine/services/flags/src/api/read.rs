@@ -14,14 +14,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 
-/// Names a version of a set.
+/// A request that identifies a version of a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShowRequest {
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
-    /// The version; the one in force unless said otherwise.
+    /// The version. Defaults to the active version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
 }
@@ -29,7 +29,7 @@ pub struct ShowRequest {
 /// A flag file as it was applied.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShowReply {
-    /// The set.
+    /// The flag set.
     pub set: String,
     /// The version.
     pub version: u64,
@@ -43,7 +43,7 @@ operations! {
         Operation::read::<Self>(
             "flagsShow",
             READS,
-            "Read the flag file of a set",
+            "Show the flag file of a set",
             "The flag file.",
         )
         .refusing(&[&[P::NotFound], READ])
@@ -62,7 +62,7 @@ operations! {
         Operation::read::<Self>(
             "flagsHistory",
             READS,
-            "List the versions of a set, the newest first",
+            "List the versions of a set, newest first",
             "A page of versions.",
         )
         .refusing(&[&[P::InvalidCursor], READ])
@@ -91,17 +91,17 @@ pub(super) async fn find(
     found.await?.ok_or_else(|| match version {
         None => no_set(set),
         Some(version) => {
-            let detail = format!("there is no version {version} of the flag set `{set}`");
+            let detail = format!("version {version} of flag set `{set}` not found");
             Problem::new(P::NotFound, detail)
         }
     })
 }
 
-/// Names a set.
+/// A request that identifies a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListFlagsRequest {
-    /// The set.
+    /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
 }
@@ -109,23 +109,23 @@ pub struct ListFlagsRequest {
 /// The flags of a set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FlagsReply {
-    /// Each flag.
+    /// The flags.
     pub flags: Vec<FlagReply>,
 }
 
 /// A flag.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FlagReply {
-    /// Its name.
+    /// The flag key.
     pub flag: String,
-    /// Returns false if it is switched off.
+    /// Whether the flag is enabled.
     pub is_on: bool,
-    /// Its variants.
+    /// The variant names.
     pub variants: Vec<String>,
-    /// The variant for those whom no rule gives another one.
+    /// The variant used when no rule selects another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_variant: Option<String>,
-    /// True if rules decide who gets which variant.
+    /// Whether the flag has targeting rules.
     pub has_rules: bool,
 }
 
@@ -148,7 +148,7 @@ fn show_list(reply: &FlagsReply) -> String {
     for flag in &reply.flags {
         let state = if flag.is_on { "on" } else { "off" };
         let default = flag.default_variant.as_deref().unwrap_or("-");
-        let rules = if flag.has_rules { ", by rules" } else { "" };
+        let rules = if flag.has_rules { ", with rules" } else { "" };
         let variants = flag.variants.join(" ");
         let _ = writeln!(text, "{}\t{state}\t{default}{rules}\t{variants}", flag.flag);
     }
@@ -156,9 +156,9 @@ fn show_list(reply: &FlagsReply) -> String {
 }
 
 list_request! {
-    /// Asks for versions of a set.
+    /// A request to list the versions of a flag set.
     pub struct HistoryRequest {
-        /// The set.
+        /// The flag set.
         #[serde(default = "default_set")]
         pub set: String,
     }
@@ -177,14 +177,14 @@ pub struct HistoryReply {
 /// A version of a set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VersionReply {
-    /// Its number.
+    /// The version number.
     pub version: u64,
-    /// When it was applied.
+    /// The time at which the version was applied.
     #[schemars(extend("format" = "date-time"))]
     pub applied_at: String,
-    /// The key id of the person or program that applied it, and of who has approved it, if somebody else did.
+    /// The id of the API key that applied the version, and that of the approver if different.
     pub author: String,
-    /// Says what it is for.
+    /// A description of the change.
     pub note: String,
 }
 

@@ -43,14 +43,14 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     let flags = |words: &[&str]| engine.out(&[&["flags"], words].concat());
     let refused = |words: &[&str]| engine.refused(&[&["flags"], words].concat()).1;
     let eval = |context: &str| flags(&["eval", "banner", "--context", context]);
-    assert!(refused(&["eval", "banner"]).contains("no flag set `default`"));
+    assert!(refused(&["eval", "banner"]).contains("flag set `default` not found"));
     assert_eq!(
         flags(&["apply", &file]),
-        "version 1 of `default` is in force: 2 flags\n"
+        "version 1 of `default` is active: 2 flags\n"
     );
     assert_eq!(
         flags(&["apply", &file]),
-        "`default` is so already, in version 1: 2 flags\n"
+        "`default` is unchanged at version 1: 2 flags\n"
     );
     assert_eq!(eval("country=NL"), "true\n");
     assert_eq!(eval(r#"{"country": "DE"}"#), "false\n");
@@ -58,7 +58,7 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     let why = flags(&["explain", "banner", "--context", "targetingKey=u1"]);
     for part in [
         "country is missing",
-        "does not hold",
+        " is false",
         "`banneru1` is in bucket",
         "version 1",
     ] {
@@ -75,32 +75,32 @@ fn a_flag_file_is_applied_changed_and_taken_back() {
     );
     assert_eq!(flags(&["diff", &file]), "no difference\n");
     flags(&["apply", &more, "--note", "20 %", "--from-version", "1"]);
-    assert!(refused(&["apply", &file, "--from-version", "1"]).contains("has version 2 by now"));
+    assert!(refused(&["apply", &file, "--from-version", "1"]).contains("is now at version 2"));
     flags(&["off", "banner"]);
-    assert_eq!(eval("country=NL"), "the default of the program that asks\n");
+    assert_eq!(eval("country=NL"), "the client's default value\n");
     assert!(
         flags(&["show"]).contains("DISABLED"),
         "the rest is as it was written"
     );
-    assert!(refused(&["off", "baner"]).contains("no flag `baner`"));
+    assert!(refused(&["off", "baner"]).contains("flag `baner` not found"));
     let history = flags(&["history"]);
     let notes: Vec<&str> = history
         .lines()
         .filter_map(|line| line.split('\t').nth(3))
         .collect();
     assert_eq!(notes, ["banner off", "20 %", ""]);
-    assert!(flags(&["rollback", "1"]).contains("on again: banner"));
+    assert!(flags(&["rollback", "1"]).contains("re-enabled: banner"));
     assert_eq!(flags(&["show"]).trim_end(), FILE);
     assert_eq!(eval("country=NL"), "true\n");
     let state = flags(&["list"]);
     assert!(
-        state.starts_with("banner\ton\toff, by rules\toff on\n"),
+        state.starts_with("banner\ton\toff, with rules\toff on\n"),
         "{state}"
     );
     let wrong = FILE.replace("\"in\"", "\"is_in\"");
     let wrong = refused(&["apply", &write(folder.path(), "wrong.json", &wrong)]);
     assert!(
-        wrong.contains("line 7: flags.banner.targeting.if[0].is_in: there is no such operator"),
+        wrong.contains("line 7: flags.banner.targeting.if[0].is_in: unknown operator"),
         "{wrong}"
     );
     // Words of the command line have the types that programs send.
@@ -149,7 +149,7 @@ flags:
     );
     let wrong = engine.refused(&["flags", "apply", &wrong]).1;
     assert!(
-        wrong.contains("line 12: flags.page.targeting") && wrong.contains("needs itself"),
+        wrong.contains("line 12: flags.page.targeting") && wrong.contains("circular dependency"),
         "{wrong}"
     );
     let unleash = json!({"version": 2, "features": [{"name": "banner", "enabled": true, "strategies": [
@@ -164,14 +164,14 @@ flags:
             .replace("\"rollout\":0", "\"rollout\":0.5"),
     );
     let half = engine.refused(&["flags", "apply", &half]).1;
-    assert!(half.contains("rollout: must be a whole number"), "{half}");
+    assert!(half.contains("rollout: must be an integer"), "{half}");
     apply("unleash.json", &unleash.to_string());
     assert_eq!(eval("banner", "country=NL"), "true\n");
     assert_eq!(eval("banner", "country=DE"), "false\n");
     engine.out(&["flags", "off", "banner"]);
     assert_eq!(
         eval("banner", "country=NL"),
-        "the default of the program that asks\n"
+        "the client's default value\n"
     );
     let growthbook = json!({"features": {"size": {"defaultValue": "small", "rules": [
         {"condition": {"plan": {"$in": ["pro"]}}, "force": "large"}
@@ -182,7 +182,7 @@ flags:
     assert!(
         engine
             .out(&["flags", "clients"])
-            .contains("Unleash\tsize\tthe file is written for GrowthBook")
+            .contains("Unleash\tsize\tthe file is in GrowthBook format")
     );
 }
 
@@ -248,7 +248,7 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
         engine
             .refused(&["flags", "eval", "color"])
             .1
-            .contains("no flag set")
+            .contains("flag set `default` not found")
     );
     let drafts = flags(&["drafts"]);
     assert!(
@@ -256,7 +256,7 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
         "{drafts}"
     );
     assert!(flags(&["review", "1"]).contains("banner added\n"));
-    assert!(flags(&["approve", "1"]).starts_with("version 1 of `default` is in force"));
+    assert!(flags(&["approve", "1"]).starts_with("version 1 of `default` is active"));
     assert_eq!(flags(&["eval", "color"]), "0000ff\n");
     assert_eq!(flags(&["drafts"]), "");
     // Of two drafts from one version, only one comes into force.
@@ -266,10 +266,10 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
     }
     flags(&["approve", "3"]);
     let late = engine.refused(&["flags", "approve", "2"]).1;
-    assert!(late.contains("has version 2 by now"), "{late}");
+    assert!(late.contains("is now at version 2"), "{late}");
     flags(&["withdraw", "2"]);
     let nobody = engine.refused(&["flags", "protect", "default"]).1;
-    assert!(nobody.contains("told apart by their API keys"), "{nobody}");
+    assert!(nobody.contains("requires API keys to identify users"), "{nobody}");
 }
 
 #[test]
@@ -307,12 +307,12 @@ fn all_nodes_know_a_change_and_who_listens_is_told() {
             "--set",
             "shop",
         ];
-        assert!(node.out(&words).contains("default of the program"));
+        assert!(node.out(&words).contains("the client's default value"));
     }
     let later = ["flags", "eval", "banner", "--set", "shop"];
     let later = nodes[0].refused(&[&later[..], &["--at-least", "9", "--timeout", "1s"]].concat());
     assert!(
-        later.1.contains("newest version of the flag set is 2"),
+        later.1.contains("latest version of the flag set is 2"),
         "{later:?}"
     );
     nodes[0].restart();

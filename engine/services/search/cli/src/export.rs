@@ -27,20 +27,20 @@ const BATCH_BYTES: usize = 4 << 20;
 /// The time for which the version that is copied outlives this command.
 const KEEP: &str = "10m";
 
-/// Copy indexes with their settings to Elasticsearch or OpenSearch, or into a file
+/// Export indexes and their settings to Elasticsearch, OpenSearch or a file
 ///
-/// Each index is copied as it is at one moment, and must not exist at the target. The URL may have a user and a password;
-/// ELASTIC_PASSWORD and ELASTIC_API_KEY of the environment are taken, too. A file gets the body of a bulk request, and
-/// FILE.INDEX.json beside it the body that creates each index.
+/// Each index is exported as a point-in-time snapshot and must not exist at the target. The URL may include a user and
+/// a password; the ELASTIC_PASSWORD and ELASTIC_API_KEY environment variables are also supported. A file target
+/// receives a bulk request body, and FILE.INDEX.json next to it receives the request body that creates each index.
 #[derive(Debug, Args)]
 pub struct Export {
-    /// A cluster, such as https://elastic@search.example.com:9200, or a file
+    /// Target cluster, such as https://elastic@search.example.com:9200, or target file
     #[arg(value_name = "URL|FILE")]
     target: String,
-    /// An index to copy; give it several times for several [default: all]
+    /// Index to export; may be repeated [default: all]
     #[arg(long = "index", value_name = "NAME")]
     indexes: Vec<String>,
-    /// The certificates by which a cluster at https:// is known
+    /// CA certificates for verifying an https:// target
     #[arg(
         long,
         value_name = "FILE",
@@ -89,13 +89,13 @@ impl Export {
             indexes.push(client.ask::<Show>(&IndexRequest { index }).await?);
         }
         if indexes.is_empty() {
-            return Err(Failure::Incomplete("there is no index to copy".to_owned()));
+            return Err(Failure::Incomplete("no indexes to export".to_owned()));
         }
         let mut target = match self.target.rsplit_once(':') {
             _ if self.target.contains("://") => Target::Cluster(self.cluster(host).await?),
             Some((_, port)) if port.parse::<u16>().is_ok() => {
                 return Err(Failure::Invalid(
-                    "write http:// or https:// before the address".to_owned(),
+                    "the address must start with http:// or https://".to_owned(),
                 ));
             }
             _ => Target::File(self.target.clone(), Box::new(create_output(&self.target)?)),
@@ -115,7 +115,7 @@ impl Export {
             .ok()
             .filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or_else(|| {
-            Failure::Invalid("the target is not a URL with http:// or https://".to_owned())
+            Failure::Invalid("the target is not a valid http:// or https:// URL".to_owned())
         })?;
         let endpoint = format!(
             "{}://{}:{}",
@@ -231,12 +231,12 @@ impl Target {
             .map(|item| &item["index"]);
         match items.find(|item| !item["error"].is_null()) {
             Some(item) => Err(Failure::Incomplete(format!(
-                "the target has refused the document {}: {}",
+                "the target rejected document {}: {}",
                 item["_id"], item["error"]["reason"]
             ))),
             None if answer["errors"] == false => Ok(()),
             None => Err(Failure::Incomplete(
-                "the target does not answer as Elasticsearch does".to_owned(),
+                "the target did not return a valid Elasticsearch response".to_owned(),
             )),
         }
     }
@@ -258,7 +258,7 @@ impl Cluster {
         );
         call.body = Bytes::from(body).into();
         self.client.call(call).await.map_err(|error| {
-            Failure::Incomplete(format!("the target has not taken {name}: {error}"))
+            Failure::Incomplete(format!("failed to send {name} to the target: {error}"))
         })
     }
 }

@@ -31,27 +31,27 @@ const BATCH_BYTES: usize = 1 << 20;
 /// The number of refusals that are printed.
 const TOLD: u64 = 100;
 
-/// Add the documents in files or folders to an index
+/// Add documents from files or directories to an index
 ///
-/// Each row of a CSV or xlsx file and each object of a JSON file is a document. Any other text, Markdown or HTML file is one document.
-/// A document replaces the one with the same id.
+/// Each row of a CSV or xlsx file and each object of a JSON file becomes a document. Any other text, Markdown or HTML
+/// file becomes one document. A document replaces any existing one with the same id.
 #[derive(Debug, Args)]
 pub struct Index {
-    /// The index; it is created if it is not there
+    /// Index name; the index is created if it does not exist
     index: String,
-    /// Files and folders; - reads standard input
+    /// Files and directories; - reads standard input
     #[arg(required = true)]
     paths: Vec<PathBuf>,
-    /// The language of a new index, such as english. Words then match their other forms
+    /// Language of a new index, such as english; enables stemming
     #[arg(long)]
     language: Option<String>,
-    /// The column or field with the ids [default: _id or id, or else file and line]
+    /// Column or field that holds the document id [default: _id or id, otherwise file name and line]
     #[arg(long, value_name = "FIELD")]
     id: Option<String>,
-    /// The format of all files [default: by their names]
+    /// Format of all files [default: inferred from each file name]
     #[arg(long, value_parser = ["csv", "json", "jsonl", "text"])]
     format: Option<String>,
-    /// The type of a field, in place of a guess: text, keyword, long, double, date or boolean
+    /// Override the inferred type of a field: text, keyword, long, double, date or boolean
     #[arg(long = "type", value_name = "FIELD=TYPE")]
     types: Vec<String>,
     #[command(flatten)]
@@ -144,7 +144,7 @@ impl Index {
                     != language.to_lowercase() =>
             {
                 Err(Failure::Invalid(format!(
-                    "the index {} exists, and its language is not {language}: drop it, or name a new one",
+                    "index {} already exists with a language other than {language}: drop it, or use a new index name",
                     self.index
                 )))
             }
@@ -176,7 +176,7 @@ impl Import<'_> {
         {
             Ok(Some(text)) => self.add_text(&name, &text).await?,
             Ok(None) if is_named => {
-                self.refuse(&name, "it is not text; save it as CSV, JSON or plain text")
+                self.refuse(&name, "not a text file; save it as CSV, JSON or plain text")
             }
             Ok(None) => self.skipped += 1,
             Err(fault) => self.refuse(&name, &fault),
@@ -288,7 +288,7 @@ impl Import<'_> {
             Err(error) => {
                 self.progress.suspend(|| {
                     eprintln!(
-                        "stopped at {}; the same command can be run again",
+                        "stopped at {}; it is safe to run the same command again",
                         places[0]
                     )
                 });
@@ -327,14 +327,14 @@ impl Import<'_> {
         }
         if self.skipped > 0 {
             eprintln!(
-                "files that are not text, and were left out: {}",
+                "non-text files skipped: {}",
                 self.skipped
             );
         }
         match self.refused {
             0 => Ok(()),
             refused => Err(Failure::Incomplete(format!(
-                "{refused} refused, as told above"
+                "{refused} rejected; see the errors above"
             ))),
         }
     }

@@ -12,22 +12,23 @@ use std::io::{self, Write};
 /// The field of words that name none. It is not printed.
 const DEFAULT_FIELD: &str = "field";
 
-/// Print a query as Lucene understands it; needs no node
+/// Parse a query and print it in Lucene's canonical form; does not need a node
 #[derive(Debug, Args)]
 pub struct Parse {
-    /// The query
+    /// Query to parse
     #[arg(allow_hyphen_values = true)]
     query: String,
-    /// The syntax of the query
+    /// Query syntax
     #[arg(long, value_enum, default_value = "classic")]
     syntax: Syntax,
-    /// std (Unicode words), simple (letters), ws (white space), wsl (the same in lower case), or a language such as english
+    /// Analyzer: std (Unicode words), simple (letters), ws (whitespace), wsl (whitespace, lowercased), or a language
+    /// such as english
     #[arg(long, default_value = "std")]
     analyzer: String,
-    /// The meaning of words side by side
+    /// Default operator between terms
     #[arg(long, value_parser = ["OR", "AND"], ignore_case = true, default_value = "OR")]
     operator: String,
-    /// Allow * and ? as the first character of a word
+    /// Allow * and ? as the first character of a term
     #[arg(long)]
     leading_wildcards: bool,
 }
@@ -38,9 +39,9 @@ enum Syntax {
     Classic,
     /// Lucene's simple syntax, which has no syntax errors
     Simple,
-    /// The classic syntax, in which AND binds before OR
+    /// The classic syntax, but AND has higher precedence than OR
     Strict,
-    /// No query: print the text with its special characters escaped
+    /// Do not parse; print the text with special characters escaped
     Escape,
 }
 

@@ -86,7 +86,7 @@ impl Zone {
     pub fn named(name: &str) -> Result<Zone, String> {
         let zone = offset(name).or_else(|| TimeZoneDatabase::bundled().get(name).ok());
         zone.map(Zone).ok_or_else(|| {
-            format!("unknown time zone [{name}]; write it as Europe/Paris or +01:00")
+            format!("unknown time zone [{name}]; expected a name or offset, such as Europe/Paris or +01:00")
         })
     }
 
@@ -193,7 +193,7 @@ pub fn duration(text: &str) -> Result<i64, String> {
         .into_iter()
         .find_map(read)
         .or((text == "0").then_some(0));
-    length.ok_or_else(|| format!("[{text}] is not a duration such as 500ms, 30s, 5m, 2h or 7d"))
+    length.ok_or_else(|| format!("invalid duration [{text}]: expected a value such as 500ms, 30s, 5m, 2h or 7d"))
 }
 
 fn offset(text: &str) -> Option<TimeZone> {
@@ -258,7 +258,7 @@ impl DateFormat {
             .find_map(|way| way.read(text, zone, rounding));
         date.ok_or_else(|| {
             format!(
-                "[{}] is not a date in the format [{}]",
+                "[{}] is not a valid date in format [{}]",
                 crate::options::excerpt(text),
                 self.text
             )
@@ -279,7 +279,7 @@ impl DateFormat {
             _ => return self.read(text, zone, rounding),
         };
         zone.calculate(date, steps, rounding)
-            .ok_or_else(|| format!("[{text}] is not a calculation such as now-1d/d"))
+            .ok_or_else(|| format!("invalid date math [{text}]: expected an expression such as now-1d/d"))
     }
 
     /// Prints a date.
@@ -309,7 +309,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
             }
             _ => {
                 return Err(format!(
-                    "the date format [{pattern}] is not supported; patterns may use y, M, d, H, m, s, S, X and Z"
+                    "date format [{pattern}] is not supported; patterns may use y, M, d, H, m, s, S, X and Z"
                 ));
             }
         }

@@ -43,7 +43,7 @@ impl<'a> Options<'a> {
     pub fn either(&self, key: &'static str, synonym: &'static str) -> Result<&'a Value, String> {
         match (self.get(key), self.get(synonym)) {
             (Some(_), Some(_)) => Err(format!(
-                "[{}] has both [{key}] and [{synonym}]; give one",
+                "[{}] has both [{key}] and [{synonym}]; specify only one",
                 self.name
             )),
             (value, other) => Ok(value.or(other).unwrap_or(&Value::Null)),
@@ -65,7 +65,7 @@ impl<'a> Options<'a> {
     /// Returns such a member, which must be there.
     pub fn required(&self, key: &'static str) -> Result<String, String> {
         self.text(key)?
-            .ok_or_else(|| format!("[{}] needs [{key}]", self.name))
+            .ok_or_else(|| format!("[{}] requires [{key}]", self.name))
     }
 
     /// Returns a list of strings.
@@ -79,7 +79,7 @@ impl<'a> Options<'a> {
     /// Returns a whole number of 0 or more.
     pub fn count(&self, key: &'static str) -> Result<Option<usize>, String> {
         Ok(self
-            .parsed::<u32>(key, "a whole number of 0 or more")?
+            .parsed::<u32>(key, "a non-negative integer")?
             .map(|count| count as usize))
     }
 
@@ -165,9 +165,9 @@ impl<'a> Options<'a> {
     pub fn other(&self, what: &str) -> Result<(&'a str, &'a Value), String> {
         match self.others()[..] {
             [only] => Ok(only),
-            [] => Err(format!("[{}] needs {what}", self.name)),
+            [] => Err(format!("[{}] requires {what}", self.name)),
             [(one, _), (two, _), ..] => Err(format!(
-                "[{}] takes {what}, and has both [{one}] and [{two}]",
+                "[{}] accepts only {what}, but has both [{one}] and [{two}]",
                 self.name
             )),
         }

@@ -24,7 +24,7 @@ impl<'a> Scalar<'a> {
             None => Ok(self.json.into()),
             Some(rest) if !rest.contains('\\') => Ok(rest[..rest.len() - 1].into()),
             Some(_) => serde_json::from_str(self.json)
-                .map_err(|error| format!("its text is not Unicode: {error}")),
+                .map_err(|error| format!("the string is not valid Unicode: {error}")),
         }
     }
 }
@@ -60,11 +60,11 @@ impl<'de> Visitor<'de> for Members<'de> {
 /// Returns the names and the JSON of an object's members, in their order.
 pub fn members(json: &str) -> Result<Vec<Member<'_>>, String> {
     let Members(members) =
-        serde_json::from_str(json).map_err(|error| format!("it is not a JSON object: {error}"))?;
+        serde_json::from_str(json).map_err(|error| format!("not a JSON object: {error}"))?;
     let mut names: Vec<&str> = members.iter().map(|(name, _)| &**name).collect();
     names.sort_unstable();
     match names.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => Err(format!("the field [{}] is there twice", pair[0])),
+        Some(pair) => Err(format!("duplicate field [{}]", pair[0])),
         None => Ok(members),
     }
 }
@@ -119,12 +119,12 @@ fn gather<'a>(value: Scalar<'a>, depth: usize, found: &mut Vec<Scalar<'a>>) -> R
     let path = &value.path;
     if depth > MAX_NESTING {
         return Err(format!(
-            "the field [{path}] is nested more than {MAX_NESTING} deep, which is the limit"
+            "field [{path}] is nested more than {MAX_NESTING} levels deep"
         ));
     }
     if path.len() > MAX_PATH_BYTES {
         return Err(format!(
-            "the name of a field has more than {MAX_PATH_BYTES} bytes, which is the limit"
+            "a field name exceeds the limit of {MAX_PATH_BYTES} bytes"
         ));
     }
     match value.json.as_bytes()[0] {

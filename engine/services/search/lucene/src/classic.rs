@@ -8,15 +8,15 @@ use crate::{
     query::only_excludes,
 };
 
-const FLAT: &str = "AND and OR have no precedence here: each only changes the clauses beside it, so `a OR b AND c` requires b and c. \
-                    Use parentheses, or the strict syntax";
+const FLAT: &str = "AND and OR have no precedence in the classic syntax: each affects only the adjacent clauses, so `a OR b AND c` \
+ requires b and c. Use parentheses or the strict syntax";
 const OR_NOT: &str =
-    "`a OR NOT b` means a without b here. In the strict syntax it also finds everything without b";
+    "`a OR NOT b` means a without b in the classic syntax. In the strict syntax it also matches every document without b";
 const ONLY_EXCLUDES: &str = "a group that only excludes matches nothing in Lucene. In a search it matches all other documents, as in Elasticsearch";
 const LOWER_CASE: &str =
-    "`and`, `or` and `not` in lower case are words. Operators are written in capitals";
+    "lowercase `and`, `or` and `not` are search terms. Operators must be uppercase";
 const ONE_WORD: &str =
-    "a field name holds for one word only. For several, write field:(a b) or field:\"a b\"";
+    "a field name applies to one word only. For several, write field:(a b) or field:\"a b\"";
 
 type Read = Result<Option<Query>, Fault>;
 
@@ -73,8 +73,8 @@ impl<'a> Reader<'a> {
     fn expected(&self, what: &str) -> Fault {
         let token = self.peek(0);
         let message = match token.kind {
-            Kind::End => format!("expected {what}, and found the end of the query"),
-            _ => format!("expected {what}, and found `{}`", token.text),
+            Kind::End => format!("expected {what}, found the end of the query"),
+            _ => format!("expected {what}, found `{}`", token.text),
         };
         Fault::new(token.at, message)
     }
@@ -313,7 +313,7 @@ impl<'a> Reader<'a> {
         if leads && !self.parser.leading_wildcards {
             let fault = Fault::new(
                 token.at,
-                "expected a character before the wildcard, since leading wildcards are off",
+                "expected a character before the wildcard: leading wildcards are disabled",
             );
             return Err(fault.replacing(token.at..token.at + 1, ""));
         }
@@ -321,7 +321,7 @@ impl<'a> Reader<'a> {
         if let (Some(Query::Field(_, Test::Phrase(_))), Some(tilde)) = (&query, tilde)
             && number(tilde).is_some_and(|slop| slop <= -1.0)
         {
-            return Err(Fault::new(tilde.at, "expected a distance of 0 or more")
+            return Err(Fault::new(tilde.at, "expected a slop of 0 or more")
                 .replacing(tilde.bytes(), ""));
         }
         boosted(query, boost)

@@ -36,7 +36,7 @@ impl Fault {
     pub fn too_deep(at: usize) -> Fault {
         Fault::new(
             at,
-            format!("the query nests more than {MAX_DEPTH} groups, which is the limit"),
+            format!("the query exceeds the nesting limit of {MAX_DEPTH} groups"),
         )
     }
 

@@ -107,7 +107,7 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
         b'[' | b'{' => (Kind::RangeOpen, 1),
         b']' | b'}' => {
             return Err(
-                fault("expected a word, and found the end of a range that was not opened")
+                fault("expected a word, found a closing range bracket without an opening one")
                     .escaping(),
             );
         }
@@ -119,7 +119,7 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
         b'"' => match unescaped(&rest[1..], |letter| letter == '"') {
             Some(length) => (Kind::Quoted, length + 2),
             None => {
-                return Err(fault("expected a second `\"` that ends this phrase")
+                return Err(fault("expected a closing `\"` for this phrase")
                     .inserting(at + rest.len(), "\""));
             }
         },
@@ -127,7 +127,7 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
             Some(length) => (Kind::Regexp, length),
             None => {
                 return Err(
-                    fault("expected a second `/` that ends this regular expression").escaping(),
+                    fault("expected a closing `/` for this regular expression").escaping(),
                 );
             }
         },

@@ -98,7 +98,7 @@ impl Parser {
         if text.len() > MAX_QUERY_BYTES {
             return Err(Fault::new(
                 0,
-                format!("the query has more than {MAX_QUERY_BYTES} bytes, which is the limit"),
+                format!("the query exceeds the limit of {MAX_QUERY_BYTES} bytes"),
             ));
         }
         let leaves = Leaves {

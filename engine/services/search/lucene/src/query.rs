@@ -218,7 +218,7 @@ impl Query {
     pub fn check_clauses(count: usize) -> Result<(), String> {
         match count > MAX_CLAUSES {
             true => Err(format!(
-                "the query has more than {MAX_CLAUSES} clauses, which is the limit; a word counts once for each field"
+                "the query exceeds the limit of {MAX_CLAUSES} clauses; a term counts once for each field"
             )),
             false => Ok(()),
         }

@@ -56,7 +56,7 @@ fn surprises_are_explained() {
         ("a OR b AND c", "no precedence"),
         ("a OR NOT b", "without b"),
         ("-a", "only excludes"),
-        ("a and b", "capitals"),
+        ("a and b", "must be uppercase"),
         ("f:a b", "one word"),
     ] {
         assert!(

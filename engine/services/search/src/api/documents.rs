@@ -25,7 +25,7 @@ fn id<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Er
 fn missing(index: &str, id: &str) -> Problem {
     Problem::new(
         ProblemKind::NotFound,
-        format!("the index [{index}] has no document [{id}]"),
+        format!("document [{id}] not found in index [{index}]"),
     )
 }
 
@@ -34,52 +34,52 @@ fn missing(index: &str, id: &str) -> Problem {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "IndexPut")]
 pub struct Put {
-    /// Its id.
+    /// The document id.
     #[serde(deserialize_with = "id")]
     pub id: String,
-    /// Its fields.
+    /// The document's fields.
     #[schemars(with = "Map<String, Value>")]
     pub document: Box<RawValue>,
 }
 
-/// Changes of an index. Sent again, they leave the same documents.
+/// A batch of writes to an index. Repeating the batch results in the same documents.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "IndexWrites")]
 pub struct WritesRequest {
-    /// The index. It is created for its first document.
+    /// The index name. The index is created when its first document is written.
     pub index: String,
     /// Documents to add or replace.
     #[serde(default)]
     pub put: Vec<Put>,
-    /// Ids of documents to delete after that.
+    /// The ids of documents to delete, after `put` is applied.
     #[serde(default)]
     pub delete: Vec<String>,
 }
 
-/// A change that was refused.
+/// A rejected write.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "IndexRefusal")]
 pub struct Refused {
-    /// Its place in `put` followed by `delete`, from 0.
+    /// The zero-based position of the write in `put` followed by `delete`.
     pub place: usize,
-    /// The reason.
+    /// The error message.
     pub reason: String,
 }
 
-/// The result of changes.
+/// The result of a batch of writes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "IndexWritten")]
 pub struct WritesReply {
-    /// The version of the index after the last change, unless all were refused.
+    /// The index version after the last write. Absent if all writes were rejected.
     pub version: Option<u64>,
-    /// The number of new documents.
+    /// The number of documents created.
     pub created: u64,
-    /// The number of documents that were replaced.
+    /// The number of documents replaced.
     pub replaced: u64,
-    /// The number of documents that were deleted.
+    /// The number of documents deleted.
     pub deleted: u64,
-    /// The changes that were refused. All others were made.
+    /// The rejected writes. All others were applied.
     pub refused: Vec<Refused>,
 }
 
@@ -91,15 +91,15 @@ operations! {
             "searchWrite",
             WRITES,
             "Add, replace and delete documents",
-            Reply::json::<WritesReply>("Searches see the changes."),
+            Reply::json::<WritesReply>("The writes are visible to searches."),
         )
-        .with_body::<Self>("The changes.")
+        .with_body::<Self>("The writes.")
         .taking(&[])
         .refusing(OF_CHANGES);
 
     /// Reads a document.
     Get: GetRequest => DocumentReply, at "/v1/search/indexes/{index}/documents/{+id}", by get,
-        Operation::read::<Self>("searchGet", READS, "Print a document", "The document.")
+        Operation::read::<Self>("searchGet", READS, "Show a document", "The document.")
             .refusing(OF_READS)
             .verb("get", &[]),
         show: |reply| format!("{}\n", reply.document);
@@ -111,7 +111,7 @@ operations! {
             "searchDelete",
             WRITES,
             "Delete a document",
-            Reply::nothing("It is gone."),
+            Reply::nothing("The document was deleted."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -149,7 +149,7 @@ async fn writes(asked: Asked<'_>, request: WritesRequest) -> HandlerResult<Write
             Err(Refusal::Node(problem)) => {
                 return Err(Problem::new(
                     ProblemKind::OutcomeUnknown,
-                    format!("only the first {place} changes are certain: {problem}"),
+                    format!("the outcome is known only for the first {place} writes: {problem}"),
                 ));
             }
         }
@@ -157,27 +157,27 @@ async fn writes(asked: Asked<'_>, request: WritesRequest) -> HandlerResult<Write
     Ok(reply.into())
 }
 
-/// Asks for a document.
+/// A request to read a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {
-    /// The index.
+    /// The index name.
     pub index: String,
-    /// The id of the document.
+    /// The document id.
     pub id: String,
-    /// An earlier version of the index.
+    /// An earlier index version to read from.
     pub version: Option<u64>,
 }
 
-/// A document of an index.
+/// An indexed document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "IndexedDocument")]
 pub struct DocumentReply {
-    /// Its id.
+    /// The document id.
     pub id: String,
-    /// The version of the index that brought it.
+    /// The index version in which the document was written.
     pub version: u64,
-    /// Its fields.
+    /// The document's fields.
     #[schemars(with = "Map<String, Value>")]
     pub document: Box<RawValue>,
 }
@@ -197,13 +197,13 @@ async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<DocumentRep
     .into())
 }
 
-/// Names a document.
+/// A request that identifies a document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DocumentRequest {
-    /// The index.
+    /// The index name.
     pub index: String,
-    /// The id of the document.
+    /// The document id.
     pub id: String,
 }
 

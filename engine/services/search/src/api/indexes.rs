@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Names an index.
+/// A request that identifies an index.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IndexRequest {
@@ -26,21 +26,21 @@ pub struct IndexRequest {
 /// An index.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IndexReply {
-    /// Its name.
+    /// The index name.
     pub index: String,
-    /// The number of its documents.
+    /// The number of documents.
     pub documents: u64,
-    /// Its newest version. Each change of a document makes one.
+    /// The latest version. Each document write creates a new version.
     pub version: u64,
     /// The oldest version that can be read.
     pub oldest_version: u64,
-    /// Its size on this node.
+    /// The size on this node, in bytes.
     pub bytes: u64,
-    /// The number of its parts on this node.
+    /// The number of parts on this node.
     pub parts: usize,
     /// The type of each field.
     pub fields: BTreeMap<String, String>,
-    /// Its `settings`, `mappings` and `aliases`, as Elasticsearch takes them.
+    /// The `settings`, `mappings` and `aliases`, in Elasticsearch format.
     pub definition: Value,
 }
 
@@ -66,7 +66,7 @@ impl IndexReply {
         match &reach.describe(name, Absent::Refused).await?[..] {
             [] => Err(Error::no_index(name).into()),
             [info] => Ok(IndexReply::of(info)),
-            _ => Err(format!("[{name}] stands for more than one index").into()),
+            _ => Err(format!("[{name}] resolves to more than one index").into()),
         }
     }
 
@@ -92,7 +92,7 @@ operations! {
 
     /// Lists the indexes.
     List: ListRequest => ListReply, at "/v1/search/indexes", by list,
-        Operation::read::<Self>("searchList", READS, "List the indexes", "The indexes.")
+        Operation::read::<Self>("searchList", READS, "List indexes", "The indexes.")
             .refusing(OF_READS)
             .verb("list", &[]),
         show: show_list;
@@ -106,7 +106,7 @@ operations! {
             "Create an index",
             Reply::json::<IndexReply>("The index."),
         )
-        .with_body::<Self>("Its language and definition.")
+        .with_body::<Self>("The language and definition of the index.")
         .taking(&[])
         .refusing(OF_CHANGES)
         .verb("create", &[]),
@@ -118,8 +118,8 @@ operations! {
             Method::DELETE,
             "searchDrop",
             WRITES,
-            "Delete an index with all its documents",
-            Reply::nothing("It is gone."),
+            "Delete an index and all its documents",
+            Reply::nothing("The index was deleted."),
         )
         .taking(&[])
         .refusing(OF_CHANGES)
@@ -149,7 +149,7 @@ fn show_show(reply: &IndexReply) -> String {
     ])
 }
 
-/// Asks for all indexes.
+/// A request to list all indexes.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "IndexListRequest")]
@@ -159,7 +159,7 @@ pub struct ListRequest {}
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "IndexList")]
 pub struct ListReply {
-    /// By name.
+    /// The indexes, sorted by name.
     pub indexes: Vec<IndexReply>,
 }
 
@@ -181,16 +181,16 @@ fn show_list(reply: &ListReply) -> String {
     reply.indexes.iter().map(line).collect()
 }
 
-/// Asks for a new index.
+/// A request to create an index.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "NewIndex")]
 pub struct CreateRequest {
     /// The name of the index.
     pub index: String,
-    /// The language of its texts, such as english or german. Words then match their other forms.
+    /// The language of the text fields, such as english or german. Enables stemming.
     pub language: Option<String>,
-    /// JSON with settings, mappings and aliases, as Elasticsearch takes them.
+    /// The settings, mappings and aliases, as JSON in Elasticsearch format.
     #[schemars(extend("format" = "file"))]
     pub definition: Option<String>,
 }

@@ -23,7 +23,7 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "search",
-    about: "Full-text search in JSON documents, with Lucene's query syntax. Elasticsearch's clients use it under /elasticsearch.",
+    about: "Full-text search over JSON documents, with Lucene query syntax. Elasticsearch clients use /elasticsearch.",
     paths: typed_paths!("search":
         Find;
         Complete;

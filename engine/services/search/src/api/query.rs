@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
-/// A syntax of queries.
+/// A query syntax.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum QuerySyntax {
@@ -29,77 +29,78 @@ pub enum QuerySyntax {
     Classic,
     /// Lucene's simple syntax, which has no syntax errors.
     Simple,
-    /// The classic syntax, in which AND binds before OR.
+    /// The classic syntax, but AND has higher precedence than OR.
     Strict,
 }
 
-/// The meaning of words side by side.
+/// The default operator between terms.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum QueryOperator {
-    /// One must match.
+    /// At least one term must match.
     #[default]
     #[serde(alias = "or")]
     Or,
-    /// All must match.
+    /// All terms must match.
     #[serde(alias = "and")]
     And,
 }
 
-/// A search.
+/// A search request.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FindRequest {
-    /// The index.
+    /// The index name.
     pub index: String,
-    /// The query, such as: river AND year:[1990 TO *]. Without it, all documents match.
+    /// The query, such as: river AND year:[1990 TO *]. If omitted, all documents match.
     pub q: Option<String>,
-    /// The syntax of the query; classic by default.
+    /// The query syntax; classic by default.
     #[serde(default)]
     pub syntax: QuerySyntax,
-    /// The meaning of words side by side; OR by default.
+    /// The default operator between terms; OR by default.
     #[serde(default)]
     pub operator: QueryOperator,
-    /// The fields for words that name none, such as title^2,text. All texts and keywords by default.
+    /// The fields to search for terms without a field name, such as title^2,text. All text and keyword fields by
+    /// default.
     pub fields: Option<String>,
-    /// The order, such as year:desc,title. By score by default.
+    /// The sort order, such as year:desc,title. By score by default.
     pub sort: Option<String>,
-    /// Fields whose commonest values are counted, such as author,year.
+    /// The fields whose most frequent values are counted, such as author,year.
     pub facets: Option<String>,
-    /// The number of values of each facet; 10 by default.
+    /// The number of values per facet; 10 by default.
     pub facet_size: Option<usize>,
     /// The number of hits; 10 by default.
     pub size: Option<usize>,
-    /// Goes on after an earlier page of the same search, in the same version of the index.
+    /// The cursor from the previous page of the same search. The search continues in the same index version.
     pub after: Option<String>,
-    /// An earlier version of the index.
+    /// An earlier index version to search.
     pub version: Option<u64>,
-    /// With stale, the node answers from what it has, also without a majority.
+    /// The read consistency. With stale, the node responds from its local state, even without a quorum.
     #[serde(default)]
     pub consistency: Consistency,
 }
 
-/// A document that matches.
+/// A matching document.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SearchHit")]
 pub struct Found {
-    /// Its id.
+    /// The document id.
     pub id: String,
-    /// Its score.
+    /// The relevance score.
     pub score: f32,
-    /// Its fields.
+    /// The document's fields.
     #[schemars(with = "Map<String, Value>")]
     pub document: Box<RawValue>,
-    /// Fragments by field, as HTML with `<em>` around the matches.
+    /// Highlighted fragments by field, as HTML with `<em>` around the matches.
     pub highlights: BTreeMap<String, Vec<String>>,
 }
 
-/// A value, and how common it is.
+/// A value and its document count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Facet {
     /// The value.
     pub value: String,
-    /// The number of documents with it.
+    /// The number of documents with this value.
     pub documents: u64,
 }
 
@@ -109,19 +110,19 @@ pub struct Facet {
 pub struct FindReply {
     /// The version of the index that was searched.
     pub version: u64,
-    /// The query as it was understood, in Lucene's canonical form.
+    /// The parsed query, in Lucene's canonical form.
     pub query: String,
-    /// The number of matches on all pages.
+    /// The total number of matches across all pages.
     pub total: u64,
     /// The hits.
     pub hits: Vec<Found>,
-    /// The commonest values among all matches, by field.
+    /// The most frequent values among all matches, by field.
     pub facets: BTreeMap<String, Vec<Facet>>,
-    /// Explains parts of the query that may not mean what they seem to.
+    /// Notes on parts of the query that may not behave as expected.
     pub notes: Vec<String>,
-    /// The query with unknown words corrected.
+    /// The query with spelling corrections for unknown words.
     pub did_you_mean: Option<String>,
-    /// The parameter `after` for the next page, if there is one.
+    /// The value of `after` for the next page, if there is one.
     pub after: Option<String>,
 }
 
@@ -151,7 +152,7 @@ async fn find(asked: Asked<'_>, request: FindRequest) -> HandlerResult<FindReply
     let foreign = || {
         Problem::new(
             ProblemKind::InvalidCursor,
-            "`after` is not from a page of this index",
+            "invalid cursor: `after` is not from a search of this index",
         )
     };
     let read = |text| postcard::from_bytes::<After>(&URL_SAFE_NO_PAD.decode(text).ok()?).ok();
@@ -312,7 +313,7 @@ impl FindRequest {
         let size = self.size.unwrap_or(10);
         if size > MAX_HITS {
             return Err(format!(
-                "`size` is {size}, and the limit is {MAX_HITS}; go on with `after`"
+                "`size` is {size}, but the limit is {MAX_HITS}; paginate with `after`"
             )
             .into());
         }

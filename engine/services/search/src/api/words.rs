@@ -13,25 +13,25 @@ use std::collections::BTreeSet;
 /// The most completions.
 const MAX_WORDS: usize = 100;
 
-/// Asks how a text may go on.
+/// A request for autocomplete suggestions.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompleteRequest {
-    /// The index.
+    /// The index name.
     pub index: String,
-    /// The text that was typed.
+    /// The text typed so far.
     pub q: String,
-    /// The fields to take words from, such as title,text. All texts by default.
+    /// The fields to suggest words from, such as title,text. All text fields by default.
     pub fields: Option<String>,
     /// The number of completions; 10 by default.
     pub size: Option<usize>,
 }
 
-/// Ways in which a text may go on.
+/// Autocomplete suggestions.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Completions")]
 pub struct CompleteReply {
-    /// The text with its last word completed, the commonest word first.
+    /// The text with its last word completed, most frequent word first.
     pub completions: Vec<Facet>,
 }
 
@@ -41,7 +41,7 @@ operations! {
         Operation::read::<Self>(
             "searchComplete",
             READS,
-            "Complete the last word of a text",
+            "Autocomplete the last word of the input",
             "The completions.",
         )
         .refusing(OF_READS)
@@ -86,7 +86,7 @@ impl CompleteRequest {
                 .any(|field| !matches!(field.kind, Kind::Text | Kind::Keyword))
         {
             return Err(format!(
-                "`size` may be up to {MAX_WORDS}, and `fields` must be texts or keywords"
+                "`size` must be at most {MAX_WORDS}, and `fields` must be text or keyword fields"
             )
             .into());
         }
@@ -158,12 +158,12 @@ pub(super) fn notes(query: &Query, total: u64) -> BTreeSet<&'static str> {
     });
     query.wanted(&mut |_, test| notes.extend(match test {
 Test::Range(lower, upper) if lower.text.iter().chain(&upper.text).any(|end| is_number(end)) => {
-Some("the field of this range holds text, which is compared letter by letter: 9 comes after 10")
+Some("this range is on a text field, which is compared lexicographically: 9 sorts after 10")
 }
 Test::Prefix(_) | Test::Wildcard(..) | Test::Regexp(..) if total == 0 => {
-Some("* and ? make a pattern, which must match a whole term. With a language, terms are stems: `rivers` is indexed as `river`")
+Some("a pattern with * or ? must match a whole term. If the index has a language, terms are stemmed: `rivers` is indexed as `river`")
 }
-Test::Term(term) if total == 0 && is_number(term) => Some("fields of numbers and dates are searched by their names, as in year:1999 or year:>1999"),
+Test::Term(term) if total == 0 && is_number(term) => Some("numeric and date fields are searched only by name, as in year:1999 or year:>1999"),
 _ => None,
 }));
     notes

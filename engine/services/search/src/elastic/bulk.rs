@@ -103,7 +103,7 @@ fn read(
         if item.verb != "delete" {
             (item.line, text) = lines
                 .next()
-                .ok_or_else(|| format!("the action in line [{line}] has no document after it"))?;
+                .ok_or_else(|| format!("the action on line [{line}] is not followed by a document"))?;
         }
         match read_write(&item, text, routing) {
             Ok(write) => writes.push(write),
@@ -111,7 +111,7 @@ fn read(
         }
         if items.len() == MAX_ACTIONS {
             return Err(format!(
-                "the request has more than {MAX_ACTIONS} actions, which is the limit"
+                "the request exceeds the limit of {MAX_ACTIONS} actions"
             ));
         }
         items.push(item);

@@ -179,7 +179,7 @@ fn read_body(request: &Request<'_>) -> Result<Value, String> {
     {
         if let Some(other) = text_of(&body["max_docs"]).filter(|other| other != limit) {
             return Err(format!(
-                "[max_docs] is given as both [{other}] and [{limit}]; give one"
+                "[max_docs] is set to both [{other}] and [{limit}]; specify only one"
             ));
         }
         body["max_docs"] = limit.into();
@@ -192,7 +192,7 @@ fn read_change(request: &Request<'_>, change: Change) -> Result<Job, String> {
     let body = Options::of("request", &body)?;
     let query = request.query_of(&body)?;
     if matches!(change, Change::Delete) && query.is_null() {
-        return Err("[query] is missing; [match_all] deletes all documents".to_owned());
+        return Err("[query] is missing; use [match_all] to delete all documents".to_owned());
     }
     Job::new(request.names().to_owned(), query, change, &body)
 }

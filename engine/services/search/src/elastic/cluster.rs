@@ -73,7 +73,7 @@ pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> Answ
     let unit = match request.parameter("bytes") {
         None => "b",
         Some("b") => "",
-        Some(_) => return Err("the parameter [bytes] must be [b]".to_owned().into()),
+        Some(_) => return Err("parameter [bytes] must be [b]".to_owned().into()),
     };
     let (header, rows): (&str, Vec<String>) = match table {
         "indices" => {
@@ -142,7 +142,7 @@ fn tabulate<'a>(
         header
             .iter()
             .position(|known| *known == name)
-            .ok_or_else(|| format!("there is no column [{name}]{}", instead(name, header)))
+            .ok_or_else(|| format!("unknown column [{name}]{}", instead(name, header)))
     };
     for level in request.list("s").into_iter().rev() {
         let by = column(level.split(':').next().unwrap_or(level))?;
@@ -163,7 +163,7 @@ fn tabulate<'a>(
     let format = request.parameter("format").unwrap_or("text");
     if !matches!(format, "json" | "text" | "txt") {
         return Err(format!(
-            "the parameter [format] must be [json] or [text], not [{format}]"
+            "parameter [format] must be [json] or [text], not [{format}]"
         ));
     }
     if format == "json" {

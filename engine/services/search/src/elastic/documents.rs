@@ -61,14 +61,14 @@ impl Change {
                 }
                 _ => {
                     return Err(format!(
-                        "[update] does not support [{name}]; put the fields to change into [doc]"
+                        "[update] does not support [{name}]; put the changed fields in [doc]"
                     ));
                 }
             }
         }
 
         let others = Options::of("update", &others)?;
-        let change = documents.get("doc").ok_or("[update] needs [doc]")?;
+        let change = documents.get("doc").ok_or("[update] requires [doc]")?;
         let new = if others.flag("doc_as_upsert")? == Some(true) {
             Some(change)
         } else {
@@ -100,7 +100,7 @@ pub(super) fn if_version(
         read("if_primary_term", primary_term)?,
     ) {
         (None, None) => Ok(None),
-        (None, Some(_)) => Err("[if_primary_term] needs [if_seq_no]".to_owned()),
+        (None, Some(_)) => Err("[if_primary_term] requires [if_seq_no]".to_owned()),
         (Some(number), None | Some(1)) => Ok(Some(number.saturating_add(1))),
         // The term is always 1. No document has the version 0, so the write is a conflict.
         (Some(_), Some(_)) => Ok(Some(0)),
@@ -157,7 +157,7 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
         (_, None) | ("index", Some("index")) => verb,
         ("index" | "create", Some("create")) => "create",
         (_, Some(other)) => {
-            return Err(format!("[op_type] cannot be [{other}] for the action [{verb}]").into());
+            return Err(format!("[op_type] cannot be [{other}] for action [{verb}]").into());
         }
     };
     let body = if verb == "delete" { "" } else { request.body() };
@@ -284,7 +284,7 @@ fn read_wanted(
         let index = one
             .text("_index")?
             .or(request.indexes.clone())
-            .ok_or("[docs] needs [_index]")?;
+            .ok_or("[docs] requires [_index]")?;
         let wanted = (
             index,
             one.required("_id")?,
@@ -302,7 +302,7 @@ fn read_wanted(
     match wanted.len() {
         0..=MAX_HITS => body.finish().map(|()| wanted),
         _ => Err(format!(
-            "[mget] asks for more than {MAX_HITS} documents, which is the limit"
+            "[mget] exceeds the limit of {MAX_HITS} documents"
         )),
     }
 }

@@ -34,7 +34,7 @@ impl Budget {
         self.bytes.update(|spent| spent + bytes);
         match self.bytes.get() {
             0..=MAX_BYTES => Ok(()),
-            _ => Err(format!("the answer would have more than {MAX_BYTES} bytes, which is the limit; ask for fewer documents").into()),
+            _ => Err(format!("the response would exceed the limit of {MAX_BYTES} bytes; request fewer documents").into()),
         }
     }
 
@@ -47,7 +47,7 @@ impl Budget {
         match self.buckets.get() {
             0..=MAX_BUCKETS => Ok(()),
             _ => Err(format!(
-                "the answer would have more than {MAX_BUCKETS} buckets, which is the limit"
+                "the response would exceed the limit of {MAX_BUCKETS} buckets"
             )
             .into()),
         }
@@ -133,7 +133,7 @@ fn read_sort(search: Search<'_>, level: &Value) -> Result<(Sort, Option<DateForm
             .rsplit_once(':')
             .map_or((text, Value::Null), |(name, order)| (name, order.into())),
         None => Options::of("sort", level)?
-            .other("one field in each item of a list")
+            .other("one field per list item")
             .map(|(name, options)| (name, options.clone()))?,
     };
     let options = if options.is_string() {
@@ -204,7 +204,7 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
         fallback: options.count("no_match_size")?.unwrap_or(usual.fallback),
     };
     if shape.tags.iter().any(|tag| tag.len() > 256) {
-        return Err("a tag has more than 256 bytes, which is the limit".to_owned());
+        return Err("a highlight tag exceeds the limit of 256 bytes".to_owned());
     }
     // One highlighter serves all types. It analyses the whole text, and cuts at sentences and words in any language.
     options.choice("boundary_scanner", &[("sentence", ()), ("chars", ())])?;

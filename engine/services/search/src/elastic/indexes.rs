@@ -33,7 +33,7 @@ pub(super) async fn delete(request: &Request<'_>) -> Answer {
         .any(|index| !request.names().split(',').any(|name| name == index.name))
     {
         return Err(
-            "indexes are deleted by their own names, not by wildcards or aliases"
+            "wildcards and aliases are not allowed when deleting indexes; specify the index names"
                 .to_owned()
                 .into(),
         );
@@ -179,7 +179,7 @@ pub(super) async fn change_alias(request: &Request<'_>, verb: &str, names: &str)
     for (key, in_path) in [("index", request.names()), ("alias", names)] {
         if !options[key].is_null() && options[key] != in_path {
             return Err(format!(
-                "[{key}] is {} in the body and [{in_path}] in the path; give one",
+                "[{key}] is {} in the body but [{in_path}] in the path; specify only one",
                 options[key]
             )
             .into());

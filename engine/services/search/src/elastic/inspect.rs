@@ -112,7 +112,7 @@ fn tokens(definition: &Definition, body: &Value) -> Result<Vec<Value>, Error> {
     let tokens = analyzer.tokens(&text);
     if tokens.iter().len() > MAX_HITS {
         return Err(
-            format!("the text has more than {MAX_HITS} terms, which is the limit here").into(),
+            format!("the text exceeds the limit of {MAX_HITS} tokens for this request").into(),
         );
     }
     let told = tokens.iter().map(|(term, token)| {

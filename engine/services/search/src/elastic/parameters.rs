@@ -120,7 +120,7 @@ impl Parameters {
             "false" | "0" => Some(false),
             _ => {
                 self.usage().invalid = Some(format!(
-                    "the parameter [{name}] must be true or false, not [{}]",
+                    "parameter [{name}] must be true or false, not [{}]",
                     excerpt(value)
                 ));
                 None
@@ -138,7 +138,7 @@ impl Parameters {
         {
             let known: Vec<&str> = usage.names.iter().copied().collect();
             return Err(format!(
-                "the parameter [{}] with the value [{}] is not supported in this request{}",
+                "parameter [{}] with value [{}] is not supported in this request{}",
                 excerpt(name),
                 excerpt(value),
                 instead(name, &known)

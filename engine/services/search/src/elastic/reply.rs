@@ -55,7 +55,7 @@ impl Object {
 
     pub fn value(&self) -> Result<Value, String> {
         serde_json::from_str(self.json())
-            .map_err(|error| format!("a document cannot be shown here: {error}"))
+            .map_err(|error| format!("cannot render a document in this response: {error}"))
     }
 }
 

@@ -66,12 +66,12 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, Refusal>
         });
         bytes = unpacked
             .await
-            .map_err(|error| format!("the body is not gzip: {error}"))?;
+            .map_err(|error| format!("the body is not valid gzip: {error}"))?;
     }
     if bytes.len() > limit {
         return Err(Problem::new(
             ProblemKind::TooLarge,
-            format!("the unpacked body has more than {limit} bytes"),
+            format!("the decompressed body exceeds {limit} bytes"),
         )
         .into());
     }
@@ -82,7 +82,7 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, Refusal>
         let line = error.as_bytes()[..error.utf8_error().valid_up_to()]
             .split(|byte| *byte == b'\n')
             .count();
-        format!("line {line} of the body is not UTF-8").into()
+        format!("line {line} of the body is not valid UTF-8").into()
     })
 }
 
@@ -107,7 +107,7 @@ pub(super) fn check_expansion(states: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "[expand_wildcards] must include [open] or [all], since all indexes are open, and is [{states}]"
+        "[expand_wildcards] is [{states}], but must include [open] or [all] because all indexes are open"
     ))
 }
 
@@ -254,7 +254,7 @@ impl<'a> Request<'a> {
     pub fn query_of(&self, body: &Options<'_>) -> Result<Value, String> {
         match (self.query_parameter(), body.get("query")) {
             (Some(_), Some(_)) => {
-                Err("the request has both the parameter [q] and a [query]; give one".to_owned())
+                Err("the request has both a [q] parameter and a [query]; specify only one".to_owned())
             }
             (parameter, member) => Ok(parameter.or(member.cloned()).unwrap_or_default()),
         }

@@ -142,14 +142,14 @@ fn keep(text: &str) -> Result<i64, String> {
     match duration(text)? {
         keep if keep <= duration(MAX_KEEP)? => Ok(keep),
         _ => Err(format!(
-            "keep alive [{text}] is over the limit of [{MAX_KEEP}]"
+            "keep alive [{text}] exceeds the limit of [{MAX_KEEP}]"
         )),
     }
 }
 
 fn pin_named(id: &str) -> Result<u64, String> {
     u64::from_str_radix(id, 16)
-        .map_err(|_| format!("[{id}] is not the id of a scroll or a point in time"))
+        .map_err(|_| format!("[{id}] is not a valid scroll or point-in-time id"))
 }
 
 async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, Refusal> {
@@ -227,7 +227,7 @@ async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Obj
         .as_deref()
         .filter(|names| !matches!(*names, "*" | "_all"))
     {
-        return Err(format!("[pit] has its own indexes, and cannot be used with [{names}]").into());
+        return Err(format!("[pit] already specifies the indexes and cannot be used with [{names}]").into());
     }
 
     let (id, keep_alive) = read_point(&point)?;
@@ -275,7 +275,7 @@ async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Pro
     let (views, note) = pinned(request, pin).await?;
     let mut progress = first
         .or_else(|| serde_json::from_str(&note).ok())
-        .ok_or_else(|| "this is a point in time, not a scroll".to_owned())?;
+        .ok_or_else(|| "the id refers to a point in time, not a scroll".to_owned())?;
     let flag = |name, first| request.parameters.flag(name).unwrap_or(first);
     progress.is_total_bare = flag("rest_total_hits_as_int", progress.is_total_bare);
     progress.is_typed = flag("typed_keys", progress.is_typed);
@@ -363,7 +363,7 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
         Budget::default(),
     );
     let (pairs, []) = lines.as_chunks() else {
-        return Err("each search needs two lines: a header and a body"
+        return Err("each search requires two lines: a header and a body"
             .to_owned()
             .into());
     };

@@ -40,7 +40,7 @@ pub(super) fn of(
             .or(common.clone())
             .filter(|text| text.len() <= MAX_TEXT_BYTES);
         let text = text.ok_or_else(|| {
-            format!("[{name}] needs a [text] or [prefix] of at most {MAX_TEXT_BYTES} bytes")
+            format!("[{name}] requires a [text] or [prefix] of at most {MAX_TEXT_BYTES} bytes")
         })?;
         let (kind, options) = one.other("one suggester")?;
         let options = Options::of(kind, options)?;

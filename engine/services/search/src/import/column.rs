@@ -188,28 +188,28 @@ impl Column {
     pub fn doubt(&self) -> Option<String> {
         let doubt = match &self.readings[..] {
             [] if self.digits > 0 && !self.is_known => format!(
-                "`{}` is no number or date like the others, so all are text; --type changes that",
+                "`{}` is not a number or date like the other values, so all are indexed as text; use --type to override",
                 self.misfit
             ),
             [Reading::Date { .. }, _, ..] if self.is_ambiguous => {
-                "no date tells days from months, so they stay text; say --dates dmy or --dates mdy"
+                "the day/month order is ambiguous, so the dates are indexed as text; pass --dates dmy or --dates mdy"
                     .to_owned()
             }
             [Reading::Number(mark), _] if self.is_ambiguous => {
                 let mark = mark.as_char();
                 format!(
-                    "`{mark}` is taken as the decimal mark, though no number proves it; see --decimal"
+                    "`{mark}` is assumed to be the decimal mark; use --decimal to override"
                 )
             }
             [Reading::Number(_), ..] => {
                 format!(
-                    "values such as `{}` are numbers, without their currency",
+                    "values such as `{}` are indexed as numbers, without the currency",
                     self.first_amount.as_ref()?
                 )
             }
             _ => return None,
         };
-        Some(format!("in the column {}, {doubt}", self.name))
+        Some(format!("column {}: {doubt}", self.name))
     }
 
     pub fn mapping(&self) -> Option<Value> {

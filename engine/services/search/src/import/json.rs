@@ -17,7 +17,7 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     let (mut doubts, wanted) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
     if wanted.is_some() {
         doubts.push(format!(
-            "it has the indexes {}, and only documents of {index} are taken",
+            "the file contains indexes {}; only the documents of {index} are imported",
             Vec::from_iter(named).join(", ")
         ));
     }
@@ -29,7 +29,7 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
         .find(|(_, json)| is_list(json))
     {
         doubts.push(format!(
-            "it is one document; for one of each item in [{name}], save only that list"
+            "the file is indexed as one document; to index each item of [{name}] separately, save only that list"
         ));
     }
     let taken = |wanted: Option<String>| {
@@ -90,7 +90,7 @@ fn records(text: &str) -> impl Iterator<Item = (Record, Option<String>)> + Send 
                 .map_or_else(|_| next(), |value| value.get().len());
         let source = value
             .map(|value| value.get().to_owned())
-            .map_err(|error| format!("it is not JSON: {error} of this document"));
+            .map_err(|error| format!("invalid JSON: {error} of this document"));
         Some(Record {
             line: lines.at(begin),
             id: None,
@@ -109,7 +109,7 @@ fn records(text: &str) -> impl Iterator<Item = (Record, Option<String>)> + Send 
             },
             _ => Record {
                 source: Err(format!(
-                    "this [{verb}] has no whole document; send such actions to /elasticsearch/_bulk"
+                    "this [{verb}] action has no complete document; send such actions to /elasticsearch/_bulk"
                 )),
                 ..first
             },

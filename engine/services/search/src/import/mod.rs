@@ -75,7 +75,7 @@ pub fn decode_found(bytes: Vec<u8>, options: &Options) -> Result<Option<String>,
 pub fn decode_named(bytes: Vec<u8>, options: &Options) -> Result<Option<String>, String> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(format!(
-            "it has more than {MAX_FILE_BYTES} bytes, which is the limit; split it"
+            "the file exceeds the limit of {MAX_FILE_BYTES} bytes; split it"
         ));
     }
 
@@ -178,7 +178,7 @@ fn without_fractions(source: String, whole: &[String]) -> Result<String, String>
     };
     match scalars(&source)?.into_iter().find(is_cut) {
         Some(Scalar { path, json }) => Err(format!(
-            "[{path}] holds whole numbers, and {json} is none; make a new index with --type {path}=double"
+            "[{path}] is an integer field, but {json} is not an integer; create a new index with --type {path}=double"
         )),
         None => Ok(source),
     }
@@ -207,7 +207,7 @@ impl Record {
         };
         let id = match field {
             Some(field) => value(field)
-                .ok_or_else(|| format!("it has no value in [{field}], which is its id"))?,
+                .ok_or_else(|| format!("the id field [{field}] has no value"))?,
             None => self
                 .id
                 .or_else(|| value("_id"))

@@ -69,7 +69,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
     let titles = layout
         .titles
         .iter()
-        .map(|line| format!("line {line} is skipped as a title above the header"));
+        .map(|line| format!("skipped line {line}: treated as a title above the header"));
     let doubts = titles
         .chain(columns.iter().filter_map(Column::doubt))
         .collect();
@@ -94,7 +94,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
 fn check(row: &Row<'_>, width: usize) -> Result<(), String> {
     if row.extent.has_open_quote {
         return Err(format!(
-            "a quote is not closed, so everything up to line {} is left out",
+            "unterminated quote; skipped everything up to line {}",
             row.line + row.extent.lines - 1
         ));
     }
@@ -106,7 +106,7 @@ fn check(row: &Row<'_>, width: usize) -> Result<(), String> {
     {
         true => Ok(()),
         false => Err(format!(
-            "it has {} cells, and the header has {width}; a cell with the separator needs quotes",
+            "the row has {} cells, but the header has {width}; quote cells that contain the delimiter",
             row.cells.len()
         )),
     }

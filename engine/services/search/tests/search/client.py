@@ -176,7 +176,7 @@ class Test(unittest.TestCase):
         ]:
             self.refused(400, words, es.search, index="books", **search)
         self.refused(404, "no such index", es.search, index="none*", allow_no_indices=False)
-        self.refused(431, "at most", es.search, q="a" * 20_000)
+        self.refused(431, "the maximum is", es.search, q="a" * 20_000)
         self.refused(403, "http.origins", es.options(headers={"origin": "http://example.com"}).search)
         self.refused(400, "cannot be changed", es.indices.put_mapping, index="books", properties={"year": {"type": "text"}})
         self.refused(400, "cannot be changed", es.indices.put_settings, index="books", settings={"analysis.analyzer.plain.filter": []})

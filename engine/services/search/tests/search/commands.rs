@@ -34,7 +34,7 @@ fn files_are_indexed_searched_and_exported() {
     let (code, told) =
         node.refused(&["search", "index", "books", &folder, "--language", "english"]);
     assert!(
-        code == Some(1) && told.contains("books.csv, line 4: it has 5 cells"),
+        code == Some(1) && told.contains("books.csv, line 4: the row has 5 cells"),
         "{told}"
     );
 

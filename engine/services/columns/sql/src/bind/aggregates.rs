@@ -66,7 +66,7 @@ impl<'a> Planner<'a> {
         };
         if window.is_none() && self.scope().aggregates.is_none() {
             return invalid(format!(
-                "the aggregate function {name} cannot stand here; filter groups with HAVING, or use a subquery"
+                "aggregate function {name} is not allowed here; filter groups with HAVING, or use a subquery"
             ));
         }
         // Arguments are computed before the aggregate, so they cannot have another one.
@@ -153,7 +153,7 @@ impl<'a> Planner<'a> {
             name.starts_with("arg") || name.ends_with("_by") || name.starts_with("quantile");
         refuse([(
             has_own_order && !over.order.is_empty(),
-            &format!("{name} with an order"),
+            &format!("{name} with ORDER BY"),
         )])?;
 
         let fewer = u8::from(!name.ends_with("pop"));
@@ -193,7 +193,7 @@ impl<'a> Planner<'a> {
             ("min" | "max" | "any" | "any_value", 1) => {
                 refuse([(
                     name.starts_with("any") && !over.order.is_empty(),
-                    "any_value with an order",
+                    "any_value with ORDER BY",
                 )])?;
                 self.folded(
                     if name == "max" { Fold::Max } else { Fold::Min },
@@ -282,7 +282,7 @@ impl<'a> Planner<'a> {
         let share = match self.known(share, Type::Float64)? {
             Value::Null => 0.5,
             share if (0.0..=1.0).contains(&share.float()) => share.float(),
-            _ => return invalid(format!("the share of {name} must be between 0 and 1")),
+            _ => return invalid(format!("the fraction argument of {name} must be between 0 and 1")),
         };
         match name {
             "percentile_disc" | "quantile_disc" => self.folded(
@@ -352,8 +352,8 @@ impl<'a> Planner<'a> {
         let var = self.var("", ty, fold != Fold::Count);
         if let Some(window) = &over.window {
             refuse([
-                (!is_simple, "this aggregate function over a window"),
-                (over.distinct, "DISTINCT over a window"),
+                (!is_simple, "using this aggregate as a window function"),
+                (over.distinct, "DISTINCT in a window function"),
             ])?;
             return self.add_window(
                 var,
@@ -371,7 +371,7 @@ impl<'a> Planner<'a> {
         let is_outer = !argument.columns().is_empty()
             && !argument.uses(&own)
             && self.scope().early_subqueries.is_empty();
-        refuse([(is_outer, "an aggregate of columns of an outer query alone")])?;
+        refuse([(is_outer, "an aggregate that references only outer query columns")])?;
         let call = Aggregate {
             fold,
             argument,

@@ -29,7 +29,7 @@ pub(super) fn name_of(function: &ast::Function) -> String {
 pub(super) fn unnamed(arguments: &[FunctionArg]) -> Result<Vec<&ast::Expr>> {
     let argument = |argument| match argument {
         &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
-        other => Err(Error::unsupported(format!("the argument {other}"))),
+        other => Err(Error::unsupported(format!("argument {other}"))),
     };
     match arguments {
         [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Ok(Vec::new()),
@@ -41,7 +41,7 @@ pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Ex
     match arguments {
         FunctionArguments::None => Ok(Vec::new()),
         FunctionArguments::List(list) => unnamed(&list.args),
-        FunctionArguments::Subquery(_) => Err(Error::unsupported("an array of a subquery")),
+        FunctionArguments::Subquery(_) => Err(Error::unsupported("an array constructed from a subquery")),
     }
 }
 
@@ -56,7 +56,7 @@ pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
 
 pub(super) fn wrong_count(name: &str, count: usize) -> Error {
     ErrorKind::NoFunction.because(format!(
-        "the function {name} does not take {count} arguments"
+        "function {name} does not take {count} arguments"
     ))
 }
 
@@ -69,7 +69,7 @@ impl<'a> Planner<'a> {
         }
         if has_aggregate_clauses(function) {
             return Err(
-                ErrorKind::NoFunction.because(format!("there is no aggregate function {name}"))
+                ErrorKind::NoFunction.because(format!("aggregate function {name} does not exist"))
             );
         }
         let arguments = self.exprs(arguments_of(&function.args)?)?;
@@ -129,7 +129,7 @@ impl<'a> Planner<'a> {
             }
             ("date_part" | "datepart", 2) => match self.known(arguments.remove(0), Type::Text)? {
                 Value::Null => Err(Error::unsupported(
-                    "date_part with a unit that is not constant",
+                    "date_part with a non-constant unit",
                 )),
                 unit => self.extract(&unit.text(), arguments.remove(0)),
             },
@@ -225,7 +225,7 @@ impl<'a> Planner<'a> {
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval
         ) {
             return Err(ErrorKind::Type.because(format!(
-                "a value of type {} has no {}",
+                "a value of type {} has no field {}",
                 time.ty,
                 unit.to_lowercase()
             )));
@@ -253,7 +253,7 @@ impl<'a> Planner<'a> {
                 .map(Function::name)
                 .chain(super::aggregates::NAMES.split(' '));
             return Err(ErrorKind::NoFunction.because(format!(
-                "the function {} is not supported{}",
+                "function {} is not supported{}",
                 crate::excerpt(name),
                 suggestion(names, name)
             )));

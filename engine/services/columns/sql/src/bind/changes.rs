@@ -28,7 +28,7 @@ impl<'a> Planner<'a> {
         let bound = self.bind_query(query)?;
         if bound.columns.len() > targets.len() {
             return invalid(format!(
-                "the query has {} columns, and INSERT takes {}",
+                "the query returns {} columns, but INSERT expects {}",
                 bound.columns.len(),
                 targets.len()
             ));
@@ -91,7 +91,7 @@ impl<'a> Planner<'a> {
                     ))
                 })?;
                 if std::mem::replace(&mut is_set[at], true) {
-                    return invalid(format!("the column {} is set twice", quote(name)));
+                    return invalid(format!("multiple assignments to column {}", quote(name)));
                 }
                 items[at].1 = planner.assigned(value, &targets[at])?;
             }

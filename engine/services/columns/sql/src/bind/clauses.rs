@@ -33,7 +33,7 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
         (for_clause.is_some(), "FOR after a query"),
         (settings.is_some(), "SETTINGS in a subquery"),
         (format_clause.is_some(), "FORMAT in a subquery"),
-        (!pipe_operators.is_empty(), "the operator |>"),
+        (!pipe_operators.is_empty(), "operator |>"),
         (has_limit && fetch.is_some(), "LIMIT together with FETCH"),
     ])?;
 
@@ -145,7 +145,7 @@ pub(super) fn check_wildcard(options: &ast::WildcardAdditionalOptions) -> Result
         (opt_except.is_some(), "* EXCEPT"),
         (opt_replace.is_some(), "* REPLACE"),
         (opt_rename.is_some(), "* RENAME"),
-        (opt_alias.is_some(), "an alias of *"),
+        (opt_alias.is_some(), "an alias for *"),
     ])
 }
 
@@ -160,7 +160,7 @@ pub(super) fn check_alias(alias: &ast::TableAlias) -> Result<()> {
     refuse([
         (
             !explicit && name.quote_style == Some('\''),
-            "a string after a table",
+            "a string literal as a table alias",
         ),
         (columns.iter().any(has_type), "a column type in an alias"),
         (at.is_some(), "AT after an alias"),
@@ -182,7 +182,7 @@ pub(super) fn check_function(function: &ast::Function) -> Result<()> {
         (null_treatment.is_some(), "IGNORE NULLS"),
         (
             has_clauses(parameters),
-            "a clause among the parameters of a function",
+            "a clause in a function's parameter list",
         ),
     ])?;
     check_function_name(name)
@@ -199,7 +199,7 @@ pub(super) fn check_function_name(name: &ast::ObjectName) -> Result<()> {
         {
             Ok(())
         }
-        _ => Err(Error::unsupported(format!("the function {name}"))),
+        _ => Err(Error::unsupported(format!("function {name}"))),
     }
 }
 

@@ -35,7 +35,7 @@ impl Planner<'_> {
             Kind::Literal(Value::Null) => {}
             _ if !can_cast(expr.ty, ty) => {
                 return Err(
-                    ErrorKind::Type.because(format!("{} cannot be converted to {ty}", expr.ty))
+                    ErrorKind::Type.because(format!("cannot cast {} to {ty}", expr.ty))
                 );
             }
             Kind::Literal(value) => {
@@ -55,7 +55,7 @@ impl Planner<'_> {
         match is_allowed {
             true => self.convert(expr, ty),
             false => Err(ErrorKind::Type.because(format!(
-                "a value of type {} stands where {ty} is needed; use CAST",
+                "type mismatch: found {}, expected {ty}; use CAST",
                 expr.ty
             ))),
         }
@@ -85,7 +85,7 @@ impl Planner<'_> {
         let common = types.try_fold(first, |common, ty| {
             common.common(ty).ok_or_else(|| {
                 ErrorKind::Type.because(format!(
-                    "{common} and {ty} cannot be compared or mixed; use CAST"
+                    "types {common} and {ty} cannot be compared or combined; use CAST"
                 ))
             })
         })?;

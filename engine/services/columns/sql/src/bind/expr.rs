@@ -339,8 +339,8 @@ impl<'a> Planner<'a> {
                     false => &self.environment.schema,
                 }));
             }
-            Array(_) => return Err(Error::unsupported("an array outside of ANY and ALL")),
-            other => return Err(Error::unsupported(format!("the expression {other}"))),
+            Array(_) => return Err(Error::unsupported("an array outside ANY or ALL")),
+            other => return Err(Error::unsupported(format!("expression {other}"))),
         };
         self.exprs(arguments)
             .and_then(|arguments| self.call(name, arguments))
@@ -362,7 +362,7 @@ impl<'a> Planner<'a> {
                     .filter(|number| (1..=MAX_PARAMETERS).contains(number));
                 let number = number.ok_or_else(|| {
                     ErrorKind::Syntax
-                        .because(format!("{name} is no parameter: write $1, $2 and so on"))
+                        .because(format!("invalid parameter {name}: use $1, $2 and so on"))
                 })? - 1;
                 self.parameters
                     .resize(self.parameters.len().max(number + 1), Type::Text);
@@ -453,7 +453,7 @@ impl<'a> Planner<'a> {
                 leading_precision
                     .or(*fractional_seconds_precision)
                     .is_some(),
-                "the precision of an interval",
+                "interval precision",
             ),
         ])?;
         let amount = self.expr(value)?;
@@ -477,7 +477,7 @@ impl<'a> Planner<'a> {
         };
         if left.len() != right.len() || left.is_empty() || left.len() > 32 {
             return invalid(
-                "rows that are compared must have the same number of values, and at most 32",
+                "compared rows must have the same number of values, at most 32",
             );
         }
         let mut result =
@@ -594,7 +594,7 @@ impl<'a> Planner<'a> {
                     kind: Kind::Literal(Value::Null) | Kind::Parameter(_),
                     ..
                 } => vec![Expr::null(Type::Text)],
-                _ => return Err(Error::unsupported("ANY of a column")),
+                _ => return Err(Error::unsupported("ANY over a column")),
             },
         })
     }
@@ -605,7 +605,7 @@ fn escape_character(written: &ast::Value) -> Result<Option<char>> {
     match written.clone().into_string() {
         Some(text) if text.chars().count() <= 1 => Ok(text.chars().next()),
         _ => invalid(format!(
-            "ESCAPE takes a string of at most one character, not {}",
+            "ESCAPE requires a string of at most one character, not {}",
             crate::excerpt(&written.to_string())
         )),
     }
@@ -618,7 +618,7 @@ fn array_elements(text: &str) -> Result<Vec<Expr>> {
         .strip_prefix('{')
         .and_then(|rest| rest.strip_suffix('}'))
         .ok_or_else(|| {
-            ErrorKind::Value.because("an array must stand in braces, such as '{1,2}'")
+            ErrorKind::Value.because("an array literal must be enclosed in braces, such as '{1,2}'")
         })?;
     let (mut elements, mut element, mut quotes) = (Vec::new(), String::new(), 0);
     let mut letters = inner

@@ -32,7 +32,7 @@ impl From {
         let tables = self.tables + right.tables;
         if tables > MAX_JOINED {
             return Err(
-                ErrorKind::Limit.because(format!("one FROM may join at most {MAX_JOINED} tables"))
+                ErrorKind::Limit.because(format!("a FROM clause can join at most {MAX_JOINED} tables"))
             );
         }
         let padded = |side: &mut From| {
@@ -145,7 +145,7 @@ impl<'a> Planner<'a> {
                     left.join(kind, right, Vec::new())?
                 }
                 JoinConstraint::None => {
-                    return Err(ErrorKind::Syntax.because("a JOIN needs ON or USING"));
+                    return Err(ErrorKind::Syntax.because("JOIN requires ON or USING"));
                 }
                 JoinConstraint::On(condition) => self.join_on(left, kind, right, condition)?,
                 JoinConstraint::Using(names) => {
@@ -189,7 +189,7 @@ impl<'a> Planner<'a> {
                 (_, true) => &mut left,
                 _ => {
                     return Err(Error::unsupported(
-                        "a subquery in ON that uses both sides of the join",
+                        "a subquery in ON that references both sides of the join",
                     ));
                 }
             };
@@ -213,7 +213,7 @@ impl<'a> Planner<'a> {
             let side = |side: &mut From| {
                 let [only] = lookup(&side.entries, None, name)[..] else {
                     return Err(ErrorKind::NoColumn.because(format!(
-                        "each side of the join must have one column {}",
+                        "each side of the join must have exactly one column named {}",
                         quote(name)
                     )));
                 };
@@ -269,7 +269,7 @@ impl<'a> Planner<'a> {
                     (!partitions.is_empty(), "PARTITION after a table"),
                     (
                         !with_hints.is_empty() || !index_hints.is_empty(),
-                        "a hint after a table",
+                        "a table hint",
                     ),
                     (json_path.is_some(), "a JSON path after a table"),
                     (
@@ -353,7 +353,7 @@ impl<'a> Planner<'a> {
         let names = alias.map_or(&[][..], |alias| &alias.columns);
         if names.len() > bound.columns.len() {
             return invalid(format!(
-                "{} names are given for {} columns",
+                "{} column aliases specified for {} columns",
                 names.len(),
                 bound.columns.len()
             ));
@@ -379,7 +379,7 @@ impl<'a> Planner<'a> {
         Ok(match self.known(moment, ty)? {
             Value::Int(number) if ty == Type::Int64 => Some(Moment::Version(number as u64)),
             Value::Int(time) => Some(Moment::Time(time as i64)),
-            _ if is_null => return invalid("AS OF needs a value, not null"),
+            _ if is_null => return invalid("AS OF requires a non-null value"),
             _ => None,
         })
     }
@@ -432,7 +432,7 @@ impl<'a> Planner<'a> {
             ("generate_series", [first, last]) => (alias.map_or(name.to_owned(), |alias| self.fold(&alias.name)), *first, *last),
             ("numbers", [count]) => ("number".into(), 0, count - 1),
             ("numbers", [first, count]) => ("number".into(), *first, first + count - 1),
-            _ => return Err(ErrorKind::NoFunction.because(format!("the table function {name} with {} arguments is not supported; there are generate_series and numbers", written.len()))),
+            _ => return Err(ErrorKind::NoFunction.because(format!("table function {name} with {} arguments is not supported (available: generate_series, numbers)", written.len()))),
         };
         let Interval { months, micros } = Interval::unpack(step.unwrap_or(1 << 32));
         let stride = match (ty, months) {
@@ -442,7 +442,7 @@ impl<'a> Planner<'a> {
         };
         if stride == 0 || months != 0 && micros != 0 && ty != Type::Int64 {
             return invalid(
-                "the step of generate_series must not be zero, nor have both months and days",
+                "the step of generate_series must not be zero or combine months and days",
             );
         }
         let count = if (last - first).signum() == -stride.signum() {
@@ -453,7 +453,7 @@ impl<'a> Planner<'a> {
         let by_months = ty != Type::Int64 && months != 0;
         if by_months && civil((first as i64).div_euclid(DAY)).2 > 28 {
             return Err(Error::unsupported(
-                "a series of months that begins after the 28th",
+                "a monthly series that starts after the 28th",
             ));
         }
         let series = if by_months {

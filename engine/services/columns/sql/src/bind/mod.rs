@@ -191,7 +191,7 @@ impl<'a> Planner<'a> {
         );
         let value = planner.alone(&written)?;
         if value.is_random() {
-            return Err(crate::Error::unsupported("a random default"));
+            return Err(crate::Error::unsupported("a random default value"));
         }
         planner.assign(value, field)?.constant()
     }
@@ -245,7 +245,7 @@ impl<'a> Planner<'a> {
         match self.relations <= MAX_RELATIONS {
             true => Ok(()),
             false => Err(ErrorKind::Limit.because(format!(
-                "a statement may use at most {MAX_RELATIONS} tables, subqueries and windows"
+                "a statement can use at most {MAX_RELATIONS} tables, subqueries and windows"
             ))),
         }
     }
@@ -255,7 +255,7 @@ impl<'a> Planner<'a> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return Err(ErrorKind::Limit.because(format!(
-                "an expression or query is more than {MAX_DEPTH} levels deep"
+                "an expression or query is nested more than {MAX_DEPTH} levels deep"
             )));
         }
         let done = work(self);

@@ -75,7 +75,7 @@ impl Planner<'_> {
                 .and_then(|pattern| self.matches(left, pattern, Syntax::Regex)),
             "~~" => self.matches(left, right, Syntax::Like(Some('\\'))),
             "~~*" => self.matches(left, right, Syntax::LikeIgnoringCase(Some('\\'))),
-            _ => Err(Error::unsupported(format!("the operator {op}"))),
+            _ => Err(Error::unsupported(format!("operator {op}"))),
         }?;
         Ok(if is_negated { result.not() } else { result })
     }
@@ -109,7 +109,7 @@ impl Planner<'_> {
             _ if pattern.columns().is_empty() => return Ok(Expr::null(Type::Bool)),
             _ => {
                 return Err(Error::unsupported(
-                    "ESCAPE with a pattern that is not constant",
+                    "ESCAPE with a non-constant pattern",
                 ));
             }
         };
@@ -194,7 +194,7 @@ impl Planner<'_> {
             }
             (one, _, other) => {
                 return Err(ErrorKind::Type.because(format!(
-                    "there is no operator {one} {} {other}; use CAST",
+                    "operator does not exist: {one} {} {other}; use CAST",
                     op.symbol()
                 )));
             }

@@ -87,7 +87,7 @@ impl<'a> Planner<'a> {
                     })?;
                 refuse([(
                     !scope.subqueries.is_empty(),
-                    "a subquery in the order of a UNION",
+                    "a subquery in the ORDER BY of a UNION",
                 )])?;
                 Ok(Bound {
                     plan: ending.apply(bound.plan, keys),
@@ -133,7 +133,7 @@ impl<'a> Planner<'a> {
         match self.known(count, Type::Int64)? {
             Value::Int(count) => usize::try_from(count)
                 .map(Some)
-                .or_else(|_| invalid("a number of rows must not be negative")),
+                .or_else(|_| invalid("a row count must not be negative")),
             _ => Ok(None),
         }
     }
@@ -146,7 +146,7 @@ impl<'a> Planner<'a> {
             }
             expr if expr.columns().is_empty() => expr.constant(),
             _ => Err(Error::unsupported(
-                "a column in a place that needs a constant",
+                "a column reference where a constant is required",
             )),
         }
     }
@@ -194,7 +194,7 @@ impl<'a> Planner<'a> {
                     _ => self.compare_sides(sides, *op),
                 }
             }
-            _ => Err(Error::unsupported("this kind of statement within a query")),
+            _ => Err(Error::unsupported("this statement type inside a query")),
         }
     }
 
@@ -208,7 +208,7 @@ impl<'a> Planner<'a> {
             .into_iter()
             .map(|side| (side.plan.clone(), with_constants(&side)))
             .unzip();
-        let rows = self.aligned(rows, "the queries of UNION, INTERSECT and EXCEPT")?;
+        let rows = self.aligned(rows, "all queries in a UNION, INTERSECT or EXCEPT")?;
         Ok(self.stacked(plans.into_iter().zip(rows).collect(), &names))
     }
 
@@ -340,7 +340,7 @@ impl<'a> Planner<'a> {
             );
             rows.push(row);
         }
-        let rows = self.aligned(rows, "the rows of VALUES")?;
+        let rows = self.aligned(rows, "all rows in VALUES")?;
         let names: Vec<String> = (1..=rows[0].len())
             .map(|number| format!("column{number}"))
             .collect();

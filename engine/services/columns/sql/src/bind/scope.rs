@@ -118,7 +118,7 @@ impl<'a> Planner<'a> {
                 [only] => return Ok(scope.entries[only].expr.clone()),
                 _ => {
                     return invalid(format!(
-                        "the column {} is ambiguous: put the name of its table before it",
+                        "column reference {} is ambiguous; qualify it with a table name",
                         shown()
                     ));
                 }
@@ -146,7 +146,7 @@ impl<'a> Planner<'a> {
             Some(table)
                 if !entries().any(|entry| entry.belongs_to(table, str::eq_ignore_ascii_case)) =>
             {
-                ErrorKind::NoTable.because(format!("there is no table {table} in FROM"))
+                ErrorKind::NoTable.because(format!("missing FROM-clause entry for table {table}"))
             }
             _ => ErrorKind::NoColumn.because(format!(
                 "column {} does not exist{}",

@@ -138,7 +138,7 @@ impl<'a> Planner<'a> {
                 .for_each(|subquery| subquery.plan.each_expr(&mut regroup));
             if let Some(id) = stray {
                 return invalid(format!(
-                    "the column {} must appear in GROUP BY or within an aggregate function",
+                    "column {} must appear in the GROUP BY clause or be used in an aggregate function",
                     quote(&self.names[id])
                 ));
             }
@@ -157,7 +157,7 @@ impl<'a> Planner<'a> {
                 .iter()
                 .any(|(var, _)| condition.uses(&[var.id].into()))
         }) {
-            return invalid("HAVING cannot have a window function; use QUALIFY");
+            return invalid("window functions are not allowed in HAVING; use QUALIFY");
         }
         plan = self
             .attach(plan, subqueries)
@@ -271,7 +271,7 @@ impl<'a> Planner<'a> {
         let mut bound = self.select_from(plan, late.items);
         if select.distinct == Some(ast::Distinct::Distinct) {
             if bound.columns.len() > shown {
-                return invalid("with DISTINCT, ORDER BY can have only what the query selects");
+                return invalid("for SELECT DISTINCT, ORDER BY expressions must appear in the select list");
             }
             bound = bound.distinct();
         }
@@ -325,7 +325,7 @@ impl<'a> Planner<'a> {
             }
             if items.len() > MAX_COLUMNS {
                 return Err(ErrorKind::Limit
-                    .because(format!("a query may select at most {MAX_COLUMNS} columns")));
+                    .because(format!("a query can select at most {MAX_COLUMNS} columns")));
             }
         }
         let distinct_on = match &select.distinct {
@@ -392,8 +392,8 @@ impl<'a> Planner<'a> {
         let mut entries: Vec<Entry> = entries.cloned().collect();
         if entries.is_empty() {
             return Err(ErrorKind::NoTable.because(
-                table.map_or("SELECT * needs a FROM".into(), |table| {
-                    format!("there is no table {table} in FROM")
+                table.map_or("SELECT * requires a FROM clause".into(), |table| {
+                    format!("missing FROM-clause entry for table {table}")
                 }),
             ));
         }
@@ -440,7 +440,7 @@ impl<'a> Planner<'a> {
                 ..
             }) => match number.parse::<usize>() {
                 Ok(number) if (1..=items.len()).contains(&number) => Some(number - 1),
-                _ => return invalid(format!("the query selects no column number {number}")),
+                _ => return invalid(format!("position {number} is not in the select list")),
             },
             _ => None,
         };
@@ -451,7 +451,7 @@ impl<'a> Planner<'a> {
                         .iter()
                         .any(|other| other.0 == *name && other.1 != *expr) =>
             {
-                invalid(format!("the column {} is ambiguous", quote(name)))
+                invalid(format!("column reference {} is ambiguous", quote(name)))
             }
             Some((_, expr)) => Ok(expr.clone()),
             None => self.expr(written),
@@ -537,7 +537,7 @@ impl<'a> Planner<'a> {
             other => return Err(Error::unsupported(&other[other.len() - 1])),
         }
         match grouping.keys.iter().any(|key| key.uses(computed)) {
-            true => invalid("GROUP BY cannot have an aggregate or a window function"),
+            true => invalid("aggregate and window functions are not allowed in GROUP BY"),
             false => Ok(grouping),
         }
     }
@@ -616,7 +616,7 @@ fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {
     match sets.len() <= MAX_SETS {
         true => Ok(sets),
         false => {
-            Err(ErrorKind::Limit.because(format!("a query may have at most {MAX_SETS} groupings")))
+            Err(ErrorKind::Limit.because(format!("a query can have at most {MAX_SETS} grouping sets")))
         }
     }
 }

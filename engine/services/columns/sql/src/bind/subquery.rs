@@ -68,7 +68,7 @@ impl<'a> Planner<'a> {
     pub(super) fn scalar(&mut self, query: &'a ast::Query) -> Result<Expr> {
         let bound = self.bind_query(query)?;
         let [(_, column)] = bound.columns[..] else {
-            return invalid("a subquery that stands for a value must select one column");
+            return invalid("a scalar subquery must return exactly one column");
         };
         let result = self.var("", column.ty, true);
         self.pending(Subquery {
@@ -95,7 +95,7 @@ impl<'a> Planner<'a> {
         let bound = self.bind_query(query)?;
         if bound.columns.len() != left.len() {
             return invalid(format!(
-                "the subquery selects {} columns, and is compared with {}",
+                "the subquery returns {} columns, but the comparison expects {}",
                 bound.columns.len(),
                 left.len()
             ));

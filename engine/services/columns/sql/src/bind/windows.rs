@@ -17,7 +17,7 @@ impl<'a> Planner<'a> {
     /// Returns a window without its function. Its arguments are those that the frame needs.
     pub(super) fn window(&mut self, written: &'a WindowType) -> Result<Window> {
         let Some(windows) = self.scope().windows.take() else {
-            return invalid("a window function cannot stand here; use QUALIFY or a subquery");
+            return invalid("window functions are not allowed here; use QUALIFY or a subquery");
         };
         let window = match written {
             WindowType::WindowSpec(spec) => self.window_spec(spec),
@@ -37,7 +37,7 @@ impl<'a> Planner<'a> {
             Some(NamedWindowExpr::WindowSpec(spec)) => {
                 self.deeper(|planner| planner.window_spec(spec))
             }
-            _ => invalid(format!("there is no window {name}")),
+            _ => invalid(format!("window {name} does not exist")),
         }
     }
 
@@ -71,7 +71,7 @@ impl<'a> Planner<'a> {
             end_bound,
         }) = window_frame
         {
-            refuse([(*units == WindowFrameUnits::Groups, "a frame of GROUPS")])?;
+            refuse([(*units == WindowFrameUnits::Groups, "a GROUPS frame")])?;
             let end = end_bound.as_ref().unwrap_or(&WindowFrameBound::CurrentRow);
             window.frame = [
                 self.edge(start_bound, *units, &mut window)?,
@@ -106,12 +106,12 @@ impl<'a> Planner<'a> {
             ));
         }
         let [key] = &mut window.order[..] else {
-            return invalid("RANGE with a distance needs exactly one key in ORDER BY");
+            return invalid("RANGE with an offset requires exactly one ORDER BY key");
         };
         let distance = match self.alone(distance)? {
             // The parser reads `'3' PRECEDING` as an interval.
             interval if key.expr.ty.is_number() && interval.ty == Type::Interval => {
-                return invalid("the distance of RANGE must be a number here");
+                return invalid("the RANGE offset must be a number for a numeric ORDER BY key");
             }
             distance => distance,
         };
@@ -144,7 +144,7 @@ impl<'a> Planner<'a> {
     ) -> Result<Expr> {
         refuse([(
             has_aggregate_clauses(function),
-            "a clause within this window function",
+            "a clause in the arguments of this window function",
         )])?;
         let windows = self.scope().windows.take();
         let mut arguments = self.exprs(arguments_of(&function.args)?)?;
@@ -188,7 +188,7 @@ impl<'a> Planner<'a> {
                 | "last_value" | "nth_value",
                 _,
             ) => return Err(wrong_count(name, count)),
-            _ => return Err(Error::unsupported(format!("the window function {name}"))),
+            _ => return Err(Error::unsupported(format!("window function {name}"))),
         };
         if ty.is_none() {
             arguments.resize(2, Expr::null(Type::Text));
@@ -212,7 +212,7 @@ fn positive(number: i64, function: &str) -> Result<i64> {
     if number > 0 {
         Ok(number)
     } else {
-        Err(ErrorKind::Value.because(format!("the number of {function} must be positive")))
+        Err(ErrorKind::Value.because(format!("the argument of {function} must be positive")))
     }
 }
 

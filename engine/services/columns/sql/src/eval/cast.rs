@@ -25,7 +25,7 @@ pub(crate) fn can_cast(from: Type, to: Type) -> bool {
 /// Converts an array as `CAST` does.
 pub fn cast(array: &Array, from: Type, to: Type) -> Result<Array> {
     if !can_cast(from, to) && array.validity().is_none_or(|valid| valid.set_bits() > 0) {
-        return Err(ErrorKind::Type.because(format!("{from} cannot be converted to {to}")));
+        return Err(ErrorKind::Type.because(format!("cannot cast {from} to {to}")));
     }
     let batch = Batch {
         rows: array.len(),

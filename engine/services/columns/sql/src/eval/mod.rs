@@ -65,7 +65,7 @@ impl Expr {
             Kind::Literal(value) => return Ok(Array::of(self.ty, [value])),
             Kind::Parameter(number) => {
                 return Err(ErrorKind::Invalid.because(format!(
-                    "there is no value for the parameter ${}",
+                    "no value supplied for parameter ${}",
                     number + 1
                 )));
             }
@@ -275,7 +275,7 @@ fn compare(comparison: Comparison, one: &Array, other: &Array) -> Array {
         (Array::Wide(one), Array::Wide(other)) => kernel(comparison, one, other, &other.value(0)),
         (Array::Float(one), Array::Float(other)) => kernel(comparison, one, other, &other.value(0)),
         (Array::Text(one), Array::Text(other)) => kernel(comparison, one, other, other.value(0)),
-        _ => unreachable!("both sides have one type"),
+        _ => unreachable!("both operands have the same type"),
     };
     Array::bools(result).with_validity(both_valid(one, other))
 }

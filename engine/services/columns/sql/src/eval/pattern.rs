@@ -44,7 +44,7 @@ pub(crate) fn regex(source: &str) -> Result<Regex> {
         .map_err(|error| {
             let why = error.to_string();
             ErrorKind::Value.because(format!(
-                "the regular expression \"{}\" cannot be used: {}",
+                "invalid regular expression \"{}\": {}",
                 excerpt(source),
                 why.lines()
                     .last()
@@ -90,7 +90,7 @@ impl Pattern {
 
     pub fn matches(&self, array: &Array) -> Bitmap {
         let Array::Text(texts) = array else {
-            unreachable!("patterns match texts");
+            unreachable!("patterns apply only to text");
         };
         texts
             .values_iter()
@@ -108,7 +108,7 @@ fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
             _ if Some(letter) == escape => {
                 letter = letters.next().ok_or_else(|| {
                     ErrorKind::Value
-                        .because("a pattern of LIKE must not end with its escape character")
+                        .because("LIKE pattern must not end with the escape character")
                 })?
             }
             '%' => {

@@ -41,7 +41,7 @@ pub(super) const ALL: &[Function] = &[
         time::date(c.int(0), c.int(1), c.int(2)).map_or_else(
             || {
                 invalid(format!(
-                    "there is no date {}-{}-{}",
+                    "invalid date {}-{}-{}",
                     c.int(0),
                     c.int(1),
                     c.int(2)
@@ -106,7 +106,7 @@ pub(super) const ALL: &[Function] = &[
 
 fn no_unit<T>(unit: &str, ty: Type) -> Result<T> {
     Err(Error::unsupported(format!(
-        "the unit \"{}\" of {ty}",
+        "unit \"{}\" for type {ty}",
         excerpt(unit)
     )))
 }
@@ -220,7 +220,7 @@ fn date_bin(call: &mut Call) -> Result<Value> {
         } => Ok(Value::Int(
             call.values[1].int() - i128::from((call.int(1) - call.int_or(2, 0)).rem_euclid(width)),
         )),
-        _ => invalid("date_bin needs a positive interval without months or years"),
+        _ => invalid("date_bin requires a positive interval without months or years"),
     }
 }
 
@@ -279,7 +279,7 @@ fn to_char(call: &mut Call) -> Result<Value> {
                 ))
             });
             let (name, (text, width)) = found
-                .ok_or_else(|| Error::unsupported(format!("the format \"{rest}\" of to_char")))?;
+                .ok_or_else(|| Error::unsupported(format!("to_char format \"{rest}\"")))?;
             let width = if named.len() < rest.len() { 0 } else { width };
             result += &match text.starts_with(|first: char| first.is_ascii_digit()) {
                 true => format!("{text:0>width$}"),

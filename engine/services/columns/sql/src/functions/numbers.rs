@@ -136,7 +136,7 @@ fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
         .map(|value| Float64.show(value))
         .collect();
     invalid(format!(
-        "{name}({}) is not defined, or too large",
+        "{name}({}) is undefined or out of range",
         arguments.join(", ")
     ))
 }
@@ -189,7 +189,7 @@ fn width_bucket(call: &mut Call) -> Result<Value> {
     );
     if buckets < 1 || call.float(1) == call.float(2) || share.is_nan() {
         return invalid(
-            "width_bucket needs a number, two different bounds and at least one bucket",
+            "width_bucket requires a number, two different bounds and at least one bucket",
         );
     }
     Ok(Value::Int(

@@ -111,7 +111,7 @@ pub(super) const ALL: &[Function] = &[
             .ok()
             .and_then(char::from_u32)
             .map_or_else(
-                || invalid(format!("there is no character {}", c.int(0))),
+                || invalid(format!("invalid code point {}", c.int(0))),
                 |letter| Ok(letter.to_string().into()),
             )
     }),
@@ -164,7 +164,7 @@ fn bounded(bytes: usize) -> Result<()> {
     match bytes <= MAX_BYTES {
         true => Ok(()),
         false => {
-            Err(ErrorKind::Limit.because(format!("a text would have more than {MAX_BYTES} bytes")))
+            Err(ErrorKind::Limit.because(format!("the resulting string would exceed {MAX_BYTES} bytes")))
         }
     }
 }
@@ -173,7 +173,7 @@ fn octet_length(call: &mut Call) -> Result<Value> {
     match call.types[0].is_string() {
         true => Ok((call.values[0].bytes().len() as i64).into()),
         false => Err(ErrorKind::Type.because(format!(
-            "octet_length takes a text or bytes, not {}",
+            "octet_length requires text or bytea, not {}",
             call.types[0]
         ))),
     }
@@ -194,7 +194,7 @@ fn initcap(call: &mut Call) -> Result<Value> {
 fn substring(call: &mut Call) -> Result<Value> {
     let (first, length) = (call.int(1), call.int_or(2, i64::MAX));
     if length < 0 {
-        return invalid("the length of a substring must not be negative");
+        return invalid("substring length must not be negative");
     }
     let length = first
         .saturating_add(length)
@@ -255,7 +255,7 @@ fn split_part(call: &mut Call) -> Result<Value> {
         text.split(&*separator).collect()
     };
     let place = match number {
-        0 => return invalid("split_part counts from 1"),
+        0 => return invalid("split_part field position must not be zero"),
         1.. => number - 1,
         _ => parts.len() as i64 + number,
     };
@@ -288,7 +288,7 @@ fn flagged(call: &Call, flags: usize) -> Result<String> {
         "" => Ok(call.text(1).into_owned()),
         "i" => Ok(format!("(?i){}", call.text(1))),
         other => Err(crate::Error::unsupported(format!(
-            "the flag \"{other}\" of a regular expression"
+            "regular expression flag \"{other}\""
         ))),
     }
 }

@@ -59,7 +59,7 @@ impl Reader<'_> {
             return Ok(Statement::Nothing(
                 "CREATE INDEX",
                 Some(
-                    "no index is made: queries skip rows by the table's ORDER BY and its zone maps",
+                    "no index was created: queries skip rows using the table's ORDER BY and zone maps",
                 ),
             ));
         }
@@ -108,7 +108,7 @@ impl Reader<'_> {
     fn takes_schema(&mut self, verb: &str) -> Result<bool> {
         if self.dialect == Dialect::Postgres && self.sees("DATABASE") {
             return Err(ErrorKind::Unsupported.because(format!(
-                "{verb} DATABASE is not supported: all database names lead to the same tables; use {verb} SCHEMA"
+                "{verb} DATABASE is not supported: all database names refer to the same tables; use {verb} SCHEMA"
             )));
         }
         Ok(self.takes("SCHEMA") || self.takes("DATABASE"))
@@ -181,7 +181,7 @@ impl Reader<'_> {
             ]
             .contains(&engine.to_lowercase().as_str())
             {
-                return Err(Error::unsupported(format!("the engine {engine}")));
+                return Err(Error::unsupported(format!("table engine {engine}")));
             }
             if self.parser.consume_token(&Token::LParen)
                 && !self.parser.consume_token(&Token::RParen)
@@ -229,7 +229,7 @@ impl Reader<'_> {
                 other if other.to_string().eq_ignore_ascii_case("tuple()") => {}
                 other => {
                     return Err(Error::unsupported(format!(
-                        "sorting a table by the expression {other}"
+                        "sorting a table by expression {other}"
                     )));
                 }
             }
@@ -248,7 +248,7 @@ impl Reader<'_> {
                 .saturating_mul(Interval::MONTH)
                 .saturating_add(micros);
             if micros < 0 {
-                Err(ErrorKind::Value.because("the history must not be negative"))
+                Err(ErrorKind::Value.because("history retention must not be negative"))
             } else {
                 Ok(micros)
             }
@@ -273,7 +273,7 @@ impl Reader<'_> {
                 ColumnOption::Unique(_) => {}
                 other => {
                     return Err(Error::unsupported(format!(
-                        "the option {other} of a column"
+                        "column option {other}"
                     )));
                 }
             }

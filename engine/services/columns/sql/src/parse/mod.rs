@@ -43,7 +43,7 @@ impl From<ParserError> for Error {
                     });
                 let what = what
                     .replace("Expected:", "expected")
-                    .replace("found: EOF", "found the end")
+                    .replace("found: EOF", "found end of input")
                     .replace("found:", "found");
                 ErrorKind::Syntax.because(format!(
                     "syntax error{place}: {}",
@@ -146,7 +146,7 @@ impl Dialect {
     ) -> Result<Name> {
         let parts: Vec<String> = parts.into_iter().map(|part| self.fold(part)).collect();
         if parts.iter().any(String::is_empty) {
-            return Err(ErrorKind::Syntax.because("a name in quotes must not be empty"));
+            return Err(ErrorKind::Syntax.because("a quoted identifier must not be empty"));
         }
 
         match (&parts[..], database) {
@@ -157,7 +157,7 @@ impl Dialect {
                 quote(own)
             ))),
             ([schema, table] | [_, schema, table], _) => Ok(Name::new(schema, table)),
-            _ => Err(ErrorKind::Syntax.because(format!("{} is not the name of a table", parts.join(".")))),
+            _ => Err(ErrorKind::Syntax.because(format!("{} is not a valid table name", parts.join(".")))),
         }
     }
 }
@@ -220,7 +220,7 @@ impl<'a> Reader<'a> {
     fn new(text: &str, dialect: &'a Dialect) -> Result<Reader<'a>> {
         if text.len() > MAX_BYTES {
             return Err(ErrorKind::Limit.because(format!(
-                "SQL may have at most {MAX_BYTES} bytes; send many rows with COPY or as a file"
+                "the SQL text exceeds {MAX_BYTES} bytes; load large numbers of rows with COPY or a file import"
             )));
         }
         let mut tokens = tokens::tokenize(text.trim_start_matches('\u{feff}'), *dialect)?;
@@ -242,7 +242,7 @@ impl<'a> Reader<'a> {
         let read = read(&mut reader)?;
         match reader.parser.peek_token_ref().token {
             Token::EOF => Ok(read),
-            _ => Err(reader.unexpected("the end")),
+            _ => Err(reader.unexpected("end of input")),
         }
     }
 
@@ -446,7 +446,7 @@ impl<'a> Reader<'a> {
         };
         match self.takes("TO STDOUT") {
             true => Ok(Statement::CopyOut(query, self.copy_options()?)),
-            false => Err(ErrorKind::Unsupported.because("COPY works only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import")),
+            false => Err(ErrorKind::Unsupported.because("COPY supports only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import")),
         }
     }
 
@@ -465,7 +465,7 @@ impl<'a> Reader<'a> {
             let option = self.word()?.to_lowercase();
             if given.contains(&option) {
                 return Err(ErrorKind::Syntax
-                    .because(format!("the option {option} of COPY is given twice")));
+                    .because(format!("COPY option {option} is specified twice")));
             }
             given.push(option.clone());
 
@@ -495,7 +495,7 @@ impl<'a> Reader<'a> {
                 ("freeze", _) => {}
                 (_, value) => {
                     return Err(Error::unsupported(format!(
-                        "the option {option} '{value}' of COPY"
+                        "COPY option {option} '{value}'"
                     )));
                 }
             }
@@ -574,7 +574,7 @@ fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
     });
     misplaced.map_or(Ok(()), |option| {
         Err(Error::unsupported(format!(
-            "the option {option} of COPY in the format {format}"
+            "COPY option {option} with format {format}"
         )))
     })
 }

@@ -87,7 +87,7 @@ impl Reader<'_> {
             }
             "SET" => self.set()?,
             _ if LACKING.split(' ').any(|word| word == first) => {
-                return Err(Error::unsupported(format!("the statement {first}")));
+                return Err(Error::unsupported(format!("statement {first}")));
             }
             _ => {
                 self.parser.prev_token();
@@ -167,7 +167,7 @@ impl Reader<'_> {
                 let level = level.ok_or_else(|| self.unexpected("an isolation level"))?;
                 if level == "serializable" {
                     return Err(ErrorKind::Unsupported.because(
-                        "SERIALIZABLE is not supported; REPEATABLE READ gives snapshot isolation",
+                        "SERIALIZABLE is not supported; REPEATABLE READ provides snapshot isolation",
                     ));
                 }
                 modes.is_repeatable = level == "repeatable read";

@@ -33,7 +33,7 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
     let is_string = |token: &TokenWithSpan| matches!(token.token, Token::SingleQuotedString(_));
     if let Some(pair) = tokens.windows(2).find(|pair| pair.iter().all(is_string)) {
         return Err(Error::from(ParserError::ParserError(format!(
-            "two strings follow each other; put a comma or || between them{}",
+            "two adjacent string literals; separate them with a comma or ||{}",
             pair[1].span.start
         ))));
     }
@@ -61,7 +61,7 @@ impl Dialect {
 
         String::from_utf8(decoded).map_err(|_| {
             ErrorKind::Value.because(format!(
-                "the escapes in \"{}\" are not valid UTF-8",
+                "the escape sequences in \"{}\" are not valid UTF-8",
                 excerpt(text)
             ))
         })

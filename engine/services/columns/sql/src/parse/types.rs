@@ -45,7 +45,7 @@ pub(crate) fn type_of(written: &DataType) -> Result<(Type, bool)> {
         });
         let (precision, scale) = digits.ok_or_else(|| {
             ErrorKind::Unsupported.because(format!(
-                "the type {written} is not supported: a decimal has 1 to 38 digits"
+                "type {written} is not supported: decimal precision must be 1 to 38 digits"
             ))
         })?;
         Ok::<_, Error>(Type::Decimal(precision, scale))
@@ -70,12 +70,12 @@ pub(crate) fn type_of(written: &DataType) -> Result<(Type, bool)> {
         "date" | "date32" => Type::Date,
         "time" | "time without time zone" => Type::Time,
         "datetime32" | "datetime64" if arguments.trim_end_matches('\'').ends_with("utc") => Type::TimestampTz,
-        "datetime32" | "datetime64" if arguments.contains(char::is_alphabetic) => return Err(Error::unsupported("a column in another time zone than UTC")),
+        "datetime32" | "datetime64" if arguments.contains(char::is_alphabetic) => return Err(Error::unsupported("a column with a time zone other than UTC")),
         "timestamp" | "timestamp without time zone" | "datetime" | "datetime64" => Type::Timestamp,
         "timestamptz" | "timestamp with time zone" => Type::TimestampTz,
         "interval" => Type::Interval,
-        "serial" | "bigserial" | "smallserial" => return Err(ErrorKind::Unsupported.because(format!("the type {written} is not supported: use bigint and send the numbers, or read the column _row"))),
-        _ => return Err(Error::unsupported(format!("the type {written}"))),
+        "serial" | "bigserial" | "smallserial" => return Err(ErrorKind::Unsupported.because(format!("type {written} is not supported: use bigint and supply the values, or use the _row column"))),
+        _ => return Err(Error::unsupported(format!("type {written}"))),
     };
     Ok((ty, false))
 }

@@ -63,7 +63,7 @@ impl KeySet {
 
     pub fn contains(&self, array: &Array) -> Bitmap {
         let Array::Int(values) = array else {
-            unreachable!("both sides of a join have one type");
+            unreachable!("both sides of a join have the same type");
         };
         bits(values.values(), |value| {
             let distance = value.wrapping_sub(self.least) as u64;

@@ -67,7 +67,8 @@ impl Reservation {
             .is_err()
         {
             return Err(ErrorKind::Memory.because(format!(
-                "{} needs more memory than is left of the {} MiB that all running queries share. Select fewer rows or columns, or raise columns.query_bytes",
+                "out of memory: {} needs more than remains of the {} MiB shared by all running queries. Select fewer \
+                 rows or columns, or increase columns.query_bytes",
                 self.purpose,
                 budget.most >> 20
             )));
@@ -90,7 +91,7 @@ pub(super) fn check_rows(rows: usize) -> Result<()> {
     match rows < i32::MAX as usize {
         true => Ok(()),
         false => Err(ErrorKind::Limit.because(format!(
-            "a step of a query can hold at most {} rows",
+            "a query operator can hold at most {} rows",
             i32::MAX
         ))),
     }

@@ -174,7 +174,7 @@ pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<
 
 pub(super) fn several_rows() -> crate::Error {
     ErrorKind::Cardinality
-        .because("a subquery that stands for one value has returned more than one row")
+        .because("a scalar subquery returned more than one row")
 }
 
 impl Apply {

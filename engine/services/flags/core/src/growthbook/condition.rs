@@ -29,7 +29,7 @@ impl Groups {
 
     fn doubt(&mut self, reason: String) {
         self.doubts
-            .push(format!("a condition holds for nobody: {reason}"));
+            .push(format!("a condition never matches: {reason}"));
     }
 
     /// The values of a group. Groups that are not there have none.
@@ -41,12 +41,12 @@ impl Groups {
         });
         if found.is_none() {
             self.doubts.push(format!(
-                "there is no group `{id}`, which counts as an empty one"
+                "group `{id}` not found; it is treated as empty"
             ));
         }
         if found == Some(None) {
             self.doubt(format!(
-                "the server knows only lists, and the group `{id}` is none"
+                "the server supports only list groups, and group `{id}` is not a list"
             ));
         }
         found.unwrap_or_else(|| Some(Vec::new()))
@@ -127,7 +127,7 @@ pub(super) enum Case {
 impl Condition {
     pub fn read(condition: &Value, groups: &mut Groups) -> Condition {
         let Some(members) = condition.as_object() else {
-            groups.doubt(format!("`{condition}` is no object"));
+            groups.doubt(format!("`{condition}` is not an object"));
             return Condition::Never;
         };
         let mut all = Vec::new();
@@ -140,7 +140,7 @@ impl Condition {
                 None => {
                     groups
                         .doubts
-                        .push(format!("`{name}` needs a list of conditions"));
+                        .push(format!("`{name}` requires a list of conditions"));
                     vec![Condition::Never]
                 }
             };
@@ -285,7 +285,7 @@ impl Test {
             _ => None,
         };
         found.unwrap_or_else(|| {
-            groups.doubt(format!("the server cannot read `{operator}: {wanted}`"));
+            groups.doubt(format!("the server cannot parse `{operator}: {wanted}`"));
             Test::Never
         })
     }

@@ -117,6 +117,6 @@ fn operator(range: Range) -> &'static str {
         Range::UpTo => "lte",
         Range::Above => "gt",
         Range::From => "gte",
-        Range::Other | Range::Major | Range::Minor => unreachable!("cases have only the others"),
+        Range::Other | Range::Major | Range::Minor => unreachable!("cases never contain these ranges"),
     }
 }

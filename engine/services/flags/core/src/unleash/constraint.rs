@@ -76,7 +76,7 @@ impl<'de> Deserialize<'de> for Text {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Text, D::Error> {
         match Value::deserialize(deserializer)? {
             Value::Null | Value::Array(_) | Value::Object(_) => {
-                Err(de::Error::custom("must be a text"))
+                Err(de::Error::custom("must be a string"))
             }
             plain => Ok(Text(Val::from(&plain).into_text().into_owned())),
         }
@@ -171,7 +171,7 @@ impl Constraint {
         } else {
             Case::Exact
         };
-        let no = |what: &str| format!("holds for nobody: `{value}` is no {what}");
+        let no = |what: &str| format!("never matches: `{value}` is not a valid {what}");
         let (kind, range) = match file.operator.split_once('_') {
             Some((kind @ ("NUM" | "DATE" | "SEMVER"), range)) => (kind, comparison(range)),
             _ => ("", None),
@@ -185,7 +185,7 @@ impl Constraint {
                 Test::Number(range, value.trim().parse().map_err(|_| no("number"))?)
             }
             (_, "DATE", Some(range)) => {
-                Test::Date(range, date(&value).ok_or_else(|| no("time of RFC 3339"))?)
+                Test::Date(range, date(&value).ok_or_else(|| no("RFC 3339 timestamp"))?)
             }
             (_, "SEMVER", Some(range)) => {
                 Test::Version(range, Version::parse(&value).map_err(|_| no("version"))?)
@@ -200,7 +200,7 @@ impl Constraint {
             ("IN_CIDR", ..) => Test::Network(networks(values.iter().map(String::as_str))),
             (unknown, ..) => {
                 return Err(format!(
-                    "holds for nobody: there is no operator `{unknown}`"
+                    "never matches: unknown operator `{unknown}`"
                 ));
             }
         };

@@ -49,7 +49,7 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
     let field = format!("features.{}", name.as_str().unwrap_or_default());
     let environments = parts(file, "featureEnvironments", "featureName", name);
     if environments.len() > 1 {
-        let reason = "has several environments: export one of them";
+        let reason = "contains multiple environments: export only one";
         return Err(fault(field, reason));
     }
     let environment = environments.first().copied().unwrap_or(&Value::Null);
@@ -63,7 +63,8 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
             let mut known = known.into_iter().flatten();
             if !known.any(|known| known["id"] == *segment && known["constraints"].is_array()) {
                 let reason = format!(
-                    "needs segment {segment}, whose constraints the export leaves out: take the answer of /api/client/features"
+                    "uses segment {segment}, whose constraints are not in the export: apply the response of \
+                     /api/client/features instead"
                 );
                 return Err(fault(field, reason));
             }

@@ -280,14 +280,14 @@ impl Strategy {
             unknown => {
                 notes.doubt(
                     field,
-                    format!("is for nobody: the server knows no strategy `{unknown}`"),
+                    format!("never matches: the server does not support strategy `{unknown}`"),
                 );
                 Who::Nobody
             }
         };
         if share.is_none() && matches!(who, Who::Share { .. }) {
             let field = format!("{field}.parameters.{percent}");
-            notes.fault(&field, "must be a whole number from 0 to 100");
+            notes.fault(&field, "must be an integer from 0 to 100");
         }
         let mut constraints = Constraint::all(file.constraints.unwrap_or_default(), field, notes);
         let mut is_whole = true;
@@ -295,7 +295,7 @@ impl Strategy {
             match segments.get(&id) {
                 Some(shared) => constraints.extend(shared.iter().cloned()),
                 None => {
-                    notes.doubt(field, format!("is for nobody: there is no segment {id}"));
+                    notes.doubt(field, format!("never matches: segment {id} not found"));
                     is_whole = false;
                 }
             }

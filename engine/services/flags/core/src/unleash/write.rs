@@ -56,7 +56,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                     false => {
                         let parts = shares.parts.iter().map(|(name, weight)| {
                             let (name, value) =
-                                flag.variant(name).ok_or("it has an unknown variant")?;
+                                flag.variant(name).ok_or("a rule selects an unknown variant")?;
                             Ok(variant(name, value, *weight, by))
                         });
                         (100, parts.collect::<Result<Value, String>>()?)
@@ -77,7 +77,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
         }
         if strategies.len() > MAX_STRATEGIES {
             return Err(format!(
-                "its rules need more than {MAX_STRATEGIES} strategies"
+                "the rules require more than {MAX_STRATEGIES} strategies"
             ));
         }
     }
@@ -114,13 +114,13 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
         .map(|(name, _)| value(name))
         .is_sorted_by(|one, other| one >= other);
     if shares.total != 100 {
-        return Err("its weights are not 100 together".to_owned());
+        return Err("the weights do not add up to 100".to_owned());
     }
     if !is_first {
-        return Err("the variant that is true does not come first in its percentages".to_owned());
+        return Err("the true variant is not first in the percentage split".to_owned());
     }
     if flag.default.as_deref().is_some_and(value) {
-        return Err("it is on for users whom its percentages cannot place".to_owned());
+        return Err("the flag defaults to true for users who lack the bucketing attribute".to_owned());
     }
     let on = shares.parts.iter().filter(|(name, _)| value(name));
     Ok(on.map(|(_, weight)| weight).sum())
@@ -130,7 +130,7 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
 fn renamed(attribute: &str) -> Result<&str, String> {
     match attribute {
         "targetingKey" => Ok("userId"),
-        nested if nested.contains('.') => Err(format!("`{nested}` is inside another attribute")),
+        nested if nested.contains('.') => Err(format!("`{nested}` is a nested attribute")),
         other => Ok(other),
     }
 }
@@ -159,7 +159,7 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
                     .collect();
                 if all.len() > MAX_STRATEGIES {
                     return Err(format!(
-                        "its rules need more than {MAX_STRATEGIES} strategies"
+                        "the rules require more than {MAX_STRATEGIES} strategies"
                     ));
                 }
             }
@@ -176,7 +176,7 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
 fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> {
     let text = |text: &str| match text.trim() == text && !text.is_empty() {
         true => Ok(text.to_owned()),
-        false => Err(format!("`{text}` is empty or has spaces around it")),
+        false => Err(format!("`{text}` is empty or has leading or trailing whitespace")),
     };
     let (operator, values, value) = match test {
         Test::In(wanted) => {
@@ -231,6 +231,6 @@ fn operator(range: Range) -> &'static str {
         Range::UpTo => "LTE",
         Range::Above => "GT",
         Range::From => "GTE",
-        Range::Other | Range::Major | Range::Minor => unreachable!("cases have only the others"),
+        Range::Other | Range::Major | Range::Minor => unreachable!("cases never contain these ranges"),
     }
 }

@@ -142,18 +142,18 @@ fn a_rule_may_name_a_variant_without_if() {
 #[test]
 fn faults_say_where_and_why() {
     for (rules, field, reason) in [
-        (json!({"iff": [1, 2]}), "targeting.iff", "no such operator"),
+        (json!({"iff": [1, 2]}), "targeting.iff", "unknown operator"),
         (
             json!({"endsWith": ["a", "b"]}),
             "targeting.endsWith",
-            "`ends_with` is one",
+            "did you mean `ends_with`?",
         ),
         (
             json!({"if": [{"and": [true, {"no": 1}]}, "on"]}),
             "targeting.if[0].and[1].no",
-            "no such operator",
+            "unknown operator",
         ),
-        (json!({"==": [1]}), "targeting.==", "at least 2 values"),
+        (json!({"==": [1]}), "targeting.==", "at least 2 arguments"),
         (
             json!({"var": "a", "or": "b"}),
             "targeting",
@@ -163,7 +163,7 @@ fn faults_say_where_and_why() {
         (
             json!({"fractional": [["on", 1.5]]}),
             "targeting.fractional",
-            "whole number",
+            "non-negative integer",
         ),
         (
             json!({"fractional": [["on", 2_147_483_647], ["off", 1]]}),
@@ -188,7 +188,7 @@ fn faults_say_where_and_why() {
         (
             "{\n \"flags\": {\n  \"a\": {\"variants\": {\"x\": 1,\n \"x\": 2}}}}",
             3,
-            "flags.a.variants.x: stands there twice",
+            "flags.a.variants.x: duplicate key",
         ),
         (
             "{\n \"flags\": {\n  \"a\": {\"variants\": {\"x\": 1,\n \"y\": \"2\"}}}}",
@@ -198,9 +198,9 @@ fn faults_say_where_and_why() {
         (
             "{\n \"flags\": {\n  \"a\": {\"variants\": {\"x\": 1},\n \"default_variant\": \"x\"}}}",
             4,
-            "is written `defaultVariant`",
+            "did you mean `defaultVariant`?",
         ),
-        ("{\n \"flags\": {,}}", 2, "no JSON"),
+        ("{\n \"flags\": {,}}", 2, "invalid JSON"),
         ("[]", 1, "a JSON object with `flags`"),
         ("{}", 1, "flags: is missing"),
     ] {
@@ -213,8 +213,8 @@ fn faults_say_where_and_why() {
 #[test]
 fn what_is_probably_not_meant_is_told() {
     for (rules, told) in [
-        (json!({"fractional": [["on", 10]]}), "everybody gets it"),
-        (json!({"if": [true, "of", "on"]}), "may choose `of`"),
+        (json!({"fractional": [["on", 10]]}), "all users get it"),
+        (json!({"if": [true, "of", "on"]}), "can select `of`"),
     ] {
         let (_, faults) = read(&rules);
         let [doubt] = faults.as_slice() else {
@@ -261,12 +261,12 @@ fn shared_rules_cannot_go_round_or_too_deep() {
     assert!(
         faults
             .iter()
-            .any(|fault| fault.reason.contains("inside each other")),
+            .any(|fault| fault.reason.contains("rules are nested more than")),
         "{faults:?}"
     );
     let nested = (0..100).fold(json!(true), |inner, _| json!({"!": inner}));
     let (_, faults) = read(&nested);
-    assert!(faults[0].reason.contains("inside each other"), "{faults:?}");
+    assert!(faults[0].reason.contains("rules are nested more than"), "{faults:?}");
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn an_explanation_names_attributes_conditions_and_bucket() {
     assert_eq!(answer, set.evaluate("a", &context, NOW));
     let told: Vec<String> = steps.iter().map(Step::to_string).collect();
     assert_eq!(told[0], r#"plan is "pro""#);
-    assert_eq!(told[1], r#"{"==":[{"var":"plan"},"pro"]} holds"#);
+    assert_eq!(told[1], r#"{"==":[{"var":"plan"},"pro"]} is true"#);
     assert!(
         told[2].starts_with("`au1` is in bucket ") && told[2].contains(" of 100"),
         "{told:?}"
@@ -436,5 +436,5 @@ fn the_deepest_rules_of_the_longest_row_of_flags_are_evaluated() {
     assert_eq!(faults, []);
     assert_eq!(set.evaluate("f0", &json!({}), NOW).variant, Some("on"));
     let (_, faults) = row(60);
-    assert!(faults[0].reason.contains("inside each other"), "{faults:?}");
+    assert!(faults[0].reason.contains("rules are nested more than"), "{faults:?}");
 }

@@ -27,7 +27,7 @@ impl CharacterFilter {
         };
         let rule = |rule: &String| match rule.split_once("=>") {
             Some((from, to)) if !from.trim().is_empty() => Ok((side(from), side(to))),
-            _ => Err(format!("the mapping [{rule}] is not of the form `a => b`")),
+            _ => Err(format!("mapping [{rule}] is not of the form `a => b`")),
         };
         match kind {
             "html_strip" => Ok(CharacterFilter::Html),

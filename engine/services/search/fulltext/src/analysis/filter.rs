@@ -143,7 +143,7 @@ impl Filter {
             {
                 Some("none") => {}
                 Some(name) => languages.push(stop_words(name).ok_or_else(|| {
-                    format!("there is no list of stop words [{word}]; list the words")
+                    format!("unknown stop word list [{word}]; list the words explicitly")
                 })?),
                 None => drop(words.insert(if ignores_case { lowercase(&word) } else { word })),
             }
@@ -170,7 +170,7 @@ impl Filter {
         let stemmer = Stemmer::try_from_name(language);
         stemmer.map(Filter::Stem).map_err(|_| {
             format!(
-                "there is no stemmer [{name}]{}",
+                "unknown stemmer [{name}]{}",
                 instead(&name, &languages())
             )
         })

@@ -68,7 +68,7 @@ impl Tokens {
     pub fn check(&self) -> Result<(), String> {
         match self.has_overflown {
             true => Err(format!(
-                "it is cut into more than {MAX_TOKENS} terms, which is the limit"
+                "the text exceeds the limit of {MAX_TOKENS} tokens"
             )),
             false => Ok(()),
         }

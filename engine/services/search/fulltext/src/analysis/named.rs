@@ -37,7 +37,7 @@ impl Analyzers {
         for (name, _) in Options::of("analyzer", options.value("analyzer"))?.others() {
             analyzers
                 .named(name)
-                .map_err(|fault| format!("in the analyzer [{name}]: {fault}"))?;
+                .map_err(|fault| format!("in analyzer [{name}]: {fault}"))?;
         }
         options.ignore(&["tokenizer", "filter", "char_filter", "normalizer"]);
         options.finish().map(|()| analyzers)
@@ -87,7 +87,7 @@ impl Analyzers {
         }
         if tokenizer.is_null() || filters.len() + options.list("char_filter").len() > MAX_FILTERS {
             return Err(format!(
-                "an analyzer needs a [tokenizer], and may have up to {MAX_FILTERS} filters"
+                "an analyzer requires a [tokenizer] and can have at most {MAX_FILTERS} filters"
             ));
         }
         let mut recipe = String::new();

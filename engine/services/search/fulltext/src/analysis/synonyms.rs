@@ -29,7 +29,7 @@ impl Synonyms {
             .filter(|rule| !rule.trim_start().starts_with('#'))
         {
             let side = |text| {
-                wordings(text, before).map_err(|fault| format!("the synonyms [{rule}] {fault}"))
+                wordings(text, before).map_err(|fault| format!("synonym rule [{rule}] {fault}"))
             };
             let (found, made) = match rule.split_once("=>") {
                 Some((left, right)) => (side(left)?, side(right)?),
@@ -116,11 +116,11 @@ fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, String> {
     };
     let wordings: Vec<Words> = text.split(',').filter_map(analysed).collect();
     if text.contains("=>") {
-        return Err("have more than one `=>`".to_owned());
+        return Err("has more than one `=>`".to_owned());
     }
     match wordings.len() > MAX_WORDINGS || wordings.iter().any(|words| width(words) > MAX_WORDS) {
         true => Err(format!(
-            "are over the limit of {MAX_WORDINGS} wordings with {MAX_WORDS} words each"
+            "exceeds the limit of {MAX_WORDINGS} synonyms of {MAX_WORDS} words each"
         )),
         false => Ok(wordings),
     }

@@ -49,7 +49,7 @@ impl Grams {
         );
         if least == 0 || least > most || most > MAX_WORD {
             return Err(format!(
-                "[{kind}] needs 1 <= min_gram <= max_gram <= {MAX_WORD}"
+                "[{kind}] requires 1 <= min_gram <= max_gram <= {MAX_WORD}"
             ));
         }
         Ok(Grams {

@@ -305,7 +305,7 @@ impl Field {
     pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
         let ranges = match leaf {
             _ if !self.is_indexed => {
-                return Err(format!("the field [{}] is not indexed", self.name));
+                return Err(format!("field [{}] is not indexed", self.name));
             }
             _ if !self.kind.is_numeric() => {
                 let query = leaf.on(&self.name, context.analyzer(self), context.operator)?;
@@ -314,7 +314,7 @@ impl Field {
                     query.wanted(&mut |_, test| has_phrase |= matches!(test, Test::Phrase(_)));
                     if has_phrase {
                         return Err(format!(
-                            "the field [{}] has [index_options] set to [docs], and a phrase needs positions",
+                            "field [{}] has [index_options] set to [docs], but phrase queries require positions",
                             self.name
                         ));
                     }
@@ -331,7 +331,7 @@ impl Field {
             Leaf::Range(lower, upper) => self.range(lower, upper, context)?,
             _ => {
                 return Err(format!(
-                    "the field [{}] is of type [{}], and patterns need text or keywords",
+                    "field [{}] is of type [{}], but pattern queries require a text or keyword field",
                     self.name,
                     self.kind.name()
                 ));
@@ -368,7 +368,7 @@ impl Field {
     ) -> Result<Option<(Number, Number)>, String> {
         let named = |fault| {
             format!(
-                "the field [{}] is of type [{}]: {fault}",
+                "field [{}] is of type [{}]: {fault}",
                 self.name,
                 self.kind.name()
             )

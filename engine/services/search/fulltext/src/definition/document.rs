@@ -99,7 +99,7 @@ impl Definition {
                 ("null", None) => continue,
                 ("null", Some(text)) => text.into(),
                 (json, _) if !field.coerces && json.starts_with('"') => {
-                    return Err(refused(field, "it has a string, and [coerce] is off"));
+                    return Err(refused(field, "the value is a string, but [coerce] is disabled"));
                 }
                 _ => scalar.text().map_err(|fault| refused(field, &fault))?,
             };
@@ -167,7 +167,7 @@ fn add_weighted(field: &Field, source: &str, entries: &mut Vec<Entry<'_>>) -> Re
 fn check_term(term: &str, bytes_before: usize) -> Result<(), String> {
     match term.len() > MAX_TERM_BYTES || bytes_before > MAX_TERMS_BYTES {
         true => Err(format!(
-            "a term may have {MAX_TERM_BYTES} bytes, and all terms of a document {MAX_TERMS_BYTES}"
+            "a term is limited to {MAX_TERM_BYTES} bytes, and all terms of a document to {MAX_TERMS_BYTES} bytes"
         )),
         false => Ok(()),
     }
@@ -192,7 +192,7 @@ fn add_text(
             }
         }
         if last > i32::MAX as u32 {
-            return Err("it has too many values".to_owned());
+            return Err("too many values".to_owned());
         }
         begin = last + 1 + gap;
     }

@@ -147,12 +147,12 @@ fn cover(
         }
         Some((outer, Some(kind))) => {
             return Err(format!(
-                "the field [{outer}] is of type [{kind}], and has an object"
+                "field [{outer}] is of type [{kind}], but the value is an object"
             ));
         }
         Some((outer, None)) if outer == path => {
             return Err(format!(
-                "the field [{path}] is an object, and has a single value"
+                "field [{path}] is mapped as an object, but the value is a scalar"
             ));
         }
         _ => {}
@@ -163,7 +163,7 @@ fn cover(
         .as_deref()
     {
         Some("false") => Ok(()),
-        Some("strict") => Err(format!("the mapping is strict, and has no field [{path}]")),
+        Some("strict") => Err(format!("the mapping is strict and has no field [{path}]")),
         _ => {
             let mapping = definition.guess(path, scalar)?;
             definition.to_mut().map(path, &mapping)

@@ -119,7 +119,7 @@ impl Field {
         let kind = options.required("type")?;
         let Some(&(_, kind)) = KINDS.iter().find(|(known, _)| *known == kind) else {
             return Err(format!(
-                "the type [{kind}] of the field [{name}] is not supported{}",
+                "type [{kind}] of field [{name}] is not supported{}",
                 instead(&kind, &KINDS.map(|(name, _)| name))
             ));
         };
@@ -209,11 +209,11 @@ impl Field {
                 let whole: i128 = match text.parse() {
                     Ok(whole) => whole,
                     Err(_) if self.coerces => real(text)? as i128,
-                    Err(_) => return Err(is_not("a whole number")),
+                    Err(_) => return Err(is_not("an integer")),
                 };
                 let fits = matches!(whole >> (bits - 1), 0 | -1);
                 fits.then_some(whole as i64)
-                    .ok_or_else(|| is_not(&format!("within the range of {bits} bits")))?
+                    .ok_or_else(|| is_not(&format!("in range for a {bits}-bit integer")))?
             }
             _ => return real(text).map(|number| Number::Real(self.scaled(number))),
         };

@@ -66,7 +66,7 @@ impl Definition {
     pub(crate) fn add_routing(&mut self) -> Result<usize, String> {
         if self.slots.contains_key(ROUTING) {
             return Err(
-                "[routing] cannot be recorded: documents of the index have a field [_routing]"
+                "cannot store [routing]: documents in the index already have a [_routing] field"
                     .to_owned(),
             );
         }

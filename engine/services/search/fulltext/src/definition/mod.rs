@@ -275,7 +275,7 @@ impl Definition {
             {
                 let (name, kind) = (&old.name, old.kind.name());
                 return Err(format!(
-                    "the field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; index the documents into a new index"
+                    "field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; reindex into a new index"
                 ));
             }
         }
@@ -318,7 +318,7 @@ impl Definition {
     pub fn known(&self, name: &str) -> Result<&Field, String> {
         let names = || self.slots.keys().map(String::as_str).collect::<Vec<_>>();
         self.field(name)
-            .ok_or_else(|| format!("there is no field [{name}]{}", instead(name, &names())))
+            .ok_or_else(|| format!("unknown field [{name}]{}", instead(name, &names())))
     }
 
     /// The analyzer with this name or definition.
@@ -341,7 +341,7 @@ impl Definition {
 fn check_count(fields: usize) -> Result<(), String> {
     match fields > MAX_FIELDS {
         true => Err(format!(
-            "the index would have more than {MAX_FIELDS} fields, which is the limit"
+            "the index would exceed the limit of {MAX_FIELDS} fields"
         )),
         false => Ok(()),
     }
@@ -351,7 +351,7 @@ fn check_count(fields: usize) -> Result<(), String> {
 fn check_depth(value: &Value, depth: usize) -> Result<(), String> {
     match value {
         _ if depth > MAX_NESTING => Err(format!(
-            "a setting is nested more than {MAX_NESTING} deep, which is the limit"
+            "a setting is nested more than {MAX_NESTING} levels deep"
         )),
         Value::Array(items) => items
             .iter()
@@ -368,14 +368,14 @@ fn check_name(path: &str) -> Result<(), String> {
         path.split('.').next()
     {
         return Err(format!(
-            "[{name}] describes a document, and cannot be a field in it"
+            "[{name}] is a metadata field and cannot be used inside a document"
         ));
     }
     match path.split('.').count() > MAX_NESTING
         || path.split('.').any(|name| name.trim().is_empty())
     {
         true => Err(format!(
-            "the field name [{path}] must have 1 to {MAX_NESTING} parts between dots, none of them empty"
+            "field name [{path}] must have 1 to {MAX_NESTING} non-empty, dot-separated parts"
         )),
         false => Ok(()),
     }
@@ -390,7 +390,7 @@ fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Resu
                 set(settings, &key.split('.').collect::<Vec<_>>(), value, depth)
             })?;
         }
-        ([], _) if depth == 0 => return Err("[index] of [settings] must be an object".to_owned()),
+        ([], _) if depth == 0 => return Err("[index] in [settings] must be an object".to_owned()),
         ([], _) => *settings = value.clone(),
         ([name, rest @ ..], _) => {
             let mut members = match settings.take() {

@@ -94,7 +94,7 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
         let mut unsupported = ["fields", "copy_to"].into_iter();
         if let Some(key) = unsupported.find(|key| subfield[key] != known[key]) {
             return Err(format!(
-                "the subfield [{path}] does not support [{key}]; move it to the parent field"
+                "subfield [{path}] does not support [{key}]; move it to the parent field"
             ));
         }
         is_extended |= validate_mapping(&path, known, subfield)? || new["type"] == "completion";
@@ -107,7 +107,7 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String
         for (name, template) in templates.flatten() {
             if template["match_mapping_type"] == "object" {
                 return Err(format!(
-                    "the dynamic template [{name}] does not support [match_mapping_type] [object]; map the object by name"
+                    "dynamic template [{name}] does not support [match_mapping_type] [object]; map the object by name"
                 ));
             }
             is_extended |= validate_mapping(name, &Value::Null, &template["mapping"])?;
@@ -140,7 +140,7 @@ fn check_unchanged(
         let is_appended = *key == "format" && new.starts_with(&format!("{old}||"));
         if old != new && !is_same_number && !is_appended {
             return Err(format!(
-                "[{key}] of [{path}] cannot be changed from [{old}] to [{new}]; index the documents into a new index"
+                "[{key}] of [{path}] cannot be changed from [{old}] to [{new}]; reindex into a new index"
             ));
         }
     }

@@ -196,13 +196,14 @@ impl Index {
         let wanted = version.unwrap_or(newest);
         if wanted > newest {
             return Err(format!(
-                "the index [{name}] has no version {wanted} yet: its newest is {newest}"
+                "index [{name}] has no version {wanted} yet: the latest is {newest}"
             )
             .into());
         }
         if wanted < horizon {
             let message = format!(
-                "version {wanted} of [{name}] is no longer kept: the oldest is {horizon}. The setting [history] says for how long"
+                "version {wanted} of [{name}] is no longer retained: the oldest is {horizon}. The [history] setting \
+                 controls retention"
             );
             return Err(ErrorKind::Expired.because(message));
         }

@@ -88,7 +88,7 @@ impl Index {
     ) -> Result<Written, Error> {
         if id.is_empty() || id.len() > MAX_ID_BYTES {
             return Err(format!(
-                "an id must have 1 to {MAX_ID_BYTES} bytes, and this one has {}",
+                "a document id must be 1 to {MAX_ID_BYTES} bytes long, not {}",
                 id.len()
             )
             .into());
@@ -162,7 +162,7 @@ impl Index {
     ) -> Result<Prepared, String> {
         if source.len() > MAX_SOURCE_BYTES {
             return Err(format!(
-                "the document has more than {MAX_SOURCE_BYTES} bytes, which is the limit"
+                "the document exceeds the limit of {MAX_SOURCE_BYTES} bytes"
             ));
         }
         let scalars = source::scalars(source)
@@ -172,7 +172,7 @@ impl Index {
         if let Some(routing) = routing {
             if routing.len() > MAX_ID_BYTES {
                 return Err(format!(
-                    "[routing] has more than {MAX_ID_BYTES} bytes, which is the limit"
+                    "[routing] exceeds the limit of {MAX_ID_BYTES} bytes"
                 ));
             }
             let slot = match definition.routing_slot() {

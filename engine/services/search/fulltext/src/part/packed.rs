@@ -129,7 +129,7 @@ impl Packed {
             .try_fold(HEAD_BYTES, |sum, length| sum.checked_add(*length))
             != Some(file.len())
         {
-            return Err(ErrorKind::Storage.because("a file is no part of an index"));
+            return Err(ErrorKind::Storage.because("a file is not a valid index part"));
         }
         let mut end = HEAD_BYTES;
         let pieces = std::array::from_fn(|piece| {

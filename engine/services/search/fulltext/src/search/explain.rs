@@ -97,11 +97,11 @@ impl Weight<'_> {
         let mut counts: Vec<_> = self
             .counts
             .iter()
-            .map(|count| fact(*count as f32, "n, documents with the term"))
+            .map(|count| fact(*count as f32, "n, number of documents containing the term"))
             .collect();
         counts.push(fact(
             self.statistics.documents as f32,
-            "N, documents with the field",
+            "N, number of documents with the field",
         ));
         let lengths = vec![
             fact(frequency, "freq, occurrences in this document"),

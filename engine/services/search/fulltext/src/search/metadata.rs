@@ -34,11 +34,11 @@ impl View {
                 Ok(Plan::Set(0, Condition::Versions(versions.collect()), score))
             }
             (ROUTING, _) => Err(format!(
-                "[_routing] cannot be searched: no document of [{}] has a recorded routing; put the value into a keyword field",
+                "[_routing] cannot be searched: no document in [{}] has a stored routing value; put the value in a keyword field",
                 self.name
             )
             .into()),
-            _ => Err(format!("the metadata field [{name}] cannot be searched").into()),
+            _ => Err(format!("metadata field [{name}] cannot be searched").into()),
         }
     }
 

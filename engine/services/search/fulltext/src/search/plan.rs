@@ -78,7 +78,7 @@ impl<'a> Planner<'a> {
         let score = boost.unwrap_or(0.0);
         if !(0.0..=MAX_BOOST).contains(&score) {
             return Err(
-                format!("a boost must be between 0 and {MAX_BOOST:e}, and is {score}").into(),
+                format!("boost must be between 0 and {MAX_BOOST:e}, not {score}").into(),
             );
         }
         Ok(match query {
@@ -205,7 +205,7 @@ impl<'a> Planner<'a> {
         self.expansions += similar.len();
         if self.expansions > MAX_EXPANSIONS {
             let word = &fuzzy.text;
-            return Err(format!("with [{word}], fuzzy words stand for more than {MAX_EXPANSIONS} terms, which is the limit; allow fewer edits").into());
+            return Err(format!("fuzzy terms exceed the limit of {MAX_EXPANSIONS} expansions at [{word}]; reduce the edit distance").into());
         }
         let most = similar.iter().map(|term| term.documents).max().unwrap_or(0);
         let plans = similar.into_iter().map(|similar| {

@@ -76,7 +76,7 @@ impl Selector {
             [const { OnceLock::new() }; 3];
         if fuzzy.text.chars().count() > MAX_FUZZY {
             return Err(format!(
-                "a fuzzy word has more than {MAX_FUZZY} characters, which is the limit"
+                "a fuzzy term exceeds the limit of {MAX_FUZZY} characters"
             )
             .into());
         }

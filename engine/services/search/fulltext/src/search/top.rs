@@ -85,7 +85,7 @@ impl Search<'_> {
     pub fn top(self, queries: &[Query], page: &Page<'_>) -> Result<Hits, Error> {
         if page.after.len() > page.sort.len().max(1) + 1 {
             return Err(format!(
-                "there are {} values to go on after, and {} to sort by",
+                "the search-after position has {} values, but the sort has {} keys",
                 page.after.len(),
                 page.sort.len()
             )

@@ -35,7 +35,7 @@ impl Key {
     pub(super) fn score(&self) -> Result<f32, Error> {
         self.number()
             .map(|score| score as f32)
-            .ok_or_else(|| format!("[{self}] is not a score").into())
+            .ok_or_else(|| format!("[{self}] is not a valid score").into())
     }
 
     fn of_number(field: &Field, code: u64) -> Key {
@@ -64,7 +64,7 @@ impl Key {
                 keys.push(Key::Text(String::from_utf8_lossy(text).into_owned()))
             })? {
             true => Ok(keys),
-            false => Err(ErrorKind::Storage.because("a column names a keyword that it lacks")),
+            false => Err(ErrorKind::Storage.because("a column refers to a keyword that is missing from its dictionary")),
         }
     }
 }
@@ -131,27 +131,27 @@ impl<'a> Search<'a> {
             // Aggregations group by `_index` without a column.
             if METADATA.contains(&name) && name != "_index" {
                 return Err(
-                    format!("the metadata field [{name}] cannot be sorted or aggregated").into(),
+                    format!("metadata field [{name}] cannot be sorted or aggregated").into(),
                 );
             }
             return Ok(None);
         };
         let fault = match first.kind {
             Kind::Text | Kind::Completion => {
-                format!("is text; use a field of type [keyword], such as [{name}.keyword]")
+                format!("is a text field; use a field of type [keyword], such as [{name}.keyword]")
             }
             _ if first.slot == 0 => {
-                "is the id; sort by [_doc], or put the id into a field of type [keyword]".to_owned()
+                "is the document id; sort by [_doc], or copy the id to a field of type [keyword]".to_owned()
             }
             kind if fields.any(|other| {
                 std::mem::discriminant(&other.kind) != std::mem::discriminant(&kind)
             }) =>
             {
-                "has different types in the indexes".to_owned()
+                "has different types in different indexes".to_owned()
             }
             _ => return Ok(Some(first)),
         };
-        Err(format!("the field [{name}] cannot be sorted or aggregated, since it {fault}").into())
+        Err(format!("field [{name}] cannot be sorted or aggregated because it {fault}").into())
     }
 
     /// Cuts ordered documents by part, and finds a field in each.
@@ -183,7 +183,7 @@ impl<'a> Search<'a> {
             .is_some_and(|field| !field.kind.is_numeric())
         {
             return Err(
-                format!("the field [{name}] is of type [keyword], and numbers are needed").into(),
+                format!("field [{name}] is of type [keyword], but a numeric field is required").into(),
             );
         }
         for (field, run) in self.by_part(name, documents) {
@@ -231,7 +231,7 @@ impl<'a> Search<'a> {
                     .extend(group.iter().map(|(_, address)| address));
             }
             if groups.len() > MAX_GROUPS {
-                return Err(format!("the matches have more than {MAX_GROUPS} different values in [{name}], which is the limit").into());
+                return Err(format!("the matching documents exceed the limit of {MAX_GROUPS} distinct values in [{name}]").into());
             }
         }
         groups.extend((!missing.is_empty()).then_some((Key::Missing, missing)));

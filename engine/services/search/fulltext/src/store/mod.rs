@@ -121,7 +121,7 @@ impl Done {
 }
 
 fn parse(definition: &str) -> Result<Value, String> {
-    serde_json::from_str(definition).map_err(|error| format!("the definition is not JSON: {error}"))
+    serde_json::from_str(definition).map_err(|error| format!("the definition is not valid JSON: {error}"))
 }
 
 impl Store {
@@ -220,7 +220,7 @@ impl Store {
                 if others.fold(note.len(), |bytes, (_, other)| bytes + other.note.len())
                     > MAX_NOTES_BYTES
                 {
-                    return Err(format!("the queries of open scrolls have more than {MAX_NOTES_BYTES} bytes, which is the limit").into());
+                    return Err(format!("the queries of open scrolls exceed the limit of {MAX_NOTES_BYTES} bytes").into());
                 }
                 let pin = self.common.pin(*pin)?;
                 (pin.until, pin.note) = (pin.until.max(now.saturating_add(*keep)), note.clone());
@@ -240,7 +240,7 @@ impl Store {
     fn create(&mut self, name: &str, definition: &Value, format: Format) -> Result<(), Error> {
         self.check_new_name(name)?;
         if self.indexes.len() == MAX_INDEXES {
-            return Err(format!("there are {MAX_INDEXES} indexes, which is the limit").into());
+            return Err(format!("too many indexes: the limit is {MAX_INDEXES}").into());
         }
         let options = Options::of("index definition", definition)?;
         let definition = Definition::empty().changed_in(
@@ -310,7 +310,7 @@ impl Store {
 
     fn pin(&mut self, names: &str, until: i64) -> Result<u64, Error> {
         if self.common.pins.len() == MAX_PINS {
-            return Err(format!("{MAX_PINS} scrolls and points in time are open, which is the limit; close those that are done").into());
+            return Err(format!("too many open scrolls and points in time: the limit is {MAX_PINS}; close those no longer in use").into());
         }
         let heads = self
             .resolve(names, Absent::Refused)?

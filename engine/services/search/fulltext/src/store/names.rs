@@ -55,7 +55,8 @@ fn check_name(name: &str) -> Result<(), Error> {
         || name.contains(is_odd)
     {
         true => Err(Error::from(format!(
-            "the name [{}] must be lower case, have 1 to 255 bytes, not begin with _, - or +, and have no space and none of \\/*?\"<>|,#:",
+            "invalid name [{}]: must be lowercase, be 1 to 255 bytes long, not start with _, - or +, and not contain \
+             spaces or any of \\/*?\"<>|,#:",
             excerpt(name)
         ))),
         false => Ok(()),
@@ -118,7 +119,7 @@ impl Store {
         match names.len() {
             0 | 1 => names.pop().ok_or_else(|| Error::no_index(name)),
             _ => Err(format!(
-                "[{name}] stands for more than one index: {}",
+                "[{name}] resolves to more than one index: {}",
                 names.join(", ")
             )
             .into()),
@@ -171,11 +172,11 @@ impl Store {
                 check_name(alias)?;
                 if self.indexes.contains_key(alias) {
                     return Err(ErrorKind::Exists
-                        .because(format!("[{alias}] is an index, and cannot be an alias")));
+                        .because(format!("cannot create alias [{alias}]: an index with that name exists")));
                 }
                 if aliases.len() == MAX_ALIASES {
                     return Err(
-                        format!("an index has {MAX_ALIASES} aliases, which is the limit").into(),
+                        format!("too many aliases: the limit is {MAX_ALIASES} per index").into(),
                     );
                 }
                 aliases.insert(alias.clone(), change.takes_writes);
@@ -187,7 +188,7 @@ impl Store {
             .flatten()
             .find(|(alias, takes_writes)| **takes_writes == Some(true) && !written.insert(*alias))
         {
-            return Err(format!("the alias [{alias}] would have more than one write index").into());
+            return Err(format!("alias [{alias}] would have more than one write index").into());
         }
         for (index, aliases) in self.indexes.values_mut().zip(all.into_values()) {
             if index.head.aliases != aliases {

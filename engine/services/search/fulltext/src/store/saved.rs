@@ -99,7 +99,7 @@ impl Store {
         let bytes = reader.read(disk, 0, state.length as usize);
         reader.close(disk);
         let unreadable =
-            || std::io::Error::other("the indexes were written by a later version of the program");
+            || std::io::Error::other("the indexes were written by a newer version: upgrade this node");
         let saved: Option<(Common, Vec<SavedIndex>)> = postcard::from_bytes(&bytes?)
             .ok()
             .filter(|_| version.note == FORMAT);

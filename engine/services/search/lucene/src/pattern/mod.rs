@@ -71,7 +71,7 @@ impl Pattern {
     fn new(text: &str, case: Case) -> Result<Pattern, String> {
         if text.chars().count() > MAX_LENGTH {
             return Err(format!(
-                "the pattern has more than {MAX_LENGTH} characters, which is the limit"
+                "the pattern exceeds the limit of {MAX_LENGTH} characters"
             ));
         }
         let mut pattern = Pattern {
@@ -114,7 +114,7 @@ impl Pattern {
         let mut pattern = Pattern::new(text, case)?;
         let start = read::expression(&mut pattern, text);
         pattern.start =
-            start.map_err(|fault| format!("in the regular expression /{text}/, {fault}"))?;
+            start.map_err(|fault| format!("invalid regular expression /{text}/: {fault}"))?;
         pattern.check().map(|()| pattern)
     }
 

@@ -23,7 +23,7 @@ pub(super) fn expression(pattern: &mut Pattern, text: &str) -> Read {
     let whole = reader.alternatives()?;
     match reader.rest {
         "" => Ok(whole),
-        _ => Err(reader.expected("the end")),
+        _ => Err(reader.expected("the end of the pattern")),
     }
 }
 
@@ -141,7 +141,7 @@ impl<'a> Reader<'a> {
         }
         if self.depth == MAX_DEPTH {
             return Err(format!(
-                "more than {MAX_DEPTH} groups are nested, which is the limit"
+                "groups are nested more than {MAX_DEPTH} levels deep"
             ));
         }
         self.depth += 1;
@@ -201,7 +201,7 @@ impl<'a> Reader<'a> {
             let from = self.letter()?;
             let to = if self.take('-') { self.letter()? } else { from };
             if from > to {
-                return Err(format!("the range {from}-{to} runs backwards"));
+                return Err(format!("range {from}-{to} is out of order"));
             }
             ways.push(self.pattern.add(Node::Letters(from, to)));
         }

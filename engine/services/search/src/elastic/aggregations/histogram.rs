@@ -43,7 +43,7 @@ impl Interval {
                 .ok_or_else(|| options.wrong("calendar_interval", "one unit, such as day or 1M")),
             (None, Some(length @ 1..)) => Ok(Interval::Fixed(length)),
             _ => Err(
-                "[date_histogram] needs either [calendar_interval] or a [fixed_interval] above 0"
+                "[date_histogram] requires either [calendar_interval] or a [fixed_interval] greater than 0"
                     .to_owned(),
             ),
         }
@@ -93,7 +93,7 @@ impl Aggregation<'_> {
         })?;
         if let Some(number) = unfit {
             return Err(format!(
-                "the value {number:e} of [{}] is out of range for this interval",
+                "value {number:e} of [{}] is out of range for this interval",
                 source.name
             )
             .into());

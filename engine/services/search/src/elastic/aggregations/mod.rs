@@ -70,7 +70,7 @@ pub(super) fn of(scope: &Scope<'_>, all: &Value, documents: &[Address]) -> Resul
     for (name, one) in Options::of("aggs", all)?.others() {
         let one = Options::of(name, one)?;
         let (inner, meta) = (one.either("aggs", "aggregations")?, one.get("meta"));
-        let (kind, body) = one.other("one kind of aggregation")?;
+        let (kind, body) = one.other("one aggregation type")?;
         let aggregation = Aggregation {
             scope,
             kind,
@@ -101,8 +101,8 @@ impl<'a> Aggregation<'a> {
             "filters" => self.filters()?,
             "global" => self.bucket(&search.matches(&vec![Query::All; search.0.len()])?)?,
             "missing" => self.bucket(&self.matching(&json!({"bool": {"must_not": {"exists": {"field": self.options.required("field")?}}}}))?)?,
-            _ if !KNOWN.contains(&kind) => return Err(format!("the aggregation [{kind}] is not supported{}", instead(kind, &KNOWN)).into()),
-            _ if !self.inner.is_null() => return Err(format!("[{kind}] has no buckets for further aggregations").into()),
+            _ if !KNOWN.contains(&kind) => return Err(format!("aggregation [{kind}] is not supported{}", instead(kind, &KNOWN)).into()),
+            _ if !self.inner.is_null() => return Err(format!("[{kind}] has no buckets and does not accept sub-aggregations").into()),
             "top_hits" => self.top_hits()?,
             _ => self.metric()?,
         };
@@ -212,7 +212,7 @@ impl<'a> Aggregation<'a> {
             && field.is_some_and(|field| matches!(field.kind, Kind::Whole(_) | Kind::Real))
         {
             return Err(format!(
-                "[{}] supports [format] only for dates, and [{name}] has numbers",
+                "[{}] supports [format] only for date fields, but [{name}] is numeric",
                 self.kind
             )
             .into());

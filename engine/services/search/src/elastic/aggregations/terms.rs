@@ -117,7 +117,7 @@ impl Aggregation<'_> {
             .rev()
         {
             let (path, direction) =
-                Options::of("order", level)?.other("one key in each item of a list")?;
+                Options::of("order", level)?.other("one key per list item")?;
             let is_descending = match direction.as_str().map(str::to_lowercase).as_deref() {
                 Some(direction @ ("asc" | "desc")) => direction == "desc",
                 _ => return Err(self.options.wrong("order", "asc or desc").into()),
@@ -148,7 +148,7 @@ impl Aggregation<'_> {
             _ => path.split(['>', '.']),
         };
         let unknown =
-            || format!("[order] names [{path}], which is no number of an inner aggregation");
+            || format!("[order] refers to [{path}], which is not a numeric value of a sub-aggregation");
         let first = names.clone().next().unwrap_or(path);
         let inner = super::of(
             self.scope,

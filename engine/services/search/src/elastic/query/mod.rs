@@ -107,7 +107,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn query(&self, query: &Value) -> Result<Query, Error> {
-        let (kind, mut body) = Options::of("query", query)?.other("one kind of query")?;
+        let (kind, mut body) = Options::of("query", query)?.other("one query type")?;
         let mut field = "";
         let long;
         let main = match kind {
@@ -160,7 +160,7 @@ impl Reader<'_> {
                 self.any_of(
                     name,
                     &values.ok_or_else(|| {
-                        format!("[terms] needs a list of strings or numbers for [{name}]")
+                        format!("[terms] requires a list of strings or numbers for [{name}]")
                     })?,
                 )?
             }
@@ -172,7 +172,7 @@ impl Reader<'_> {
             _ if KNOWN.contains(&kind) => self.matching(kind, field, options)?,
             _ => {
                 return Err(format!(
-                    "the query [{kind}] is not supported{}",
+                    "query [{kind}] is not supported{}",
                     instead(kind, &KNOWN)
                 )
                 .into());
@@ -212,7 +212,7 @@ impl Reader<'_> {
     fn any_of(&self, name: &str, values: &[String]) -> Result<Query, String> {
         match self.definition.queried(name) {
             _ if values.len() > MAX_TERMS => Err(format!(
-                "the query has {} values, and the limit is {MAX_TERMS}",
+                "the query has {} values, but the limit is {MAX_TERMS}",
                 values.len()
             )),
             None => Ok(Query::Nothing),
@@ -280,7 +280,7 @@ impl Reader<'_> {
             Some(field) if !field.kind.is_numeric() => field,
             Some(field) if kind != "term" => {
                 return Err(format!(
-                    "[{kind}] needs text or keywords, and [{name}] is of type [{}]",
+                    "[{kind}] requires a text or keyword field, but [{name}] is of type [{}]",
                     field.kind.name()
                 ));
             }

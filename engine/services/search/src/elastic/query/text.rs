@@ -108,7 +108,7 @@ impl Minimum {
             .collect();
         rules
             .map(Minimum)
-            .ok_or_else(|| options.wrong("minimum_should_match", "like 2, -1, 75% or 3<90%"))
+            .ok_or_else(|| options.wrong("minimum_should_match", "a value such as 2, -1, 75% or 3<90%"))
     }
 
     pub fn apply(&self, mut query: Query) -> Query {
