@@ -89,7 +89,7 @@ class Node:
             file.unlink()
 
         def order():
-            assert f"{PAYOUTS} payouts are ordered" in self.say("payouts", "import", self.folder / "list.csv")
+            assert f"{PAYOUTS} payouts created" in self.say("payouts", "import", self.folder / "list.csv")
             while self.get("?limit=1")[0]["status"] == "created":
                 time.sleep(0.01)
 

@@ -199,7 +199,7 @@ impl<'a> Life<'a> {
         if self.is_faulty() {
             return self.world.mark("stopped-by-a-failed-sync");
         }
-        let message = format!("a node cannot start after a crash: {error}");
+        let message = format!("a node failed to restart after a crash: {error}");
         self.world.fail("recovery", message, Some(self.node));
     }
 

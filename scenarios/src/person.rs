@@ -111,7 +111,7 @@ impl Person {
                 format!("{target}: {error}")
             })?;
             self.check(self.is_early(), "liveness", || {
-                format!("no answer long after the last fault: {target}: {error}")
+                format!("no response long after the last fault: {target}: {error}")
             })?;
             if !error.is_definite() {
                 self.world.mark("sent-again");

@@ -49,26 +49,26 @@ const MARKS: &[&str] = &[
 const BUGS: &[Planted] = zoo! {
     "segments" Fast {
         "G1" "names-unsynced" "holdfast-segments" OfScenario(Mutant::NamesUnsynced as u8),
-            "LevelDB issue 189 and others: a new file without a sync of its directory",
-            "a commit does not wait until the names of its segments are on the platter";
+            "LevelDB issue 189 and others: a new file without an fsync of its directory",
+            "a commit does not wait until the directory entries of its segments are durable";
         "G2" "state-unsynced" "holdfast-segments" OfScenario(Mutant::StateUnsynced as u8),
-            "files of length zero after a rename without a sync, as on ext4 in 2009",
-            "the list of versions gets its name before its bytes are on the platter";
+            "zero-length files after a rename without fsync, as on ext4 in 2009",
+            "the version list is renamed into place before its contents are durable";
         "G3" "found-unsynced" "holdfast-segments" OfScenario(Mutant::FoundUnsynced as u8),
-            "recovery that builds on what only the page cache had",
-            "a start continues with files that may be in the page cache only";
+            "recovery that relies on data that exists only in the page cache",
+            "startup uses files that may exist only in the page cache";
         "G4" "pins-ignored" "holdfast-segments" OfScenario(Mutant::PinsIgnored as u8),
-            "merges that remove files under their readers",
-            "segments are removed while a reader still has their version";
+            "merges that remove files still in use by readers",
+            "segments are removed while a reader still pins their version";
         "G5" "older-instead" "holdfast-segments" OfScenario(Mutant::OlderInstead as u8),
-            "recovery that takes a damaged file for one that was never finished",
-            "a damaged list of versions is passed over for the one before";
+            "recovery that mistakes a corrupt file for an incomplete one",
+            "a corrupt version list is skipped in favour of the previous one";
         "G6" "synced-again" "holdfast-segments" OfScenario(Mutant::SyncedAgain as u8),
-            "PostgreSQL's fsync of 2018: the second one says that all is well",
-            "after a failed sync the next one counts";
+            "PostgreSQL's 2018 fsync bug: a retried fsync reports success",
+            "an fsync that follows a failed one is trusted";
         "G7" "leftovers-stay" "holdfast-segments" OfScenario(Mutant::LeftoversStay as u8),
-            "disks that fill up with files of merges that were interrupted",
-            "files of interrupted commits are never removed";
+            "disks that fill up with files from interrupted merges",
+            "files from interrupted commits are never removed";
     }
 };
 
@@ -76,11 +76,11 @@ impl Scenario for SegmentFiles {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "segments: what was committed is there, whole, whenever the power fails"
+            description: "segments: commits are atomic and durable across power failures"
                 .into(),
             finds: [
-                "commits that are lost or half there",
-                "files that are left over",
+                "lost or partial commits",
+                "orphaned files",
             ]
             .map(String::from)
             .into(),
@@ -206,7 +206,7 @@ impl World {
                 return Ok(());
             }
         }
-        broken("recovery", "the store does not open in a hundred starts")
+        broken("recovery", "the store failed to open after 100 restarts")
     }
 
     /// The process ends.
@@ -233,7 +233,7 @@ impl World {
             Ok(store) => self.check(store),
             // A sync has failed. The process is started again.
             Err(SegmentsError::Disk(_)) => Ok(()),
-            Err(error) => broken("recovery", format!("the store does not open: {error}")),
+            Err(error) => broken("recovery", format!("the store failed to open: {error}")),
         }
     }
 
@@ -244,7 +244,7 @@ impl World {
             self.committed = Manifest::clone(&found);
         } else if *found != self.committed {
             let message = format!(
-                "version {} is there, and {} was committed",
+                "found version {}, but version {} was committed",
                 found.number, self.committed.number
             );
             return broken("recovery", message);
@@ -263,7 +263,7 @@ impl World {
         if kept != self.kept {
             return broken(
                 "recovery",
-                format!("kept are {:?}, and not {:?}", kept.keys(), self.kept.keys()),
+                format!("retained versions are {:?}, expected {:?}", kept.keys(), self.kept.keys()),
             );
         }
         let mut expected = BTreeSet::new();
@@ -288,7 +288,7 @@ impl World {
         if !there.iter().eq(&names) {
             return broken(
                 "drafts-left",
-                format!("{there:?} is there, and {names:?} is needed"),
+                format!("found files {there:?}, expected {names:?}"),
             );
         }
         self.machine
@@ -317,7 +317,7 @@ impl World {
             Ok(read) if read == content[from as usize..end] => Ok(()),
             Ok(_) => broken(
                 "storage",
-                format!("{} has other bytes than were written", segment.file_name()),
+                format!("the contents of {} differ from what was written", segment.file_name()),
             ),
             Err(error) => broken("storage", error.to_string()),
         }
@@ -385,7 +385,7 @@ impl World {
                 Err(SegmentsError::Unknown(segment)) => {
                     broken(
                         "storage",
-                        format!("{segment} was written, and is not there"),
+                        format!("{segment} was written but is missing"),
                     )?;
                     false
                 }
@@ -487,7 +487,7 @@ impl World {
         if !is_named && segment.length > 0 && !self.machine.disk.power_failed() {
             broken(
                 "storage",
-                format!("{} is damaged, and nobody says so", segment.file_name()),
+                format!("corruption in {} was not detected", segment.file_name()),
             )?;
         }
         let content = self.contents[&segment].clone();
@@ -510,7 +510,7 @@ impl World {
             .expect("there is power");
         let is_state = |name: &&String| name.starts_with("state-") && !name.ends_with(".tmp");
         let Some(newest) = names.iter().rfind(is_state).cloned() else {
-            return broken("recovery", "nothing says which versions there are");
+            return broken("recovery", "the version list is missing");
         };
         let path = Path::new(STORE).join(&newest);
         let file = self
@@ -540,9 +540,9 @@ impl World {
             Err(SegmentsError::Disk(_)) => self.unspoil(&path, at, mask),
             Err(error) => broken(
                 "recovery",
-                format!("{newest} is damaged, and the error is: {error}"),
+                format!("{newest} is corrupt, but a different error was returned: {error}"),
             ),
-            Ok(_) => broken("recovery", format!("{newest} is damaged, and passed over")),
+            Ok(_) => broken("recovery", format!("{newest} is corrupt and was silently skipped")),
         }
     }
 

@@ -71,8 +71,8 @@ impl Scenario for Together {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "all services on one cluster: a shop, and the clients of eleven scenarios with their checks".to_owned(),
-            finds: ["services that disturb each other", "orders that services disagree about"].map(str::to_owned).to_vec(),
+            description: "all services on one cluster: a shop, plus the workloads and checkers of eleven scenarios".to_owned(),
+            finds: ["interference between services", "orders that services disagree about"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 2, MARKS)],
         }
     }

@@ -178,16 +178,16 @@ pub const MUTANTS: &[Planted] = {
                 "an entry of an older term is committed by counting replicas";
             "R3" "vote-before-sync" "holdfast-raft" Replica(Mutant::Raft(R::VoteBeforeSync)),
                 "nodedb#161, raft-java#57",
-                "a vote is answered before term and vote are durable";
+                "a vote is granted before the term and vote are durable";
             "R4" "split-hard-state" "holdfast-log" Replica(Mutant::Log(L::SplitRegisterWrite)),
                 "hashicorp/raft#661",
                 "term and vote are persisted in two writes";
             "R7" "truncate-without-conflict" "holdfast-raft" Replica(Mutant::Raft(R::TruncateWithoutConflict)),
-                "Raft, section 5.3; a classic of reordered appends",
-                "a follower truncates its log at an append that conflicts with nothing";
+                "Raft, section 5.3; common bug with reordered appends",
+                "a follower truncates its log on an append that has no conflict";
             "R8" "acknowledge-last-index" "holdfast-raft" Replica(Mutant::Raft(R::AcknowledgeLastIndex)),
-                "a classic: match index from the follower's log end",
-                "a follower acknowledges its own last index instead of what the append covered";
+                "common bug: the match index is taken from the end of the follower's log",
+                "a follower acknowledges its own last index instead of the last index of the append";
             "R9" "acknowledge-before-sync" "holdfast-raft" Replica(Mutant::Raft(R::AcknowledgeBeforeSync)),
                 "etcd-io/etcd#14370",
                 "appended entries are acknowledged before they are durable";
@@ -196,329 +196,329 @@ pub const MUTANTS: &[Planted] = {
                 "a new leader serves reads before it has committed an entry of its term";
             "R13" "lease-without-drift-margin" "holdfast-raft" Replica(Mutant::Raft(R::LeaseWithoutDriftMargin)),
                 "Ongaro's dissertation, section 6.4.1",
-                "a lease lasts a whole election timeout of the leader's clock, whatever clocks may drift";
+                "a lease lasts a full election timeout on the leader's clock, with no margin for clock drift";
             "R14" "lease-outlives-order" "holdfast-raft" Replica(Mutant::Raft(R::LeaseOutlivesOrder)),
-                "tikv/raft-rs#234, tikv/tikv#1593: an order to campaign that arrives late",
-                "a leader keeps its lease after it has ordered another node to campaign";
+                "tikv/raft-rs#234, tikv/tikv#1593: a delayed request to campaign",
+                "a leader keeps its lease after requesting that another node campaign";
             "R17" "applied-index-behind-state" "holdfast-replica" Replica(Mutant::AppliedIndexBehindState),
                 "etcd-io/etcd#13766, #14685",
-                "the applied index is saved apart from the data: an entry is applied twice after a crash";
+                "the applied index is persisted separately from the data: an entry is applied twice after a crash";
             "R18" "sessions-not-in-snapshot" "holdfast-replica" Replica(Mutant::SessionsNotInSnapshot),
                 "Ongaro's dissertation, section 6.3",
                 "the session table is missing from snapshots: a retried command is applied twice";
             "H1" "proposal-taken-twice" "holdfast-raft" Replica(Mutant::Raft(R::ProposalTakenTwice)),
-                "found by this simulator: forwarding assumes that messages are not repeated",
-                "a leader takes a forwarded proposal again when the network repeats it";
+                "found by this simulator: forwarding assumes that messages are not duplicated",
+                "a leader accepts a forwarded proposal twice when the network duplicates it";
             "H2" "commit-hint-ahead-of-disk" "holdfast-raft" Replica(Mutant::Raft(R::CommitHintAheadOfDisk)),
                 "this project, before its first release",
-                "the commit index written with the vote is ahead of the log on disk: a torn tail passes for damage";
+                "the commit index persisted with the vote is ahead of the durable log: a torn tail is mistaken for corruption";
             "M21" "empty-disk-votes" "holdfast-raft" Replica(Mutant::Raft(R::EmptyDiskVotes)),
                 "etcd-io/etcd, --initial-cluster-state new on a member that had data; this project, found by an operator",
                 "a replica that has lost its disk votes as if it had never voted";
             "M22" "admitted-at-once" "holdfast-raft" Replica(Mutant::Raft(R::AdmittedAtOnce)),
-                "Viewstamped Replication Revisited, section 4.3: recovery before the log is whole",
-                "a replica that has lost its disk is admitted before others have all that it had acknowledged";
+                "Viewstamped Replication Revisited, section 4.3: recovery before the log is complete",
+                "a replica that has lost its disk is readmitted before the others have everything it had acknowledged";
             "M23" "changes-overlap" "holdfast-raft" Replica(Mutant::Raft(R::ChangesOverlap)),
                 "Ongaro, raft-dev 2015: bug in single-server membership changes",
-                "a change of the group begins before the one before is applied";
+                "a membership change starts before the previous one is applied";
             "M24" "change-forgotten" "holdfast-raft" Replica(Mutant::Raft(R::ChangeForgotten)),
                 "this project, found by this simulator",
-                "a replica that starts again goes by a group that was left for certain";
+                "a restarted replica uses a membership configuration that is known to be superseded";
             "M5" "founders-in-snapshot" "holdfast-replica" Replica(Mutant::FoundersInSnapshot),
-                "etcd-io/etcd#12469 and its like: membership and snapshot out of step",
-                "a snapshot names the founders of the group, whoever belongs to it by now";
+                "etcd-io/etcd#12469 and similar: membership inconsistent with the snapshot",
+                "a snapshot records the initial members instead of the current ones";
             "M6" "lost-vote-forgiven" "holdfast-replica" Replica(Mutant::LostVoteForgiven),
-                "a classic: a file that is missing is taken for a new one",
-                "a replica whose term and vote are missing beside its log starts all the same";
+                "common bug: a missing file is treated as a new, empty one",
+                "a replica starts although it has a log but no term and vote";
             "M7" "lost-log-forgiven" "holdfast-replica" Replica(Mutant::LostLogForgiven),
-                "the same",
-                "a replica whose log is missing beside its vote starts all the same";
+                "common bug: a missing file is treated as a new, empty one",
+                "a replica starts although it has a vote but no log";
             "M10" "suspended-time-not-counted" "holdfast-replica" Replica(Mutant::SuspendedTimeNotCounted),
-                "Linux's CLOCK_MONOTONIC, which most runtimes go by",
-                "the clock stands still while the machine is suspended: a lease outlives its time";
+                "Linux's CLOCK_MONOTONIC, which most runtimes use",
+                "the clock stops while the machine is suspended: a lease outlives its expiry";
             "M11" "able-unasked" "holdfast-replica" Replica(Mutant::AbleUnasked),
-                "hashicorp/raft's protocol versions: a cluster must be upgraded whole before it may use the new one",
-                "a leader changes the group before all its members are upgraded: the old ones stop at the new entry";
+                "hashicorp/raft's protocol versions: all members must be upgraded before the new version is used",
+                "a leader changes the membership before all members are upgraded: old members stop at the new entry";
             "D1" "torn-tail-is-fatal" "holdfast-log" Replica(Mutant::Log(L::TornTailIsFatal)),
                 "rabbitmq/ra#283",
-                "a torn record at the log's end keeps the node from starting";
+                "a torn record at the end of the log prevents the node from starting";
             "D3" "keep-torn-tail" "holdfast-log" Replica(Mutant::Log(L::KeepTornTail)),
                 "acoustid-index#157, amelie#17",
-                "a torn tail is not cut off: what is appended behind it is lost at the next start";
+                "a torn tail is not truncated: records appended after it are lost on the next restart";
             "D5" "padding-read-last" "holdfast-log" Replica(Mutant::Log(L::PaddingReadLast)),
-                "this project, version 1: one value of 300 KB, and no node started again",
-                "a record that is longer than what is read at once is not in memory when it is used";
+                "this project, version 1: a single 300 KB value prevented all nodes from restarting",
+                "a record larger than the read buffer is used before it is fully read";
             "W1" "tombstone-compacted" "holdfast-kv" Kv(V::TombstoneCompacted),
-                "etcd-io/etcd#18089, #19179: watches that begin where a compaction ended",
-                "a compaction forgets deletions of its own revision";
+                "etcd-io/etcd#18089, #19179: watches that start at the compaction revision",
+                "a compaction drops tombstones at the compaction revision";
             "W2" "revision-cut" "holdfast-kv" Kv(V::RevisionCut),
                 "kragniz/python-etcd3#729: a watch that resumes in the middle of a transaction",
-                "a page of events ends within a revision, and the next begins with the one after it";
+                "a page of events ends in the middle of a revision, and the next page starts at the following revision";
             "W4" "count-stops-at-limit" "holdfast-kv" Kv(V::CountStopsAtLimit),
                 "etcd-io/etcd#6145, #13056",
                 "a range read stops counting keys at its limit";
             "W5" "open-range-unchecked" "holdfast-kv" Kv(V::OpenRangeUnchecked),
                 "etcd-io/etcd#22445",
-                "a transaction may put a key that it also deletes, if the deleted range has no end";
+                "a transaction may put a key that it also deletes, if the deleted range is open-ended";
             "W6" "failure-branch-unchecked" "holdfast-kv" Kv(V::FailureBranchUnchecked),
-                "etcd-io/etcd#4376, #16380: branches that were not checked",
+                "etcd-io/etcd#4376, #16380: unvalidated branches",
                 "the failure branch of a transaction may put a key twice";
             "W7" "missing-never-differs" "holdfast-kv" Kv(V::MissingNeverDiffers),
                 "etcd-io/etcd#10566",
-                "a missing key does not differ from any value";
+                "a not-equal comparison is always false for a missing key";
             "W8" "missing-is-empty" "holdfast-kv" Kv(V::MissingIsEmpty),
                 "etcd-io/etcd#3920, #3921: comparisons with missing keys",
-                "a missing key equals the empty value";
+                "a missing key compares equal to the empty value";
             "W9" "future-watch-goes-back" "holdfast-kv" Kv(V::FutureWatchGoesBack),
                 "etcd-io/etcd#20221",
-                "a watch from a future revision goes on from the present one";
+                "a watch from a future revision resumes from the current revision";
             "W10" "lone-tombstone-dropped" "holdfast-kv" Kv(V::LoneTombstoneDropped),
                 "etcd-io/etcd#19188",
-                "reading a snapshot drops a deletion that is the only version left of its key";
+                "loading a snapshot drops a tombstone that is the only remaining version of its key";
             "R2" "votes-kept" "holdfast-raft" Replica(Mutant::Raft(R::VotesKept)),
-                "a classic: Raft, section 5.2",
-                "a candidate that campaigns again counts the votes of its last term";
+                "common bug: Raft, section 5.2",
+                "a candidate that campaigns again counts votes from its previous term";
             "R12" "read-joins-round" "holdfast-raft" Replica(Mutant::Raft(R::ReadJoinsRound)),
                 "etcd-io/etcd#20418",
-                "heartbeats that were sent before a read began confirm it";
+                "a read is confirmed by heartbeats that were sent before it started";
             "R15" "refused-bytes-counted" "holdfast-raft" Replica(Mutant::Raft(R::RefusedBytesCounted)),
-                "a classic of quotas: taken, and not given back after an error",
-                "refused proposals count towards the limit of uncommitted bytes";
+                "common quota bug: a reservation is not released after an error",
+                "rejected proposals count towards the limit on uncommitted bytes";
             "R19" "large-outcome-forgotten" "holdfast-replica" Replica(Mutant::LargeOutcomeForgotten),
-                "a classic of idempotency keys: an answer too large for the table that remembers answers",
-                "a command whose outcome is too large to keep is carried out again when it is sent again";
+                "common idempotency bug: a response is too large for the response cache",
+                "a command whose outcome is too large to cache is applied again on retry";
         }
         "raft-kv" Full {
             "W3" "page-of-now" "holdfast-kv" Kv(V::PageOfNow),
-                "kubernetes/kubernetes#67284: pages of one list that are of different times",
-                "later pages of a range are as of now, not as of the first page";
+                "kubernetes/kubernetes#67284: pages of one list come from different points in time",
+                "later pages of a range are read at the current revision instead of that of the first page";
             "M8" "recovery-not-told" "holdfast-replica" Replica(Mutant::RecoveryNotTold),
-                "this project, found by an operator; etcd gives a restored cluster a new identity for this",
-                "a node that went on alone takes members with the data of before for its own";
+                "this project, found by an operator; etcd prevents it by giving a restored cluster a new id",
+                "after single-node recovery, a node accepts members that still have pre-recovery data";
             "M9" "recovery-unconfirmed" "holdfast-replica" Replica(Mutant::RecoveryUnconfirmed),
                 "this project, found by an operator",
-                "a node that was recovered by mistake takes office beside a cluster that works, and stops its members";
+                "a mistakenly recovered node becomes leader alongside a healthy cluster and stops its members";
             "M13" "folder-not-told" "holdfast-replica" Replica(Mutant::FolderNotTold),
-                "this project, found by a new user; etcd never gives a member's id again",
-                "a disk that was replaced returns, and its old state is counted for the new one's";
+                "this project, found by a new user; etcd never reuses a member id",
+                "a replaced disk is reattached, and its old state is mistaken for that of the new disk";
             "M14" "refusal-forgotten" "holdfast-replica" Replica(Mutant::RefusalForgotten),
                 "this project, found by an operator",
-                "members that were left behind go on while the recovered node is away";
+                "members excluded by a recovery keep serving while the recovered node is down";
             "M15" "folder-not-asked" "holdfast-replica" Replica(Mutant::FolderNotAsked),
                 "this project, found by an operator",
-                "a running member that is removed and added again never votes";
+                "a running member that is removed and added again never becomes a voter";
             "M16" "addresses-not-read" "holdfast-replica" Replica(Mutant::AddressesNotRead),
                 "this project, found by an operator",
-                "a member that starts does not know where the others are, although its snapshot says so";
+                "a starting member ignores the peer addresses in its snapshot";
             "M17" "begun-at-once" "holdfast-node" Replica(Mutant::BegunAtOnce),
                 "this project, found by a new user",
-                "a member that has lost its disk begins a cluster of its own, and takes writes that are lost";
+                "a member that has lost its disk bootstraps a new cluster and accepts writes that are then lost";
             "M18" "folders-from-hearsay" "holdfast-replica" Replica(Mutant::FoldersFromHearsay),
                 "this project, found by this simulator",
-                "a new leader remembers the folder that a member had before it lost its disk, and locks the member out";
+                "a new leader still expects the data directory that a member had before losing its disk, and locks the member out";
             "M19" "messages-cut-off" "holdfast-replica" Replica(Mutant::MessagesCutOff),
-                "this project, found by a test with processes",
-                "connections in a new cluster are made anew, and requests under way on them are never answered";
+                "this project, found by a multi-process test",
+                "connections in a new cluster are re-established, and their in-flight requests never get a response";
             "M12" "birth-not-told" "holdfast-replica" Replica(Mutant::BirthNotTold),
-                "this project, found by a new user; etcd's cluster id has a random part for this",
-                "a member gets the folder of another cluster with the same name and founders, and is taken for one of its own";
+                "this project, found by a new user; etcd prevents it with a random component in its cluster id",
+                "a member is accepted with the data directory of another cluster that has the same name and initial members";
         }
         "links" Full {
             "T2" "outbox-row-forgotten" "holdfast-tables" Tables(T::RowForgottenAtStart),
-                "a classic of message queues: acknowledged when received, not when done",
-                "a row of the outbox is deleted when its attempt begins: a crash loses it";
+                "common message queue bug: acknowledging on receipt instead of on completion",
+                "an outbox row is deleted when its attempt starts: a crash loses it";
             "T9" "row-ids-reused" "holdfast-tables" Tables(T::IdsReused),
-                "MySQL bug 199: a counter of ids that is made of the rows that are left",
-                "the id of the last row of the outbox is given again once that row is gone";
+                "MySQL bug 199: the id counter is derived from the remaining rows",
+                "the id of the last outbox row is reused after that row is deleted";
             "T8" "revoked-performed" "holdfast-tables" Tables(T::RevokedPerformed),
-                "found by this simulator: what a worker has read it has in mind",
-                "rows of the outbox that were taken back are performed all the same";
+                "found by this simulator: a worker keeps rows in memory after reading them",
+                "revoked outbox rows are still executed";
             "T5" "sqlite-without-sync" "holdfast-sqlite" Tables(T::NoSync),
                 "SQLite, How To Corrupt, section 3.1",
-                "syncs of the database do nothing";
+                "database fsyncs are no-ops";
             "T7" "copy-before-commands" "holdfast-sqlite" Tables(T::HeldWithoutLog),
                 "SQLite, How To Corrupt, section 1.4",
-                "a replica is sent the database file without the last commands, which are still in the write-ahead log";
+                "a replica is sent the database file without the latest commands, which are still in the write-ahead log";
             "L1" "loop-without-cookies" "holdfast-http" Links(C::LoopWithoutCookies),
-                "lychee#1430 and its like: consent walls",
-                "a redirect back to a URL is a loop, whatever cookies were set on the way";
+                "lychee#1430 and similar: consent walls",
+                "a redirect back to an earlier URL is treated as a loop even if cookies were set in between";
             "L2" "gap-by-wall-clock" "holdfast-http" Links(C::GapByWallClock),
-                "a classic: durations taken from a clock that is set",
-                "the gap between two requests to a host is measured by the wall clock";
+                "common bug: durations measured with an adjustable clock",
+                "the delay between requests to a host is measured with the wall clock";
             "L3" "delay-forgotten" "holdfast-links" Links(C::DelayForgotten),
-                "state of a leader that the next one has not",
-                "a checker that takes over does not read the crawl delays of hosts again";
+                "leader state that is lost on failover",
+                "a link checker that takes over does not reload the hosts' crawl delays";
             "L4" "robots-shared" "holdfast-links" Links(C::RobotsShared),
-                "RFC 9309, section 2.3: rules are an origin's",
-                "the robots.txt of one host is believed of all";
+                "RFC 9309, section 2.3: rules apply per origin",
+                "one host's robots.txt is applied to all hosts";
             "L5" "fragments-undecoded" "holdfast-links" Links(C::FragmentsUndecoded),
                 "HTML, section 7.4.6.4; lychee#1467",
-                "fragments are compared as they are written, percent signs and all";
+                "fragments are compared without percent-decoding";
             "L6" "counted-twice" "holdfast-links" Links(C::CountedTwice),
-                "a classic: work that was called off and comes back",
-                "a cancelled job's rows stay in the outbox, and a verdict is counted each time it comes in";
+                "common bug: cancelled work still delivers results",
+                "a cancelled job's rows stay in the outbox, and a verdict is counted each time it arrives";
             "L7" "retry-after-ignored" "holdfast-links" Links(C::RetryAfterIgnored),
                 "RFC 9110, section 10.2.3",
-                "a server that says when to come again is asked again as soon as any other that failed";
+                "Retry-After is ignored, and the request is retried with the normal backoff";
             "L8" "gap-of-the-first-job" "holdfast-links" Links(C::GapOfTheFirst),
                 "this project, found by this simulator",
-                "an origin keeps the gap of the job that met it first, whatever later jobs ask for";
+                "an origin keeps the request delay of the first job that visited it, ignoring later jobs' settings";
             "T1" "applied-index-apart" "holdfast-tables" Tables(T::AppliedIndexApart),
-                "etcd-io/etcd#13766, #14685: the same in a database on disk",
-                "the applied index is written in a transaction of its own, after that of the commands";
+                "etcd-io/etcd#13766, #14685: the same bug in an on-disk database",
+                "the applied index is written in a separate transaction after the commands";
             "T6" "lax-names" "holdfast-sqlite" Tables(T::LaxNames),
-                "SQLite, How To Corrupt, section 3.2: a journal that comes back, a database that is gone",
-                "directories are not synced when SQLite makes and removes files";
+                "SQLite, How To Corrupt, section 3.2: a deleted journal reappears, or the database is lost",
+                "directories are not fsynced when SQLite creates or removes files";
         }
         "kademlia" Fast {
             "K1" "shortlist-drops-asked" "holdfast-kademlia" Kademlia(K::ShortlistDropsAsked),
-                "a classic of iterative lookups: the list is cut while answers are under way",
-                "a lookup's list is cut, and who was asked and has not answered goes with the rest: it never ends";
+                "common iterative lookup bug: the shortlist is truncated while responses are in flight",
+                "truncating a lookup's shortlist drops nodes with pending queries: the lookup never finishes";
             "K2" "distance-backwards" "holdfast-kademlia" Kademlia(K::DistanceBackwards),
-                "a classic of byte order",
-                "distances are compared from the last byte on";
+                "common byte order bug",
+                "distances are compared starting from the last byte";
             "K6" "unverified-contacts" "holdfast-kademlia" Kademlia(K::UnverifiedContacts),
-                "status-im/nim-eth PR#308 and its like",
-                "contacts of other nodes' replies are entered into the table as they are";
+                "status-im/nim-eth PR#308 and similar",
+                "contacts from other nodes' replies are added to the routing table without verification";
             "K7" "bucket-overfull" "holdfast-kademlia" Kademlia(K::BucketOverfull),
                 "BEP 5, routing table: a bucket holds k nodes",
                 "a bucket may hold more than k contacts";
             "K8" "alive-by-asking" "holdfast-kademlia" Kademlia(K::AliveByAsking),
                 "BEP 5, routing table: a good node has responded to a query",
-                "a contact is taken for alive because it asks: a forged source is enough";
+                "a contact is considered alive because it sent a query, even from a spoofed address";
             "K9" "live-replaced" "holdfast-kademlia" Kademlia(K::LiveReplaced),
                 "Maymounkov and Mazieres 2002, section 2.2: least-recently seen eviction, live nodes never removed",
-                "a new contact takes the place of one that lives";
+                "a new contact evicts a live one";
             "K10" "reply-from-anywhere" "holdfast-kademlia" Kademlia(K::ReplyFromAnywhere),
                 "libtorrent, test_dht: rpc_reply_ignores_wrong_port",
-                "a reply is taken in wherever it comes from";
+                "a reply is accepted from any address";
             "K12" "own-bucket-refreshed" "holdfast-kademlia" Kademlia(K::OwnBucketRefreshed),
                 "BEP 5, routing table: every bucket is refreshed after 15 minutes",
                 "only the bucket of the node's own id is refreshed";
             "K17" "no-second-bootstrap" "holdfast-kademlia" Kademlia(K::NoSecondBootstrap),
-                "pubky/mainline 6.0.1: an empty table was not filled again",
-                "a table without live contacts asks nobody any more";
+                "pubky/mainline 6.0.1: an empty routing table was not refilled",
+                "a node with no live contacts does not bootstrap again";
             "K21" "id-not-compared" "holdfast-kademlia" Kademlia(K::IdNotCompared),
                 "nethermind PR#12211: an endpoint proof binds address and id",
-                "the id under which a contact was named is not held against the one that answers";
+                "the id in a reply is not checked against the id under which the contact was advertised";
             "K22" "fixed-timeout" "holdfast-kademlia" Kademlia(K::FixedTimeout),
-                "a classic: one timeout for all peers",
-                "a lookup waits as long as a datagram may take, whatever its peers took before";
+                "common bug: one timeout for all peers",
+                "a lookup always uses the maximum timeout instead of measured round-trip times";
             "K23" "amplified" "holdfast-kademlia" Kademlia(K::Amplified),
                 "reflection attacks on UDP services",
-                "an answer may be longer than the question, whoever asks";
+                "a response may be larger than its query, even for an unverified sender";
             "K3" "last-put-wins" "holdfast-kademlia" Kademlia(K::Store(S::LastPutWins)),
                 "webtorrent/bittorrent-dht#156, PR#158",
-                "the last value that is put is kept, whatever its sequence number";
+                "the last put wins, regardless of its sequence number";
             "K4" "cas-at-least" "holdfast-kademlia" Kademlia(K::Store(S::CasAtLeast)),
-                "BEP 44, CAS: a classic of comparisons",
-                "a put is done over any sequence number that is not lower than its cas";
+                "BEP 44, CAS: common comparison bug",
+                "a put overwrites any sequence number greater than or equal to its cas";
             "K5" "token-of-any-address" "holdfast-kademlia" Kademlia(K::Store(S::TokenOfAnyAddress)),
                 "BEP 5, announce_peer: tokens are bound to the IP address",
-                "a token is as good from any address as from the one that it was given to";
+                "a token is accepted from any address, not only the one it was issued to";
             "K5b" "old-token-refused" "holdfast-kademlia" Kademlia(K::Store(S::OldTokenRefused)),
                 "BEP 5: tokens up to ten minutes old are accepted",
-                "tokens are worth nothing as soon as the secret changes";
+                "tokens become invalid as soon as the secret rotates";
             "K11" "signature-unchecked" "holdfast-kademlia" Kademlia(K::Store(S::SignatureUnchecked)),
                 "pubky/mainline 8.0.0: mutable puts were not checked",
-                "the signature of a mutable item is not looked at";
+                "the signature of a mutable item is not verified";
             "K11b" "salt-left-out" "holdfast-kademlia" Kademlia(K::Store(S::SaltLeftOut)),
                 "pubky/mainline 8.0.0: the target was not checked against key and salt",
-                "all items of a key are stored under the key alone";
+                "the salt is ignored, so all items of a key share one target";
             "K11c" "value-reencoded" "holdfast-kademlia" Kademlia(K::Store(S::ValueReencoded)),
                 "BEP 44, and every library that decodes values before it stores them",
-                "a value is stored as it was understood, not as it was received";
+                "a value is stored re-encoded instead of as received";
             "K14" "reply-overlong" "holdfast-kademlia" Kademlia(K::ReplyOverlong),
                 "pubky/mainline 6.1.0: too many peers in a reply",
-                "a reply is as long as it comes, longer than what travels in one piece";
+                "replies are not size-limited and can exceed one unfragmented datagram";
             "K15" "depth-unchecked" "holdfast-kademlia" Kademlia(K::Codec(D::DepthUnchecked)),
-                "recursion bombs of bencode, found by every fuzzer",
-                "nobody counts how deep lists and dictionaries are in each other";
+                "bencode recursion bombs, a common fuzzer finding",
+                "the nesting depth of lists and dictionaries is not limited";
             "K15b" "leading-zeros" "holdfast-kademlia" Kademlia(K::Codec(D::LeadingZeros)),
                 "BEP 3: no leading zeros, no negative zero",
-                "integers may begin with zeros, and zero may have a sign";
+                "integers with leading zeros and negative zero are accepted";
             "K15c" "length-wraps" "holdfast-kademlia" Kademlia(K::Codec(D::LengthWraps)),
-                "a classic of parsers: lengths that overflow",
-                "the length of a string is counted in a machine word, and what goes beyond it is lost";
+                "common parser bug: length overflow",
+                "a string length wraps around when it overflows a machine word";
             "K16" "unverified-counted" "holdfast-kademlia" Kademlia(K::UnverifiedCounted),
-                "status-im/nim-eth PR#308: limits that rumours use up",
-                "who has only asked counts when it is seen how many of a network there are";
+                "status-im/nim-eth PR#308: unverified contacts exhaust the limits",
+                "nodes that have only sent queries count towards the per-subnet limit";
             "K19" "port-zero" "holdfast-kademlia" Kademlia(K::Codec(D::PortZero)),
                 "BEP 5, announce_peer; seen in many trackers and nodes",
                 "a peer may be announced at port 0";
             "K20" "secure-id-of-other-bits" "holdfast-kademlia" Kademlia(K::SecureIdOfOtherBits),
                 "BEP 42: the address is masked before the checksum",
-                "the checksum of an id is made over other bits of the address than those that count";
+                "the id checksum is computed over the wrong bits of the address";
             "K3b" "last-item-told" "holdfast-kademlia" Kademlia(K::LastItemTold),
                 "webtorrent/bittorrent-dht#156: get returned the last value, not the newest",
-                "of the versions of an item that nodes have, the last one to come is taken";
+                "a get returns the last version of an item to arrive instead of the newest";
             "K11d" "item-unverified" "holdfast-kademlia" Kademlia(K::ItemUnverified),
-                "BEP 44: whoever asks must verify hash, key and signature",
-                "what a node says that it has of an item is taken for it";
+                "BEP 44: the requester must verify hash, key and signature",
+                "an item returned by a node is accepted without verification";
             "K25" "stored-at-one" "holdfast-kademlia" Kademlia(K::StoredAtOne),
                 "libp2p/go-libp2p-kad-dht#139: puts that reached few peers",
-                "what is to be stored is stored at the closest node alone";
+                "an item is stored only on the closest node";
             "K26" "stored-at-first" "holdfast-kademlia" Kademlia(K::StoredAtFirst),
-                "a classic of iterative lookups: who answers first is taken for who is closest",
-                "what is to be stored is stored at the first nodes that have answered, however far they are";
+                "common iterative lookup bug: the first responders are assumed to be the closest",
+                "an item is stored on the first nodes to respond, regardless of distance";
             "K27" "refusal-counted" "holdfast-kademlia" Kademlia(K::RefusalCounted),
-                "a classic of remote calls: an answer is an answer, also one that says no",
-                "a node that refuses to store something is counted among those that have stored it";
+                "common RPC bug: an error response is counted as success",
+                "a node that rejects a put is counted as having stored the item";
             "K24" "implied-port-ignored" "holdfast-kademlia" Kademlia(K::Store(S::ImpliedPortIgnored)),
                 "BEP 5, announce_peer: implied_port",
-                "a peer behind a router is stored at the port in its message, or at none";
+                "a peer behind NAT is stored with the port in its message, or not at all";
         }
         "kademlia" Full {
             "K13" "clock-of-the-wall" "holdfast-peers" Peers(P::ClockOfTheWall),
-                "a classic: durations taken from a clock that is set",
-                "timers, timeouts and expiry go by the wall clock";
+                "common bug: durations measured with an adjustable clock",
+                "timers, timeouts and expiry use the wall clock";
             "K30" "table-unchecked" "holdfast-kademlia" Kademlia(K::TableUnchecked),
-                "a classic of saved state: what can be read is believed",
-                "a table that was saved is taken though its checksum does not match";
+                "common persistence bug: any state that parses is trusted",
+                "a saved routing table is loaded despite a checksum mismatch";
             "K31" "table-in-place" "holdfast-peers" Peers(P::TableInPlace),
                 "Pillai et al., OSDI 2014: atomic replacement by rename",
-                "a table is written over the one before: a power cut leaves neither";
+                "the routing table file is overwritten in place: a power cut loses both versions";
             "K32" "id-forgotten" "holdfast-peers" Peers(P::IdForgotten),
                 "BEP 5: the id and the table are kept between invocations of the client",
-                "a node that starts again takes a new id";
+                "a node generates a new id on restart";
             "K33" "never-renewed" "holdfast-peers" Peers(P::NeverRenewed),
                 "BEP 44, section Expiration",
-                "what is kept in the DHT is stored once and never again";
+                "items are stored in the DHT once and never republished";
         }
         "discovery" Full {
             "B1" "blob-acknowledged-unsynced" "holdfast-blobs" Blobs(B::AcknowledgedUnsynced),
-                "Pillai et al., OSDI 2014: a rename that is on the disk before the bytes are",
-                "a blob is given its name, and acknowledged, before its bytes are synced";
+                "Pillai et al., OSDI 2014: a rename becomes durable before the file's data",
+                "a blob is renamed into place and acknowledged before it is fsynced";
             "B2" "blob-hash-unchecked" "holdfast-blobs" Blobs(B::HashUnchecked),
-                "BEP 3 and its like: what strangers give is checked piece by piece",
-                "what a provider gives is taken for the blob without a look at its hash";
+                "BEP 3 and similar: data from untrusted peers is verified chunk by chunk",
+                "a blob from a provider is accepted without hash verification";
             "B3" "blob-drafts-left" "holdfast-blobs" Blobs(B::DraftsLeft),
-                "a classic: temporary files that outlive who wrote them",
-                "what was being stored when the process ended stays on the disk";
+                "common bug: temporary files outlive their writer",
+                "partially written blobs stay on disk after the process exits";
             "B4" "blob-drafts-uncounted" "holdfast-blobs" Blobs(B::DraftsUncounted),
-                "a classic of quotas: checked when it is begun, taken when it is over",
-                "what is being stored, and what was given up, does not count when it is seen whether there is room";
+                "common quota bug: checked at the start, charged only at the end",
+                "in-progress and abandoned uploads do not count towards the quota";
             "B5" "blob-announced-once" "holdfast-node" Node(N::AnnouncedOnce),
-                "ipfs/kubo: provider records that were not provided again",
-                "a blob is announced when it is stored or found at a start, and never again";
+                "ipfs/kubo: provider records were not republished",
+                "a blob is announced only when it is stored or found at startup";
             "B6" "stored-blobs-not-announced" "holdfast-node" Node(N::StoredNotAnnounced),
-                "a classic: what is kept in memory is gone with it",
-                "what a node has when it starts it does not announce";
+                "common bug: in-memory state is lost on restart",
+                "a node does not announce its existing blobs at startup";
             "B7" "damaged-blob-announced" "holdfast-node" Node(N::DamagedStaysAnnounced),
-                "this project, found by this scenario while it was written",
-                "a blob that was found damaged, and removed, is announced all the same";
+                "this project, found by this scenario during its development",
+                "a corrupt blob is still announced after it was removed";
             "M1" "list-number-not-raised" "holdfast-node" Node(N::SequenceNotRaised),
-                "BEP 44: the sequence number of a mutable item must rise",
-                "a list of members that has changed has the number of the one before";
+                "BEP 44: the sequence number of a mutable item must increase",
+                "a changed member list keeps the previous sequence number";
             "M2" "older-list-taken" "holdfast-node" Node(N::OlderListTaken),
                 "The Update Framework: rollback attacks",
-                "a list that is older than one that was seen is taken all the same";
+                "a member list older than one already seen is accepted";
             "M3" "unsigned-list-believed" "holdfast-node" Node(N::UnsignedBelieved),
-                "BEP 44: whoever asks must verify key and signature",
-                "a list of members is believed whoever has signed it";
+                "BEP 44: the requester must verify key and signature",
+                "a member list is accepted regardless of who signed it";
             "M4" "hints-forgotten" "holdfast-node" Node(N::HintsForgotten),
-                "a classic: what was found is told to nobody who needs it",
-                "where the list says that members are nobody tries to reach them";
+                "common bug: a lookup result is never passed to its consumer",
+                "member addresses from the list are never used to connect";
         }
     }
 };

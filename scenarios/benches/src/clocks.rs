@@ -16,8 +16,8 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let names: Vec<u64> = (0..ENTRIES).map(|n| n * 7919).collect();
     let hosts: Vec<String> = names.iter().map(|n| format!("server-{n:05}")).collect();
     Ok(vec![
-        row("names are numbers", &names)?,
-        row("names are text", &hosts)?,
+        row("numeric node ids", &names)?,
+        row("string node ids", &hosts)?,
     ])
 }
 
@@ -50,7 +50,7 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
     let rival: Vec<_> = pairs.iter().map(|(a, b)| (theirs(a), theirs(b))).collect();
     let order = ours.iter().map(|(a, b)| a.partial_cmp(b));
     if !order.eq(rival.iter().map(|(a, b)| a.partial_cmp(b))) {
-        return Err("they do not order the same pairs alike".into());
+        return Err("the implementations order some pairs of clocks differently".into());
     }
     let (mut times, mut rivals) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
@@ -58,9 +58,9 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
         rivals.push(time(&rival));
     }
     let note = format!(
-        "{ENTRIES} entries each; a quarter of the pairs equal, before, after and concurrent"
+        "{ENTRIES} entries per clock; equal, before, after and concurrent each make up 25% of the pairs"
     );
-    let name = format!("two clocks compared, {what}");
+    let name = format!("clock comparison, {what}");
     Ok(beside(
         &name,
         median(times),

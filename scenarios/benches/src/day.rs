@@ -27,16 +27,16 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let path = folder.path().to_owned();
     let on_disk = runtime.block_on(host.blocking(move |disk| live(disk, &path)))?;
     let note = format!(
-        "one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; the most at any time"
+        "one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; peak usage"
     );
     Ok(vec![
         alone(
-            "a day of one key: memory",
+            "one key rewritten for a day: memory",
             peak_of(std::process::id())? / 1e6,
             "MB",
             &note,
         ),
-        alone("a day of one key: disk", on_disk as f64 / 1e6, "MB", &note),
+        alone("one key rewritten for a day: disk", on_disk as f64 / 1e6, "MB", &note),
     ])
 }
 
@@ -85,7 +85,7 @@ fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
             most = most.max(weight(folder)?);
         }
         if step > 2 * STEPS {
-            return Err("the replica does not take the writes".into());
+            return Err("the replica does not accept writes".into());
         }
     }
     Ok(most)

@@ -46,18 +46,18 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         )
     };
     let note = format!(
-        "`GET /readyz` of a cluster of one, medians of {ROUNDS} rounds of {REQUESTS} requests, {ASKERS} at a time, the \
-         client's work and the kernel's included in both, the rival: reads nothing and answers from memory"
+        "`GET /readyz` on a single-node cluster, medians of {ROUNDS} rounds of {REQUESTS} requests, {ASKERS} \
+         concurrent; both include client and kernel time; the baseline reads nothing and responds from memory"
     );
-    let bare = "a bare server of hyper's";
+    let bare = "plain hyper server";
     Ok(vec![
-        row("a node, HTTP/1.1", HTTP1, (bare, BARE_HTTP1), &note),
-        row("a node, HTTP/2", HTTP2, (bare, BARE_HTTP2), &note),
+        row("node, HTTP/1.1", HTTP1, (bare, BARE_HTTP1), &note),
+        row("node, HTTP/2", HTTP2, (bare, BARE_HTTP2), &note),
         row(
-            "a node, unary gRPC",
+            "node, unary gRPC",
             GRPC,
-            ("the node, HTTP/2", HTTP2),
-            "`grpc.health.v1.Health/Check`, which finds out the same",
+            ("node, HTTP/2", HTTP2),
+            "`grpc.health.v1.Health/Check`, which performs the same check",
         ),
     ])
 }

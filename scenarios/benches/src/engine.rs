@@ -66,7 +66,7 @@ impl Engine {
                 continue;
             };
             let mut numbers = text.split_whitespace().map(str::parse::<f64>);
-            let mut next = || numbers.next().ok_or("three numbers");
+            let mut next = || numbers.next().ok_or("expected three numbers");
             share.ran += next()?? / 1e6;
             share.waited += next()?? / 1e6;
         }
@@ -84,5 +84,5 @@ pub fn peak_of(process: u32) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let peak = peak.and_then(|text| text.split_whitespace().next());
-    Ok(peak.ok_or("a status tells the peak")?.parse::<f64>()? * 1024.0)
+    Ok(peak.ok_or("VmHWM not found in the process status")?.parse::<f64>()? * 1024.0)
 }

@@ -95,7 +95,7 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
     }
     let (unit, note) = (
         "evaluations per CPU second",
-        format!("medians of {ROUNDS} rounds, {USERS} users in turn"),
+        format!("medians of {ROUNDS} rounds, cycling through {USERS} users"),
     );
     let rows = names.iter().zip(ours.into_iter().zip(rivals));
     let rows = rows.map(|(name, (ours, rival))| match rival.is_empty() {
@@ -117,23 +117,23 @@ fn requests() -> Result<Vec<BenchRow>> {
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
     let [flag, read, local] = runtime.block_on(rates(&host, folder.path().join("data")))?;
     let note = format!(
-        "medians of {TURNS} rounds of {REQUESTS} requests, {ASKERS} at a time, a cluster of one, the client's work and the \
-         kernel's included in both"
+        "medians of {TURNS} rounds of {REQUESTS} requests, {ASKERS} concurrent, single-node cluster; both include \
+         client and kernel time"
     );
     let unit = "requests per CPU second";
     Ok(vec![
         beside(
-            "an evaluation by OFREP",
+            "OFREP evaluation",
             flag,
             unit,
-            ("a linearizable read of a key", read),
+            ("linearizable key read", read),
             &note,
         ),
         beside(
-            "the same",
+            "OFREP evaluation",
             flag,
             unit,
-            ("a stale read of a key", local),
+            ("stale key read", local),
             &note,
         ),
     ])

@@ -60,24 +60,25 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     let (share_after, memory_after) = (share().await, resident()?);
     let each = |value: f64| value / NODES as f64;
     let note = format!(
-        "{GROUPS} groups of {NODES} replicas with a few keys each, all resting, beside the same nodes without them, {} s long",
+        "{GROUPS} quiesced groups of {NODES} replicas with a few keys each, relative to the same nodes without them, \
+         measured for {} s",
         QUIET.as_secs()
     );
     Ok(vec![
         alone(
-            "100 resting groups, of a core",
+            "100 quiesced groups, share of a core",
             each(share_after - share_before) * 100.0,
             "%",
             &note,
         ),
         alone(
-            "100 resting groups, memory",
+            "100 quiesced groups, memory",
             each(memory_after - memory_before) / 1e6,
-            "MB a node",
+            "MB per node",
             &note,
         ),
         alone(
-            "the nodes without them, of a core",
+            "nodes without groups, share of a core",
             each(share_before) * 100.0,
             "%",
             &note,
@@ -133,5 +134,5 @@ fn resident() -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let number = line.and_then(|text| text.split_whitespace().next());
-    Ok(number.ok_or("a status tells it")?.parse::<f64>()? * 1024.0)
+    Ok(number.ok_or("VmRSS not found in the process status")?.parse::<f64>()? * 1024.0)
 }

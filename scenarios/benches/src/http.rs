@@ -106,14 +106,14 @@ impl Case {
         };
         let (askers, bytes) = (self.askers, self.bytes);
         Ok(beside(
-            &format!("{version}, {askers} at a time, {bytes} bytes"),
+            &format!("{version}, {askers} concurrent, {bytes} bytes"),
             median(ours),
             "requests per CPU second",
-            ("bare hyper connections", median(rivals)),
+            ("plain hyper connections", median(rivals)),
             &format!(
-                "medians of {ROUNDS} rounds of {REQUESTS} requests, the server's work and the kernel's included in \
-                 both, the rival: a connection for each asker (HTTP/2: one for all) that is there already, no pool, \
-                 turns, timeouts, bounds or redirects, and three headers fewer"
+                "medians of {ROUNDS} rounds of {REQUESTS} requests; both include server and kernel time; baseline: one \
+                 established connection per client (HTTP/2: one shared), no pooling, queueing, timeouts, limits or \
+                 redirects, and three fewer headers"
             ),
         ))
     }
@@ -167,7 +167,7 @@ pub async fn rate(requests: usize, tasks: Vec<TaskHandle>) -> Result<f64> {
     let began = cpu_seconds();
     for task in tasks {
         if task.await != TaskEnd::Returned {
-            return Err("an asker did not get its answers".into());
+            return Err("a client did not receive all responses".into());
         }
     }
     Ok(requests as f64 / (cpu_seconds() - began))

@@ -112,35 +112,35 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         let (results, times) = read(&client, &base, &path, &engine, &query).await?;
         if job["total_links"] != results {
             let said = &job["total_links"];
-            return Err(format!("{results} results of a job that says {said}").into());
+            return Err(format!("got {results} results, but the job reports {said}").into());
         }
         count = results;
-        let note = format!("{} pages with their JSON and the loopback", times.len());
+        let note = format!("{} pages, including JSON encoding and loopback transfer", times.len());
         rows.extend(spread(&format!("page of {limit} results"), &times, &note));
     }
     let mut times = Vec::new();
     for filter in FILTERS {
         times.extend(read(&client, &base, &path, &engine, filter).await?.1);
     }
-    let note = "the same of pages of 100 results with one verdict, or that are broken";
-    rows.extend(spread("page of a filter", &times, note));
+    let note = "same measurement for pages of 100 results filtered by verdict or to broken links";
+    rows.extend(spread("filtered page", &times, note));
     rows.push(alone(
-        "memory of a node",
+        "node memory",
         engine.peak()? / 1e6,
-        "MB at most",
-        &format!("through a job of {count} links and the reading of all its results; bar: 300"),
+        "MB peak",
+        &format!("while running a job of {count} links and reading all its results; target: 300"),
     ));
     rows.push(alone(
         "job",
         took,
         "s",
-        "crawl and check by a server that syncs every commit; the site's server on one of the two cores",
+        "crawl and check on a server that fsyncs every commit; the site's server uses one of the two cores",
     ));
     Ok(rows)
 }
 
 fn path_of(job: &Value) -> Result<String> {
-    let id = job["id"].as_str().ok_or("a job has an id")?;
+    let id = job["id"].as_str().ok_or("the job has no id")?;
     Ok(format!("/v1/links/jobs/{id}"))
 }
 
@@ -162,7 +162,7 @@ async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<
             return Ok((job, started.elapsed().as_secs_f64()));
         }
         if started.elapsed() > PATIENCE {
-            return Err(format!("it does not end: {job}").into());
+            return Err(format!("timed out waiting for the job to finish: {job}").into());
         }
         host.sleep(Duration::from_millis(100)).await;
     }
@@ -207,7 +207,7 @@ fn spread(name: &str, times: &[Took], note: &str) -> Vec<BenchRow> {
         .max_by(|one, other| one.wall.total_cmp(&other.wall))
         .expect("a page was read");
     let of_slowest = format!(
-        "of it the node was {:.1} ms on a core and waited {:.1} ms for one; bar: 20",
+        "of which the node spent {:.1} ms running and {:.1} ms waiting for a core; target: 20",
         slowest.ran, slowest.waited
     );
     let row =
@@ -217,9 +217,9 @@ fn spread(name: &str, times: &[Took], note: &str) -> Vec<BenchRow> {
         row("p99", percentile(all(|took| took.wall), 99), note),
         row("slowest", slowest.wall, &of_slowest),
         row(
-            "most of the node's CPU",
+            "maximum node CPU time",
             percentile(all(|took| took.ran), 100),
-            "of one page, whatever else the machine does",
+            "per page, independent of other load on the machine",
         ),
     ]
 }

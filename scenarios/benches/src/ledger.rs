@@ -48,17 +48,17 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         let limit = median(vec![before, disk(&place)?]);
         let name = format!("durable transfers, {nodes} node(s)");
         let note = format!(
-            "{CLIENTS} clients with batches of {MAX_RESULTS} among {ACCOUNTS} accounts, {} s, all on one disk",
+            "{CLIENTS} clients, batches of {MAX_RESULTS}, {ACCOUNTS} accounts, {} s, all on one disk",
             TIME.as_secs()
         );
-        let rival = ("the same bytes written and synced", limit);
+        let rival = ("raw write and fsync of the same bytes", limit);
         rows.push(beside(&name, ours, "transfers/s", rival, &note));
         match &postgres {
             Ok(rate) => {
-                let rival = ("PostgreSQL on one node, a statement for each batch", *rate);
+                let rival = ("single-node PostgreSQL, one statement per batch", *rate);
                 rows.push(beside(&name, ours, "transfers/s", rival, &note));
             }
-            Err(error) => eprintln!("without PostgreSQL: {error}"),
+            Err(error) => eprintln!("skipping PostgreSQL: {error}"),
         }
     }
     Ok(rows)
@@ -78,7 +78,7 @@ fn postgres() -> Result<f64> {
     command.args(numbers.map(|number| number.to_string()));
     let output = command.stderr(Stdio::null()).output()?;
     let rate = String::from_utf8(output.stdout)?;
-    Ok(rate.trim().parse().map_err(|_| "it does not run here")?)
+    Ok(rate.trim().parse().map_err(|_| "PostgreSQL cannot run on this machine")?)
 }
 
 fn rules() -> BenchRow {
@@ -98,8 +98,8 @@ fn rules() -> BenchRow {
         }
     });
     let rate = (BATCHES * MAX_RESULTS as u64) as f64 / seconds;
-    let note = format!("batches of {MAX_RESULTS} among {ACCOUNTS} accounts, history in memory");
-    alone("the rules alone", rate, "transfers per CPU second", &note)
+    let note = format!("batches of {MAX_RESULTS}, {ACCOUNTS} accounts, history in memory");
+    alone("ledger rules only", rate, "transfers per CPU second", &note)
 }
 
 /// Transfers a second that a cluster acknowledges.
@@ -116,7 +116,7 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
         running.push(Node::start(host.clone(), config).await?);
     }
     let client = |id: u64| Client::register(host, doors.clone(), 0, PATIENCE, id.into());
-    let turned_away = |told| format!("a client was turned away: {told:?}");
+    let turned_away = |told| format!("a client was evicted: {told:?}");
     let mut first = client(1).await.map_err(turned_away)?;
     for accounts in accounts().chunks(MAX_RESULTS) {
         first.create_accounts(accounts).await.map_err(turned_away)?;

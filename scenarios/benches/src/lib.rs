@@ -38,68 +38,69 @@ use std::{path::PathBuf, process::ExitCode};
 #[derive(Parser)]
 #[command(
     name = "benches",
-    about = "Measures speed, beside rivals in the same run",
+    about = "Run benchmarks, with their baselines in the same run",
     args_conflicts_with_subcommands = true
 )]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
-    /// What to measure.
+    /// Benchmark to run.
     #[arg(value_enum, required = true)]
     name: Option<Bench>,
     /// Print a JSON array instead of a table.
     #[arg(long)]
     json: bool,
-    /// Run this seed of raft-kv in the full lane and print its record, for `sim`: the lane wants a process for each.
+    /// Run this seed of raft-kv in the full lane and print its record. Used by `sim`, because the lane needs one
+    /// process per seed.
     #[arg(long, value_name = "SEED")]
     full_seed: Option<u64>,
-    /// A folder with OpenFeature's packages for Node.js, for `flags`.
+    /// Directory with the OpenFeature packages for Node.js, for `flags`.
     #[arg(long, value_name = "FOLDER")]
     openfeature: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Serve the faulty site on loopback until standard input ends.
+    /// Serve the faulty site on loopback until standard input is closed.
     Site(site::Arguments),
-    /// Run link checkers over the faulty site, and hold their findings against the truth.
+    /// Run link checkers on the faulty site and compare their findings with the ground truth.
     Links(links::Arguments),
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Bench {
-    /// The simulator's lanes, the fast one beside the network of the library under its full lane.
+    /// The simulator's lanes; the fast lane vs. the network of the library that the full lane uses.
     Sim,
-    /// The log, beside the bare disk and SQLite.
+    /// The log vs. raw disk writes and SQLite.
     Log,
-    /// The Raft core, beside that of TiKV.
+    /// The Raft core vs. TiKV's.
     Raft,
-    /// The HTTP client, beside bare connections of hyper's; and a node's HTTP and gRPC, beside hyper's server.
+    /// The HTTP client vs. plain hyper connections; a node's HTTP and gRPC servers vs. a plain hyper server.
     Http,
-    /// Reading the links of a page, beside html5ever's tokenizer.
+    /// Link extraction vs. html5ever's tokenizer.
     Page,
-    /// A job of 100,000 links: memory, and pages of results.
+    /// A job of 100,000 links: memory use and result paging.
     Job,
-    /// Vector clocks, beside rust-crdt's.
+    /// Vector clocks vs. rust-crdt.
     Clocks,
-    /// A node whose documents a thousand people edit.
+    /// Collaborative editing with 1,000 clients on one node.
     Documents,
-    /// Feature flags, beside flagd's evaluator and a plain read.
+    /// Feature flags vs. flagd's evaluator and a plain key read.
     Flags,
-    /// A hundred Raft groups that nobody asks for anything.
+    /// 100 idle Raft groups.
     Groups,
-    /// The double-entry ledger, beside the bare disk.
+    /// The double-entry ledger vs. raw disk writes.
     Ledger,
-    /// Snapshots of a cluster whose tables weigh five gigabytes, and a new member.
+    /// Snapshots of a cluster with 5 GB of tables, and adding a member.
     Snapshots,
-    /// A day of rewriting one key; a gigabyte of keys backed up and restored.
+    /// Rewriting one key for a day; backup and restore of 1 GB of keys.
     Operations,
 }
 
 #[derive(Parser)]
 #[command(
     name = "dht",
-    about = "Measures the DHT, beside libtorrent's where it is there"
+    about = "Benchmark the DHT, against libtorrent if it is installed"
 )]
 struct DhtCli {
     #[command(subcommand)]
@@ -108,11 +109,11 @@ struct DhtCli {
 
 #[derive(Subcommand)]
 enum DhtCommand {
-    /// Lookups in overlays and what they cost to simulate; and on loopback, beside libtorrent.
+    /// Lookups in simulated overlays and their simulation cost; lookups on loopback vs. libtorrent.
     Kademlia(Rows),
-    /// What of it is on loopback.
+    /// Only the loopback benchmarks.
     Loopback(Rows),
-    /// Look things up in overlays, and print the whole table.
+    /// Run lookups in simulated overlays and print the full table.
     Overlay(overlay::Arguments),
 }
 
@@ -121,7 +122,7 @@ struct Rows {
     /// Print a JSON array instead of a table.
     #[arg(long)]
     json: bool,
-    /// An environment of Python that has libtorrent.
+    /// Python environment with libtorrent.
     #[arg(long, value_name = "FOLDER")]
     libtorrent: Option<PathBuf>,
 }
@@ -164,7 +165,7 @@ pub fn benches() -> ExitCode {
         Some(Bench::Job) => job::rows(),
         Some(Bench::Clocks) => clocks::rows(),
         Some(Bench::Documents) => rooms::rows(),
-        None => Err("say what to measure".into()),
+        None => Err("specify a benchmark".into()),
     };
     exit(rows.and_then(|rows| print(&rows, cli.json)))
 }

@@ -23,31 +23,31 @@ use std::{
 /// How often each checker runs.
 const REPETITIONS: usize = 3;
 
-/// What to run.
+/// Options of the link checker benchmark.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Our binary, which has `links check`.
+    /// Path to the Holdfast binary that provides `links check`.
     #[arg(long)]
     engine: Option<PathBuf>,
-    /// lychee.
+    /// Path to lychee.
     #[arg(long)]
     lychee: Option<PathBuf>,
-    /// linkchecker.
+    /// Path to linkchecker.
     #[arg(long)]
     linkchecker: Option<PathBuf>,
-    /// What the site is drawn from.
+    /// Seed for generating the site.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Ordinary pages of the site.
+    /// Number of ordinary pages on the site.
     #[arg(long, default_value_t = 2000)]
     pages: usize,
-    /// Have faults, too, for which a checker has to wait.
+    /// Include faults that make a checker wait.
     #[arg(long)]
     slow: bool,
-    /// How often each checker runs.
+    /// Number of runs per checker.
     #[arg(long, default_value_t = REPETITIONS)]
     repetitions: usize,
-    /// Accepted for likeness with the other benchmarks: a JSON array is what is printed.
+    /// Accepted for consistency with the other benchmarks; the output is always a JSON array.
     #[arg(long)]
     json: bool,
 }
@@ -76,7 +76,7 @@ fn rows(arguments: &Arguments) -> Result<Vec<CheckerRow>> {
     for (checker, program) in checkers {
         runs.push(match program {
             Some(program) => Runs::new(checker, program.clone())?,
-            None => Runs::skipped(checker, "it is not here".into()),
+            None => Runs::skipped(checker, "not installed".into()),
         });
     }
     for _ in 0..arguments.repetitions.max(1) {
@@ -154,7 +154,7 @@ impl Runs {
                 score
                     .unknown
                     .into_iter()
-                    .map(|target| format!("no link ({target})")),
+                    .map(|target| format!("not a link ({target})")),
             );
         }
         row.wall_seconds = middle(|done| done.usage.wall_seconds);
@@ -195,7 +195,7 @@ impl Served {
             .stdout(Stdio::piped())
             .spawn()?;
         let input = child.stdin.take();
-        let mut output = BufReader::new(child.stdout.take().ok_or("it was piped")?);
+        let mut output = BufReader::new(child.stdout.take().ok_or("the site's stdout is not piped")?);
         let site = line(&mut output)?;
         Ok(Served {
             site,
@@ -207,7 +207,7 @@ impl Served {
     }
 
     fn ask<T: DeserializeOwned>(&mut self, word: &str) -> Result<T> {
-        let input = self.input.as_mut().ok_or("it is open until the end")?;
+        let input = self.input.as_mut().ok_or("the site's stdin is closed")?;
         writeln!(input, "{word}")?;
         input.flush()?;
         line(&mut self.output)

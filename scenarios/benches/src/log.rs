@@ -81,13 +81,13 @@ impl Case {
         runtime.block_on(host.blocking(move |disk| log.close(disk)))?;
         let name = match self.group {
             1 => format!("append and sync, {} bytes", self.record_bytes),
-            group => format!("append, a sync for {group}, {} bytes", self.record_bytes),
+            group => format!("append, {group} records per sync, {} bytes", self.record_bytes),
         };
-        let what = format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, real time");
+        let what = format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, wall-clock time");
         let (ours, unit) = (median(ours), "records/s");
         let sqlite = format!(
-            "{what}, SQLite {} in WAL mode with synchronous=FULL, {} in a transaction, one prepared INSERT, \
-             its automatic checkpoints included",
+            "{what}; SQLite {} in WAL mode with synchronous=FULL, {} per transaction, one prepared INSERT, including \
+             automatic checkpoints",
             rusqlite::version(),
             match self.group {
                 1 => "one record".into(),
@@ -95,12 +95,12 @@ impl Case {
             }
         );
         let limit = format!(
-            "{what}, the limit: the same payloads with one write and one fdatasync into a file that never grows, \
-             without headers and checksums"
+            "{what}; upper bound: the same payloads with one write and one fdatasync to a preallocated file, without \
+             headers or checksums"
         );
         Ok([
             beside(&name, ours, unit, ("SQLite", median(rivals)), &sqlite),
-            beside(&name, ours, unit, ("the bare disk", median(limits)), &limit),
+            beside(&name, ours, unit, ("raw disk", median(limits)), &limit),
         ])
     }
 }
@@ -193,7 +193,7 @@ impl Sqlite {
         let connection = Connection::open(path)?;
         connection.pragma_update_and_check(None, "journal_mode", "wal", |row| {
             let mode: String = row.get(0)?;
-            assert_eq!(mode, "wal", "the folder allows a write-ahead log");
+            assert_eq!(mode, "wal", "the directory must support WAL mode");
             Ok(())
         })?;
         connection.pragma_update(None, "synchronous", "FULL")?;
@@ -248,8 +248,8 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
     }
     let name = format!("recovery, records of {record_bytes} bytes");
     let what = format!(
-        "medians of {ROUNDS} rounds over {} MiB of payload in the page cache, real time, \
-         ours: open behind a crash, all checksums and the chain of records checked",
+        "medians of {ROUNDS} rounds over {} MiB of payload in the page cache, wall-clock time; Holdfast: open after a \
+         crash, verifying all checksums and the record chain",
         bytes >> 20
     );
     let ours = median(ours);
@@ -260,15 +260,15 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
             "MB/s",
             ("SQLite", median(rivals)),
             &format!(
-                "{what}, the rival: open and SELECT of all rows in order, which checks no checksums"
+                "{what}; baseline: open and SELECT all rows in order, without verifying checksums"
             ),
         ),
         beside(
             &name,
             ours,
             "MB/s",
-            ("the bare disk", median(limits)),
-            &format!("{what}, the limit: one file read from end to end in pieces of 1 MiB"),
+            ("raw disk", median(limits)),
+            &format!("{what}; upper bound: sequential read of one file in 1 MiB chunks"),
         ),
     ])
 }
@@ -308,7 +308,7 @@ fn reading_rate(bytes: u64, read: impl FnOnce() -> Result<u64>) -> Result<f64> {
     let seen = read()?;
     let seconds = began.elapsed().as_secs_f64();
     if seen != bytes {
-        return Err(format!("{seen} of {bytes} bytes were read").into());
+        return Err(format!("read {seen} bytes, expected {bytes}").into());
     }
     Ok(bytes as f64 / 1e6 / seconds)
 }

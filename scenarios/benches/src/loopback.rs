@@ -70,8 +70,7 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
     let bare = sockets.datagrams * bare(sockets.datagram_bytes as usize)? * 1e3;
     let note = |measured: &Measured| {
         format!(
-            "{} lookups of items that nobody has, {NODES} nodes, {CALLERS} at a time, {:.2} ms median, {:.2} ms 95 % within, \
-             {:.0} a second",
+            "{} lookups of nonexistent items, {NODES} nodes, {CALLERS} concurrent, {:.2} ms median, {:.2} ms p95, {:.0} per second",
             measured.lookups,
             measured.median_ms,
             measured.p95_ms,
@@ -90,54 +89,54 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
     };
     let rival = theirs.as_ref();
     row(
-        "a lookup on loopback, CPU of all nodes, through sockets",
+        "CPU of all nodes per loopback lookup, sockets",
         sockets.cpu_ms(),
         "ms",
         &note(&sockets),
         rival.map(Measured::cpu_ms),
     );
     let datagrams = format!(
-        "{:.1} datagrams of {:.0} bytes, each sent and received, and nothing else: what the kernel takes of the above",
+        "sending and receiving {:.1} datagrams of {:.0} bytes only: the kernel's share of the previous row",
         sockets.datagrams, sockets.datagram_bytes
     );
     row(
-        "the bare sockets of it",
+        "socket I/O only",
         bare,
         "ms",
         &datagrams,
         rival.map(Measured::cpu_ms),
     );
     row(
-        "the same, nodes of one process straight to each other",
+        "CPU of all nodes per lookup, in-process delivery",
         direct.cpu_ms(),
         "ms",
         &note(&direct),
         rival.map(Measured::cpu_ms),
     );
     row(
-        "lookups on loopback, through sockets",
+        "loopback lookups, sockets",
         sockets.per_core(),
         "per CPU second",
         "",
         rival.map(Measured::per_core),
     );
     row(
-        "the same, straight to each other",
+        "lookups, in-process delivery",
         direct.per_core(),
         "per CPU second",
         "",
         rival.map(Measured::per_core),
     );
     row(
-        "memory of a node on loopback",
+        "memory per node on loopback",
         sockets.bytes_per_node,
         "bytes",
-        "anonymous memory that a process with 10 others grew by until 2,000 lookups were over",
+        "growth in anonymous memory of a process with 10 other nodes, after 2,000 lookups",
         rival.map(|rival| rival.bytes_per_node),
     );
     if let Some(rival) = rival {
         let note = note(rival);
-        row("libtorrent's lookups", rival.cpu_ms(), "ms", &note, None);
+        row("libtorrent lookups", rival.cpu_ms(), "ms", &note, None);
     }
     Ok(rows)
 }
@@ -221,7 +220,7 @@ fn network(
     };
     settings.config.rates = RateLimits::NONE;
     let handle = runtime.block_on(Dht::start(host, settings))?;
-    handle.join(vec![handle.addresses(0)[0].ok_or("no address")?])?;
+    handle.join(vec![handle.addresses(0)[0].ok_or("the node has no address")?])?;
     joined(runtime, host, &handle, least_known(nodes))?;
     Ok(handle)
 }
@@ -240,7 +239,7 @@ fn joined(runtime: &Runtime, host: &Host, handle: &DhtHandle, known: usize) -> R
                 .map(|family| (family.table.good, family.lookups))
                 .collect();
             return Err(format!(
-                "our nodes do not find each other; contacts and lookups: {known:?}"
+                "the Holdfast nodes did not discover each other; contacts and lookups: {known:?}"
             )
             .into());
         }
@@ -287,7 +286,7 @@ fn resident() -> Result<f64> {
         .lines()
         .find_map(|line| line.strip_prefix("RssAnon:"));
     let kilobytes = line.and_then(|line| line.split_whitespace().next());
-    Ok(kilobytes.ok_or("no RssAnon")?.parse::<f64>()? * 1_024.0)
+    Ok(kilobytes.ok_or("RssAnon not found in the process status")?.parse::<f64>()? * 1_024.0)
 }
 
 /// A process that runs libtorrent's nodes.
@@ -298,7 +297,7 @@ struct Theirs {
 
 impl Theirs {
     fn ask(&mut self, order: &Value) -> Result<Value> {
-        let orders = self.process.stdin.as_mut().ok_or("no input")?;
+        let orders = self.process.stdin.as_mut().ok_or("the child process has no stdin")?;
         writeln!(orders, "{order}")?;
         let mut line = String::new();
         self.answers.read_line(&mut line)?;
@@ -320,7 +319,7 @@ fn theirs(home: &Path) -> Result<Measured> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
-    let answers = BufReader::new(process.stdout.take().ok_or("no output")?);
+    let answers = BufReader::new(process.stdout.take().ok_or("the child process has no stdout")?);
     let mut theirs = Theirs { process, answers };
     let start = |theirs: &mut Theirs, number: u8, nodes: usize| {
         let address = |n: usize| format!("127.0.{number}.{n}:0");
@@ -331,13 +330,13 @@ fn theirs(home: &Path) -> Result<Measured> {
         let end = Instant::now() + PATIENCE;
         loop {
             let known = theirs.ask(&json!({"do": "known"}))?;
-            let counts = known["counts"].as_array().ok_or("no counts")?;
+            let counts = known["counts"].as_array().ok_or("the response has no `counts`")?;
             let enough = |count: &Value| count.as_u64() >= Some(least_known(nodes) as u64);
             if counts.iter().all(enough) {
                 return Ok::<_, Box<dyn std::error::Error + Send + Sync>>(());
             }
             if Instant::now() > end {
-                return Err("libtorrent's nodes do not find each other".into());
+                return Err("the libtorrent nodes did not discover each other".into());
             }
             std::thread::sleep(Duration::from_secs(1));
         }

@@ -35,7 +35,7 @@ pub fn rate_for(time: Duration, mut step: impl FnMut() -> Result<u64>) -> Result
 
 /// The value in the middle: the upper one of two.
 pub fn median(mut values: Vec<f64>) -> f64 {
-    assert!(!values.is_empty(), "nothing was measured");
+    assert!(!values.is_empty(), "no measurements");
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
@@ -47,7 +47,7 @@ pub fn mean(values: &[f64]) -> f64 {
 
 /// The value that so many percent of all do not exceed.
 pub fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
-    assert!(!values.is_empty(), "nothing was measured");
+    assert!(!values.is_empty(), "no measurements");
     values.sort_by(f64::total_cmp);
     let rank = (values.len() * percent).div_ceil(100);
     values[rank.max(1) - 1]

@@ -36,7 +36,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let began = Instant::now();
     std::fs::copy(folder.join("backup"), folder.join("copy"))?;
     File::open(folder.join("copy"))?.sync_all()?;
-    let copied = ("copying the file durably", began.elapsed().as_secs_f64());
+    let copied = ("file copy with fsync", began.elapsed().as_secs_f64());
     let restored = timed(folder, &["restore", "backup", "--data", "restored"])?.0;
     let engine = Engine::start(&folder.join("restored"), &[])?;
     let endpoint = format!("--endpoint={}", engine.address);
@@ -47,13 +47,13 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     if serde_json::from_str::<serde_json::Value>(&status)?["status"]["keys"] != KEYS {
         return Err(format!("keys are missing: {status}").into());
     }
-    let note = format!("{KEYS} keys with values of {VALUE_BYTES} bytes, one node, over loopback");
+    let note = format!("{KEYS} keys with {VALUE_BYTES}-byte values, one node, over loopback");
     Ok(vec![
-        alone("import of JSON lines", imported, "s", &note),
+        alone("JSON Lines import", imported, "s", &note),
         beside("backup", saved, "s", copied, &note),
         beside("restore", restored, "s", copied, &note),
-        alone("the restored node is ready after", ready, "s", &note),
-        alone("its memory", engine.peak()? / 1e6, "MB", &note),
+        alone("startup time of the restored node", ready, "s", &note),
+        alone("memory of the restored node", engine.peak()? / 1e6, "MB", &note),
     ])
 }
 

@@ -26,43 +26,43 @@ const PAUSE: u64 = 15 * SECOND;
 /// Lookups in one world at most, as a part of its nodes: what they learn repairs tables.
 const SHARE: u32 = 10;
 
-/// What to measure: all that the reference has, or one case.
+/// Options of the overlay benchmark: all reference cases, or a single case.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// One case: how many nodes
+    /// Run a single case with this number of nodes
     #[arg(long)]
     nodes: Option<u32>,
-    /// Percent of the nodes that are dead and in tables
+    /// Percentage of nodes that are dead but still in routing tables
     #[arg(long, default_value_t = 0, requires = "nodes", value_parser = clap::value_parser!(u32).range(0..100))]
     dead: u32,
-    /// Queries of one path under way at a time
+    /// Concurrent queries per lookup path
     #[arg(long, default_value_t = 3)]
     alpha: usize,
-    /// Paths of a lookup
+    /// Number of paths per lookup
     #[arg(long, default_value_t = 1)]
     paths: usize,
-    /// Deviations of a round trip beyond the mean before somebody else is asked
+    /// Deviations above the mean round-trip time before another node is queried
     #[arg(long, default_value_t = 2)]
     deviations: u32,
-    /// First buckets hold more
+    /// Use larger first buckets
     #[arg(long)]
     wide: bool,
-    /// Wait two seconds for each answer, as without measured round trips
+    /// Use a fixed 2 s timeout instead of measured round-trip times
     #[arg(long)]
     fixed_timeout: bool,
-    /// What delays vary by, milliseconds
+    /// Latency jitter in milliseconds
     #[arg(long, default_value_t = 0)]
     jitter: u64,
-    /// Percent of the datagrams that are lost
+    /// Percentage of datagrams lost
     #[arg(long, default_value_t = 0.0)]
     loss: f64,
-    /// How many lookups
+    /// Number of lookups
     #[arg(long, default_value_t = 500)]
     lookups: u32,
-    /// The seed
+    /// Random seed
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Let the nodes come and go for so many simulated minutes instead, median session one hour
+    /// Simulate this many minutes of churn instead, with a median session length of one hour
     #[arg(long, requires = "nodes")]
     churn_minutes: Option<u64>,
     /// Print JSON instead of a table
@@ -200,7 +200,7 @@ impl Case {
                 contacts /= alive;
             }
             if done.is_empty() {
-                return Err("no lookup has ended".into());
+                return Err("no lookup finished".into());
             }
             ends.extend(done);
             round += 1;
@@ -295,7 +295,7 @@ fn resident_bytes() -> Result<u64> {
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kilobytes = resident.and_then(|text| text.split_whitespace().next());
     Ok(kilobytes
-        .ok_or("a status tells what is resident")?
+        .ok_or("resident memory not found in the process status")?
         .parse::<u64>()?
         * 1_024)
 }
@@ -440,9 +440,9 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             let row = Case::new(nodes, dead, &arguments).measure()?;
             let name = format!("{nodes} nodes, {dead} % of all contacts dead");
             let note = format!(
-                "{} lookups of random ids in tables filled by who knows all, one-way delays of 20 to 100 ms, \
-                 closest found {:.2} %, recall of the closest eight {:.3}, hops {:.2} and {} at most, \
-                 {:.0} queries and replies, nearest over path {:.2} median and {:.2} p99",
+                "{} lookups of random ids, routing tables filled from global knowledge, one-way latency 20 to 100 ms, \
+                 closest node found in {:.2} %, recall of the closest eight {:.3}, hops {:.2} mean and {} max, {:.0} \
+                 queries and replies, nearest-to-path ratio {:.2} median and {:.2} p99",
                 row.lookups,
                 row.found_closest * 100.0,
                 row.recall,
@@ -469,44 +469,44 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     for (percent, paths) in [(10, 1), (10, 4), (25, 1), (25, 4)] {
         let misled = holdfast_scenarios::kademlia::among_sybils(2_000, percent, paths, 2_000, 1);
         rows.push(alone(
-            &format!("2,000 nodes, {percent} % of them sybils, {paths} paths, right"),
+            &format!("2,000 nodes, {percent} % Sybils, {paths} paths, correct lookups"),
             100.0 - misled.missed as f64 * 100.0 / misled.ended as f64,
             "%",
             &format!(
-                "{} lookups, {:.0} queries and replies, each sybil names its accomplices under ids close to whatever is asked for",
+                "{} lookups, {:.0} queries and replies; each Sybil returns other Sybils under ids close to the target",
                 misled.ended, misled.messages
             ),
         ));
     }
     let churned = churn(&Case::new(10_000, 0, &arguments), 60)?;
     let note = format!(
-        "the same core in a world of one thread, sessions of a median of 60 minutes, {} nodes were replaced, \
-         {:.2} datagrams sent a node and second",
+        "the same core in a single-threaded simulation, median session length 60 minutes, {} nodes replaced, {:.2} \
+         datagrams sent per node per second",
         churned.died, churned.datagrams_per_node_second
     );
     rows.push(alone(
-        "10,000 nodes that come and go, one simulated hour",
+        "10,000 nodes with churn, one simulated hour",
         churned.cpu_seconds,
         "CPU seconds",
         &note,
     ));
     rows.push(alone(
-        "the same, speed",
+        "churn, simulation speed",
         churned.events_per_cpu_second,
         "events per CPU second",
         "",
     ));
     rows.push(alone(
-        "the same, memory",
+        "churn, memory",
         churned.bytes_per_node,
-        "bytes a node",
-        "cores, and what is under way between them",
+        "bytes per node",
+        "cores and in-flight messages",
     ));
     rows.push(alone(
-        "the same, resident",
+        "churn, resident memory",
         churned.resident_per_node,
-        "bytes a node",
-        "with everything around them, and what the allocator adds",
+        "bytes per node",
+        "including the simulation harness and allocator overhead",
     ));
     Ok(rows)
 }

@@ -36,7 +36,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let ours: Vec<String> = in_attributes.map(|link| link.raw.clone()).collect();
     let theirs = rival(html.as_bytes(), &document)?;
     if !ours.iter().eq(theirs.iter().map(|(raw, _)| raw)) {
-        return Err("they do not find the same links".into());
+        return Err("the parsers found different links".into());
     }
     let turns = ROUND_BYTES / html.len();
     let megabytes = (turns * html.len()) as f64 / 1e6;
@@ -72,20 +72,20 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let speed = median(rates);
     Ok(vec![
         beside(
-            "a page read",
+            "page parsing",
             speed,
             unit,
             ("html5ever's tokenizer", median(rivals)),
             &format!(
-                "{what}, ours: charset, links with place and text, style sheets, names of fragments, title and \
-                 directives, the rival: the attributes href and src resolved, and nothing else"
+                "{what}; Holdfast: charset, links with position and text, style sheets, fragment names, title and \
+                 directives; baseline: only resolves href and src attributes"
             ),
         ),
         alone(
-            "a page read, with its fingerprint",
+            "page parsing with fingerprint",
             median(fulls),
             unit,
-            &format!("{what}, the words of its text hashed as well, by which soft 404s are told"),
+            &format!("{what}; also hashes the words of the text to detect soft 404s"),
         ),
         alone(
             "links",
@@ -100,7 +100,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 fn rival(html: &[u8], document: &Url) -> Result<Vec<(String, Option<Url>)>> {
     let html: StrTendril = ByteTendril::from_slice(html)
         .try_reinterpret()
-        .map_err(|_| "the page is UTF-8")?;
+        .map_err(|_| "the page is not valid UTF-8")?;
     let queue = BufferQueue::default();
     queue.push_back(html);
     let sink = Sink {

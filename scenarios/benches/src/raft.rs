@@ -48,17 +48,17 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             name,
             median(ours),
             "entries per CPU second",
-            ("raft 0.7 of TiKV", median(rivals)),
+            ("TiKV raft 0.7", median(rivals)),
             &format!(
                 "medians of {ROUNDS} rounds of {ENTRIES} entries of {PAYLOAD_BYTES} bytes, three replicas in one \
-                 thread, messages passed by value, logs kept in memory and cut every {COMPACT_EVERY} entries, \
-                 an entry counts when all three have applied it, pre-vote and check-quorum on, no heartbeats"
+                 thread, messages passed by value, in-memory logs compacted every {COMPACT_EVERY} entries, an entry \
+                 counts once all three have applied it, pre-vote and check-quorum on, no heartbeats"
             ),
         )
     };
     Ok(vec![
         row("one entry at a time", 1),
-        row("64 entries a proposal", BATCH),
+        row("64 entries per proposal", BATCH),
     ])
 }
 
@@ -76,7 +76,7 @@ fn entries_per_second(group: &mut impl Group, batch: u64) -> f64 {
     assert_eq!(
         group.applied(),
         expected,
-        "all replicas have applied all entries"
+        "all replicas must have applied all entries"
     );
     ENTRIES as f64 / seconds
 }

@@ -59,30 +59,30 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let measured = runtime.block_on(measure(&host, &engine))?;
     let seconds = MEASURED.as_secs();
     let place = match first == last {
-        true => "on the core of the node",
-        false => "on another core than the node",
+        true => "on the same core as the node",
+        false => "on a different core from the node",
     };
     let note = format!(
-        "{} people in {ROOMS} rooms, each typing two characters a second for {seconds} s, {place}, where they took \
-         {:.1} s of CPU, {} sights of an edit, bar: 50 ms (p99)",
+        "{} clients in {ROOMS} rooms, each typing two characters per second for {seconds} s, {place}, using {:.1} s of \
+         CPU; {} edit deliveries; target: 50 ms (p99)",
         ROOMS * PEOPLE,
         measured.people,
         measured.sights.len(),
     );
     let waited = format!(
-        "of {seconds} s on its one core, for which its threads waited {:.1} s in sum",
+        "out of {seconds} s on one core; its threads waited a total of {:.1} s for the core",
         measured.waited
     );
     Ok(vec![
         alone(
-            "until another in the room sees an edit, median",
+            "edit propagation latency, median",
             median(measured.sights.clone()),
             "ms",
             &note,
         ),
-        alone("the same, p99", percentile(measured.sights, 99), "ms", ""),
-        alone("the node's CPU", measured.node, "s", &waited),
-        alone("its memory", engine.peak()? / 1e6, "MB at most", ""),
+        alone("edit propagation latency, p99", percentile(measured.sights, 99), "ms", ""),
+        alone("node CPU time", measured.node, "s", &waited),
+        alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
     ])
 }
 
@@ -92,14 +92,14 @@ fn cores() -> Result<(String, String)> {
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
-    let list = line.ok_or("a status tells the cores")?.trim();
+    let list = line.ok_or("Cpus_allowed_list not found in the process status")?.trim();
     let ends = (
         list.split([',', '-']).next(),
         list.split([',', '-']).next_back(),
     );
     match ends {
         (Some(first), Some(last)) => Ok((first.to_owned(), last.to_owned())),
-        _ => Err("no core".into()),
+        _ => Err("no CPU core available".into()),
     }
 }
 
@@ -113,7 +113,7 @@ fn move_to(core: &str) -> Result<()> {
         .map_err(|error| format!("taskset: {error}"))?;
     match moved.success() {
         true => Ok(()),
-        false => Err(format!("this process cannot move to core {core}").into()),
+        false => Err(format!("cannot pin this process to core {core}").into()),
     }
 }
 
@@ -165,7 +165,7 @@ async fn measure(host: &Host, engine: &Engine) -> Result<Measured> {
         let text = |person: &Person| person.document.text(&person.text);
         let first = text(&room[0]);
         if room.iter().any(|person| text(person) != first) {
-            return Err(format!("people in {} have different texts", room[0].room.name).into());
+            return Err(format!("clients in {} have different texts", room[0].room.name).into());
         }
     }
     for person in people {
@@ -266,7 +266,7 @@ impl Person {
                 return Ok(());
             }
             if until > end + PATIENCE {
-                return Err(format!("somebody in {} lacks an edit", self.room.name).into());
+                return Err(format!("a client in {} is missing an edit", self.room.name).into());
             }
             until += Duration::from_millis(200);
         }
@@ -278,7 +278,7 @@ impl Person {
         let at = self.document.length(&self.text) as usize * self.number / PEOPLE;
         let mut edit = self.document.edit(self.number as u64);
         edit.write(&self.text, at as u32, "a")?;
-        let update = edit.finish().ok_or("an edit that changes nothing")?;
+        let update = edit.finish().ok_or("the edit produced no update")?;
         self.room.typed.lock().expect("no panic under this lock")[self.number].push(now);
         self.say(UPDATE, &update).await
     }
@@ -289,7 +289,7 @@ impl Person {
             let Ok(heard) = self.host.timeout(left, self.socket.next()).await else {
                 return Ok(());
             };
-            let heard = heard.ok_or("the node ended a connection")??;
+            let heard = heard.ok_or("the node closed a connection")??;
             if heard.is_binary() {
                 self.hear(&heard.into_data(), begin).await?;
             }

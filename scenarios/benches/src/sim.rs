@@ -29,7 +29,7 @@ const MOST_FULL_SEEDS: u64 = 100;
 
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let scenario = find("raft-kv").ok_or("there is no scenario raft-kv")?;
+    let scenario = find("raft-kv").ok_or("scenario raft-kv not found")?;
     let mut rows = fast_lane(scenario)?;
     rows.extend(full_lane()?);
     rows.push(search());
@@ -78,8 +78,8 @@ fn search() -> BenchRow {
         });
     }
     let (verdict, seconds) = on_cpu(|| check(&Register, &history, u64::MAX));
-    let note = format!("a million operations on one key, ten at a time: {verdict:?}");
-    alone("search for an order", seconds, "s of CPU", &note)
+    let note = format!("1,000,000 operations on one key, 10 concurrent: {verdict:?}");
+    alone("linearizability check", seconds, "s of CPU", &note)
 }
 
 fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
@@ -115,20 +115,20 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             "fast lane, Raft messages",
             median(rates),
             "messages per CPU second",
-            ("madsim's network alone", median(rival_rates)),
+            ("madsim network only", median(rival_rates)),
             &format!(
-                "{what}, ours: cores, disks, clients and checkers included, \
-                 the rival: {NODES} nodes ask each other with {} bytes through Endpoint, nothing else{broken}",
+                "{what}; Holdfast: includes cores, disks, clients and checkers; baseline: {NODES} nodes only exchange \
+                 {}-byte requests through Endpoint{broken}",
                 PAYLOAD.len()
             ),
         ),
-        seed("fast lane, a seed of five nodes, mean", mean(&costs)),
+        seed("fast lane, five-node seed, mean", mean(&costs)),
         seed(
-            "fast lane, a seed of five nodes, median",
+            "fast lane, five-node seed, median",
             median(costs.clone()),
         ),
         seed(
-            "fast lane, a seed of five nodes, 90 % within",
+            "fast lane, five-node seed, p90",
             percentile(costs.clone(), 90),
         ),
         load("fast lane", &records),
@@ -136,7 +136,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             "fast lane, simulated time",
             median(speeds),
             "simulated seconds per CPU second",
-            &format!("{what}, seeds of three and of five nodes{broken}"),
+            &format!("{what}, three-node and five-node seeds{broken}"),
         ),
     ])
 }
@@ -158,13 +158,13 @@ fn full_lane() -> Result<Vec<BenchRow>> {
             .output()?;
         if !output.status.success() {
             let words = String::from_utf8_lossy(&output.stderr);
-            return Err(format!("seed {seed} of the full lane: {words}").into());
+            return Err(format!("full lane failed on seed {seed}: {words}").into());
         }
         records.push(serde_json::from_slice(&output.stdout)?);
     }
     let cpu = sum(&records, |record| record.cpu_ns);
     let note = format!(
-        "{} seeds of raft-kv with five nodes, faults on, every property checked, each in a process of its own{}",
+        "{} seeds of raft-kv with five nodes, faults on, every property checked, one process per seed{}",
         records.len(),
         broken(&records)
     );
@@ -176,7 +176,7 @@ fn full_lane() -> Result<Vec<BenchRow>> {
             &note,
         ),
         alone(
-            "full lane, a seed of five nodes, mean",
+            "full lane, five-node seed, mean",
             mean(&costs(&records)),
             "ms of CPU",
             &note,
@@ -192,7 +192,7 @@ fn nodes_of(seed: u64) -> u32 {
 
 /// Runs one seed of raft-kv in the full lane; its record as JSON.
 pub fn full_seed(seed: u64) -> Result<String> {
-    let scenario = find("raft-kv").ok_or("there is no scenario raft-kv")?;
+    let scenario = find("raft-kv").ok_or("scenario raft-kv not found")?;
     let record = scenario.run(&one(Lane::Full, seed)).record;
     Ok(serde_json::to_string(&record)?)
 }
@@ -200,10 +200,10 @@ pub fn full_seed(seed: u64) -> Result<String> {
 /// The load under which seeds ran.
 fn load(lane: &str, records: &[SeedRecord]) -> BenchRow {
     alone(
-        &format!("{lane}, load of a seed of five nodes"),
+        &format!("{lane}, five-node seed, load"),
         sum(records, |record| record.operations) / simulated_seconds(records),
-        "answered operations per simulated second",
-        "puts, gets, compare-and-sets, deletes and range reads, time under faults and the quiet end included",
+        "completed operations per simulated second",
+        "puts, gets, compare-and-sets, deletes and range reads, including time under faults and the final fault-free phase",
     )
 }
 
@@ -224,7 +224,7 @@ fn costs(records: &[SeedRecord]) -> Vec<f64> {
 fn broken(records: &[SeedRecord]) -> String {
     match records.iter().filter(|r| r.failure.is_some()).count() {
         0 => String::new(),
-        count => format!(", {count} seeds broke a property and ended early"),
+        count => format!(", {count} seeds violated a property and ended early"),
     }
 }
 

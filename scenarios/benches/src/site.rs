@@ -16,28 +16,28 @@ use std::{
 };
 use tokio::runtime::Builder;
 
-/// What to serve.
+/// Options of the test site.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// The port of the site itself; any that is free when nothing is said. Its neighbours take any.
+    /// Port of the main site; defaults to any free port. The other origins always use free ports.
     #[arg(long, default_value_t = 0)]
     pub port: u16,
-    /// What the site is drawn from.
+    /// Seed for generating the site.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Ordinary pages.
+    /// Number of ordinary pages.
     #[arg(long, default_value_t = 2000)]
     pub pages: usize,
-    /// Targets that a checker must report; one of every kind when nothing is said.
+    /// Number of targets that a checker must report; defaults to one of each kind.
     #[arg(long)]
     pub faults: Option<usize>,
-    /// Have faults, too, for which a client has to wait.
+    /// Include faults that make a client wait.
     #[arg(long)]
     pub slow: bool,
-    /// A file for the certificate of the authority that signed the good certificates, in PEM.
+    /// Output file for the PEM certificate of the CA that signed the valid certificates.
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
-    /// A file for the truth, in JSON.
+    /// Output file for the ground truth, in JSON.
     #[arg(long, value_name = "FILE")]
     pub truth: Option<PathBuf>,
 }

@@ -48,7 +48,7 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     for node in start(host, &configs).await? {
         node.shutdown(Duration::ZERO).await;
     }
-    let new = configs.pop().ok_or("there are three")?;
+    let new = configs.pop().ok_or("expected three node configurations")?;
     std::fs::remove_dir_all(&new.node.data)?;
     for config in &configs {
         fill(&config.node.data.join("tables.db"))?;
@@ -79,30 +79,30 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         node.shutdown(Duration::ZERO).await;
     }
     let note = format!(
-        "three nodes on one disk, tables of {} GB; {CLIENTS} clients put values all the time",
+        "three nodes on one disk, {} GB of tables; {CLIENTS} clients write continuously",
         BYTES >> 30
     );
     Ok(vec![
-        alone("a node's own snapshot", own * 1e3, "ms", &note),
+        alone("local snapshot", own * 1e3, "ms", &note),
         beside(
-            "a new member gets everything",
+            "full transfer to a new member",
             joining,
             "s",
-            ("copying the file", copying),
+            ("file copy", copying),
             &note,
         ),
         beside(
-            "a put meanwhile, 99th percentile",
+            "put p99 during the transfer",
             percentile(busy, 99) * 1e3,
             "ms",
             (
-                "a put while the file is copied",
+                "put p99 during the file copy",
                 percentile(beside_copy, 99) * 1e3,
             ),
             &note,
         ),
         alone(
-            "a put before, 99th percentile",
+            "put p99 before the transfer",
             percentile(quiet, 99) * 1e3,
             "ms",
             &note,

@@ -39,9 +39,9 @@ const MARKS: &[&str] = &[
 pub fn info() -> ScenarioInfo {
     ScenarioInfo {
         name: NAME.into(),
-        description: "documents: copies that have the same edits are equal, however the edits came"
+        description: "documents: replicas with the same edits converge, regardless of delivery order"
             .into(),
-        finds: ["copies that differ", "edits that are lost or come back"]
+        finds: ["divergent replicas", "lost or resurrected edits"]
             .map(String::from)
             .into(),
         lanes: vec![LaneInfo {
@@ -230,7 +230,7 @@ impl World {
         };
         let update = edit.finish();
         if let Err(error) = edited {
-            let message = format!("an edit within its length is refused: {error}");
+            let message = format!("an in-bounds edit was rejected: {error}");
             return Err(Violation::new("refusal", message).at(at as u32));
         }
         if what == 6 {
@@ -250,7 +250,7 @@ impl World {
         let update = edit.finish();
         edited.map_err(|message| Violation::new("refusal", message).at(at as u32))?;
         self.keep(at, 10, update);
-        self.draw(at, || "edit of a counter, a set or a tree".to_owned());
+        self.draw(at, || "edit a counter, set or tree".to_owned());
         Ok(())
     }
 
@@ -289,7 +289,7 @@ impl World {
         if !is_new {
             self.marks.hit("update-twice");
         }
-        self.draw(at, || format!("takes update {update}"));
+        self.draw(at, || format!("applies update {update}"));
     }
 
     /// A copy asks another for all that it lacks.
@@ -307,7 +307,7 @@ impl World {
         let difference = source.document.encode(&asked.document.state_vector());
         let live = &mut copy.live;
         if let Err(error) = live.document.apply(&difference) {
-            let message = format!("a difference is refused: {error}");
+            let message = format!("a diff was rejected: {error}");
             return Err(Violation::new("refusal", message).at(to as u32));
         }
         live.updates.extend(source.updates);
@@ -328,14 +328,14 @@ impl World {
             let fault =
                 |property, message: String| Err(Violation::new(property, message).at(at as u32));
             if live.document.waiting().next().is_some() {
-                return fault("convergence", "an update still waits for others".to_owned());
+                return fault("convergence", "an update is still waiting for its dependencies".to_owned());
             }
             let told = numbers(&live.document);
             let mut found = told.clone();
             found.sort_unstable();
             let wanted = (0..self.number).filter(|number| !self.taken.contains(number));
             if !found.iter().copied().eq(wanted) {
-                return fault("exactly-once", format!("the array has {told:?}"));
+                return fault("exactly-once", format!("unexpected array contents: {told:?}"));
             }
             if let Some(message) = self.shared.judge(&live.document) {
                 return fault("intention", message);
@@ -356,13 +356,13 @@ impl World {
             if let Some((first, own)) = other {
                 return fault(
                     "equal-state",
-                    format!("copy 1 has {first:?}, and this one {own:?}"),
+                    format!("replica 1 has {first:?}, but this replica has {own:?}"),
                 );
             }
             if (first.0.len(), &first.1, &first.2) != (held.len(), &shared, &bytes) {
                 return fault(
                     "equal-state",
-                    "what it holds is written otherwise than by copy 1".to_owned(),
+                    "the encoded state differs from that of replica 1".to_owned(),
                 );
             }
         }

@@ -79,7 +79,7 @@ impl Shared {
     pub fn judge(&self, document: &Document) -> Option<String> {
         if document.counter("likes") != self.sum {
             return Some(format!(
-                "{} was counted, and {} is there",
+                "the counter should be {}, but is {}",
                 self.sum,
                 document.counter("likes")
             ));
@@ -92,7 +92,7 @@ impl Shared {
                 );
                 if expected != found {
                     return Some(format!(
-                        "{element} is in the set ({wins:?} wins): {found}, and not {expected}"
+                        "set membership of {element} ({wins:?} wins) is {found}, expected {expected}"
                     ));
                 }
             }
@@ -101,7 +101,7 @@ impl Shared {
         let mut found: Vec<_> = tree.iter().map(|node| &node.id).collect();
         found.sort_unstable();
         let is_whole = found.iter().copied().eq(&self.nodes);
-        (!is_whole).then(|| format!("the tree has {found:?}, and not {:?}", self.nodes))
+        (!is_whole).then(|| format!("the tree has {found:?}, expected {:?}", self.nodes))
     }
 
     /// Whether an element is in. Only additions and removals count that no later author knew of.

@@ -17,17 +17,17 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
     (
         Strategy::Flooding,
         "flooding",
-        "Each ultrapeer hands a query to all its neighbours and leaves, with a TTL of 7.",
+        "Each ultrapeer forwards a query to all its neighbours and leaves, with a TTL of 7.",
     ),
     (
         Strategy::Dynamic,
         "dynamic querying",
-        "The asker's ultrapeer widens the search step by step, and stops when it has enough results.",
+        "The searching node's ultrapeer widens the search step by step, and stops when it has enough results.",
     ),
     (
         Strategy::Routed,
         "query routing",
-        "The query floods the ultrapeers. Tables of words decide about its last hop and about each leaf.",
+        "The query floods the ultrapeers. Keyword tables filter the last hop and delivery to each leaf.",
     ),
     (
         Strategy::DynamicRouted,

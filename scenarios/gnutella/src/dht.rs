@@ -25,8 +25,8 @@ const ANNOUNCEMENTS_AN_HOUR: f64 = 2.0;
 /// The holders that are asked at a time.
 const BATCH: usize = 32;
 
-const ABOUT: &str = "Each node announces each of its words in the DHT, twice an hour. The asker looks up its longest word, gets \
-                     up to 500 holders, and asks 32 of them at a time for the whole query.";
+const ABOUT: &str = "Each node announces each of its keywords in the DHT twice an hour. The searching node looks up the longest keyword, \
+ gets up to 500 providers, and sends the full query to 32 of them at a time.";
 
 fn longest(wanted: &Wanted) -> &str {
     wanted

@@ -231,7 +231,7 @@ impl Trial {
                 } if self.is_calm && reason == "no answer to a ping" => {
                     return Err(Violation::new(
                         "honest-blamed",
-                        format!("it took {address} for dead"),
+                        format!("wrongly declared {address} dead"),
                     )
                     .at(told.node));
                 }
@@ -249,7 +249,7 @@ impl Trial {
         if let Some(late) = late {
             return Err(Violation::new(
                 "search-ends",
-                format!("the search for `{}` is overdue", late.wanted.words),
+                format!("the search for `{}` did not finish in time", late.wanted.words),
             )
             .at(late.node));
         }
@@ -284,7 +284,7 @@ impl Trial {
         });
         let message = |file| {
             format!(
-                "the search for `{}` got {file:?} wrongly or twice",
+                "the search for `{}` returned a wrong or duplicate result: {file:?}",
                 inquiry.wanted.words
             )
         };
@@ -375,7 +375,7 @@ impl Trial {
             if let Some(dead) = peers.find(|peer| world.node(*peer).is_none()) {
                 return Err(Violation::new(
                     "dead-links",
-                    format!("it still has a link to node {dead}, which died minutes ago"),
+                    format!("still connected to node {dead}, which died minutes ago"),
                 )
                 .at(node));
             }
@@ -385,7 +385,7 @@ impl Trial {
         while let Some(stray) = self.stray() {
             if self.society.world.now() > deadline {
                 return Err(
-                    Violation::new("liveness", "it has not found back to the others").at(stray),
+                    Violation::new("liveness", "the node has not rejoined the network").at(stray),
                 );
             }
             self.pass(10 * SECOND)?;
@@ -485,7 +485,7 @@ impl Trial {
                 inquiry.ending
             );
             let message = format!(
-                "the search for {:?} {got}, while {reachable} were within reach",
+                "the search for {:?} {got}, but {reachable} were reachable",
                 inquiry.wanted
             );
             return Err(Violation::new("coverage", message).at(node));
@@ -530,7 +530,7 @@ impl Trial {
         } else if self.closed_at < began {
             return Err(Violation::new(
                 "push",
-                format!("its push for node {holder} reached {:?}", self.pushed),
+                format!("the push for node {holder} reached {:?}", self.pushed),
             )
             .at(node));
         }

@@ -57,18 +57,18 @@ impl Seen {
         match &self.search {
             None if ttl >= self.highest_ttl || hops <= self.fewest_hops => {
                 let came = format!(
-                    "came with TTL {} after {} hops",
+                    "arrived with TTL {} after {} hops",
                     self.highest_ttl, self.fewest_hops
                 );
                 Err((
                     "lifetime",
-                    format!("a query {came}, and went on with TTL {ttl} after {hops}"),
+                    format!("a query {came}, and was forwarded with TTL {ttl} and hop count {hops}"),
                 ))
             }
             Some(search) if search.has_enough() => Err((
                 "search-cost",
                 format!(
-                    "a search went on after the results of {} hosts",
+                    "a search continued after receiving results from {} hosts",
                     search.results.len()
                 ),
             )),
@@ -217,7 +217,7 @@ impl Watch {
                 Ok(()) => messages
                     .iter()
                     .try_for_each(|(header, payload)| self.check(streams, end, *header, payload)),
-                Err(error) => Err(("well-formed", format!("it wrote {error}"))),
+                Err(error) => Err(("well-formed", format!("wrote malformed data: {error}"))),
             };
             if let Err((property, message)) = checked {
                 self.broken.get_or_insert(
@@ -259,7 +259,7 @@ impl Watch {
             return Err((
                 "traffic",
                 format!(
-                    "{} bytes went to node {to}; the budget is {budget}",
+                    "sent {} bytes to node {to}; the budget is {budget}",
                     direction.bytes
                 ),
             ));
@@ -290,7 +290,7 @@ impl Watch {
             return Err((
                 "forwarded-back",
                 format!(
-                    "query {} went back to node {to}, which had just brought it",
+                    "query {} was forwarded back to its sender, node {to}",
                     header.id
                 ),
             ));
@@ -305,7 +305,7 @@ impl Watch {
             return Err((
                 "lifetime",
                 format!(
-                    "a query went on with TTL {} after {} hops",
+                    "a query was forwarded with TTL {} after {} hops",
                     header.ttl, header.hops
                 ),
             ));
@@ -351,7 +351,7 @@ impl Watch {
             true => Err((
                 "traffic",
                 format!(
-                    "it spread {} queries of one link; the budget is {budget}",
+                    "forwarded {} queries from one link; the budget is {budget}",
                     direction.spread
                 ),
             )),
@@ -367,12 +367,12 @@ impl Watch {
         payload: &[u8],
     ) -> Result<(), Broken> {
         let hit =
-            QueryHit::read(payload).map_err(|error| ("well-formed", format!("it sent {error}")))?;
+            QueryHit::read(payload).map_err(|error| ("well-formed", format!("sent a malformed hit: {error}")))?;
         if header.ttl > MAX_LIFE || header.hops > MAX_LIFE {
             return Err((
                 "lifetime",
                 format!(
-                    "a hit went on with TTL {} after {} hops",
+                    "a hit was forwarded with TTL {} after {} hops",
                     header.ttl, header.hops
                 ),
             ));
@@ -381,13 +381,13 @@ impl Watch {
         let Some(seen) = self.seen[node as usize].get_mut(&header.id) else {
             return Err((
                 "unasked-answer",
-                format!("it sent a hit for {}, which nobody had asked it", header.id),
+                format!("sent a hit for query {}, which it never received", header.id),
             ));
         };
         if header.hops == 0 && *seen.answered.get_or_insert(self.turn) != self.turn {
             return Err((
                 "answered-twice",
-                format!("it answered query {} again", header.id),
+                format!("responded to query {} twice", header.id),
             ));
         }
         if let Some(search) = seen.search.as_mut().filter(|_| is_for_leaf) {
@@ -403,7 +403,7 @@ impl Watch {
 
     fn check_bye(&mut self, to: u32, payload: &[u8]) -> Result<(), Broken> {
         let bye =
-            Bye::read(payload).map_err(|error| ("well-formed", format!("it sent {error}")))?;
+            Bye::read(payload).map_err(|error| ("well-formed", format!("sent a malformed Bye: {error}")))?;
         let mark = match bye.code {
             200 => "left-politely",
             201 => "neighbour-evicted",
@@ -412,7 +412,7 @@ impl Watch {
                 let text = String::from_utf8_lossy(bye.text);
                 return Err((
                     "honest-blamed",
-                    format!("it closed the honest node {to}: {} {text}", bye.code),
+                    format!("disconnected honest node {to}: {} {text}", bye.code),
                 ));
             }
             429 => "flooder-closed",

@@ -215,7 +215,8 @@ impl Histories {
             let stored = (end.stored + before.stored) as usize;
             if stored > asked.len() {
                 let message = format!(
-                    "numbers {:?} and {:?} were both to replace {cas} of {target}, at {} nodes, and {stored} have",
+                    "puts with sequence numbers {:?} and {:?} both used cas {cas} on {target}; {} nodes were queried, \
+                     but {stored} stores succeeded",
                     other.sequence(),
                     put.sequence(),
                     asked.len()
@@ -236,7 +237,7 @@ impl Histories {
     ) -> Result<(), Violation> {
         let never = |what: &str| {
             let sequence = version.map(|(sequence, _)| sequence);
-            let message = format!("{target} is found at {sequence:?}, {what}");
+            let message = format!("{target} was found with sequence number {sequence:?}, {what}");
             Err(Violation::new("never-put", message))
         };
         let sequence = version.map(|(sequence, _)| sequence);
@@ -244,10 +245,10 @@ impl Histories {
         let Some(put) =
             puts.find(|p| p.sequence() == sequence && p.value == value && p.began <= at)
         else {
-            return never("and nobody had put that");
+            return never("but that value was never put");
         };
         let Ok(raw) = Raw::parse(value) else {
-            return never("and it is no bencode");
+            return never("but the value is not valid bencode");
         };
         let is_right = match (&put.signed, &version) {
             (Some(signed), Some((sequence, signature))) => {
@@ -265,7 +266,7 @@ impl Histories {
         };
         match is_right {
             true => Ok(()),
-            false => never("and it is not what it is stored under, or not signed by whose it is"),
+            false => never("but the value does not match its target or has an invalid signature"),
         }
     }
 

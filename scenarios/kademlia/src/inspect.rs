@@ -201,12 +201,12 @@ impl Inspector {
         });
         let Some(question) = question else {
             let message =
-                format!("an answer of {bytes} bytes goes to {to}, which has asked nothing");
+                format!("sent an unsolicited response of {bytes} bytes to {to}");
             self.fail(at, from, "unasked-answer", message);
             return;
         };
         if question.is_malformed && is_reply {
-            let message = format!("{to} has sent what is malformed, and gets a reply");
+            let message = format!("replied to a malformed query from {to}");
             self.fail(at, from, "refuses-malformed", message);
         }
         let (rate, burst) = (self.rates.queries_per_second, self.rates.query_burst);
@@ -220,7 +220,7 @@ impl Inspector {
         self.answers_to_strangers += 1;
         if is_too_much {
             let message = format!(
-                "{to} has never answered, and gets more than {burst} answers, and {rate} a second"
+                "{to} has never responded, but was sent more than a burst of {burst} responses plus {rate} per second"
             );
             self.fail(at, from, "amplification", message);
         }
@@ -230,13 +230,13 @@ impl Inspector {
 impl Watch for Inspector {
     fn sent(&mut self, at: u64, from: u32, to: SocketAddrV4, datagram: &[u8]) {
         if datagram.len() > DATAGRAM_LIMIT_BYTES {
-            let message = format!("a datagram of {} bytes", datagram.len());
+            let message = format!("oversized datagram of {} bytes", datagram.len());
             self.fail(at, from, "well-formed", message);
         }
         let message = match Message::decode(datagram) {
             Ok(message) => message,
             Err(malformed) => {
-                let message = format!("what is sent to {to} is no message: {malformed:?}");
+                let message = format!("sent a malformed message to {to}: {malformed:?}");
                 self.fail(at, from, "well-formed", message);
                 return;
             }
@@ -246,7 +246,7 @@ impl Watch for Inspector {
         match &message.body {
             Body::Query(query) => {
                 if query.id != self.seen(from).id {
-                    let message = format!("it asks under the id {}", query.id);
+                    let message = format!("sent a query with the wrong node id {}", query.id);
                     self.fail(at, from, "own-id", message);
                 }
                 if let Some(to) = self.addresses.index(to) {
@@ -260,7 +260,7 @@ impl Watch for Inspector {
             }
             Body::Reply(reply) => {
                 if reply.id != self.seen(from).id {
-                    let message = format!("it answers under the id {}", reply.id);
+                    let message = format!("sent a reply with the wrong node id {}", reply.id);
                     self.fail(at, from, "own-id", message);
                 }
                 let limit = match reply.item.value {
@@ -268,7 +268,7 @@ impl Watch for Inspector {
                     None => REPLY_LIMIT_BYTES,
                 };
                 if datagram.len() > limit {
-                    let message = format!("a reply of {} bytes, of {limit}", datagram.len());
+                    let message = format!("a reply of {} bytes exceeds the limit of {limit}", datagram.len());
                     self.fail(at, from, "reply-length", message);
                 }
                 self.check_answer(at, from, to, transaction, (datagram.len(), true));
@@ -347,7 +347,7 @@ impl Watch for Inspector {
         };
         seen.woken = at;
         if seen.wakes > WAKES {
-            let message = format!("it wants to be woken again at once, {WAKES} times in a row");
+            let message = format!("requested an immediate wakeup {WAKES} times in a row");
             self.fail(at, node, "busy-loop", message);
         }
     }
@@ -365,7 +365,7 @@ impl Watch for Inspector {
             && !self.is_black_box
             && let Some(room) = has_room_for(core, address, id)
         {
-            let message = format!("{id} at {address} has answered, {room}, and is in no table");
+            let message = format!("{id} at {address} responded and {room}, but it is not in the routing table");
             self.fail(at, node, "entry", message);
         }
     }
@@ -447,7 +447,7 @@ fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Opt
     };
     let has_room = there < room && of_network < config.per_network && id != own;
     has_room
-        .then(|| format!("his bucket has {there} of {room} contacts, {of_network} of his network"))
+        .then(|| format!("its bucket has {there} of {room} contacts ({of_network} from its subnet)"))
 }
 
 fn id_word(id: Id) -> u64 {

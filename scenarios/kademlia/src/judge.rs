@@ -160,7 +160,7 @@ impl Tally {
         let most = allowed(self.ended, expected.miss);
         if self.missed > most {
             let message = format!(
-                "{} of {} lookups missed the closest node; at most {most} may",
+                "{} of {} lookups missed the closest node; at most {most} allowed",
                 self.missed, self.ended
             );
             return Err(Violation::new("finds-closest", message));
@@ -169,7 +169,7 @@ impl Tally {
         let recall = self.recall / count;
         let least = expected.recall - 6.0 * 0.2 / count.sqrt();
         if expected.recall > 0.0 && recall < least {
-            let message = format!("of the closest nodes {recall:.3} were found, not {least:.3}");
+            let message = format!("recall of the closest nodes is {recall:.3}, expected at least {least:.3}");
             return Err(Violation::new("recall", message));
         }
         if let Some(mean) = expected.hops {
@@ -181,7 +181,7 @@ impl Tally {
             }
             let most = allowed(self.ended, 0.01);
             if self.long > most {
-                let message = format!("{} of {} ways were long, not {most}", self.long, self.ended);
+                let message = format!("{} of {} lookups took too many hops; at most {most} allowed", self.long, self.ended);
                 return Err(Violation::new("hops", message));
             }
         }
@@ -199,7 +199,7 @@ impl Tally {
         let messages = self.messages as f64 / count;
         if messages > expected.messages {
             let message = format!(
-                "{messages:.1} queries and answers a lookup, more than {:.1}",
+                "{messages:.1} queries and responses per lookup, more than {:.1}",
                 expected.messages
             );
             return Err(Violation::new("lookup-messages", message));
@@ -212,16 +212,16 @@ impl Tally {
 pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Result<(), Violation> {
     let config = world.config();
     if end.steps.len() > config.lookup_queries {
-        let message = format!("a lookup asked {} times", end.steps.len());
+        let message = format!("a lookup sent {} queries, exceeding its budget", end.steps.len());
         return Err(Violation::new("lookup-budget", message).at(node));
     }
     if end.closest.len() > config.k {
-        let message = format!("a lookup found {} nodes", end.closest.len());
+        let message = format!("a lookup returned {} nodes, more than k", end.closest.len());
         return Err(Violation::new("lookup-result", message).at(node));
     }
     let distances = end.closest.iter().map(|c| end.target.distance(c.id));
     if !distances.is_sorted() {
-        let message = "what a lookup found is not in order".to_owned();
+        let message = "the lookup result is not sorted by distance".to_owned();
         return Err(Violation::new("lookup-result", message).at(node));
     }
     for contact in &end.closest {
@@ -230,7 +230,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
             .has_answered(node, contact.address, contact.id)
         {
             let message = format!(
-                "a lookup found {} at {}, from where nobody has answered under that id",
+                "a lookup returned {} at {}, but that address never responded with that id",
                 contact.id, contact.address
             );
             return Err(Violation::new("lookup-result", message).at(node));
@@ -254,7 +254,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         // Who is silent is asked once more, and not at once.
         let is_patient = |two: &[(_, Id, u64, _)]| two[1].2 - two[0].2 >= LEAST_PATIENCE;
         if asked.len() > 2 || !asked.windows(2).all(is_patient) {
-            let message = format!("a lookup asked {} {} times", asked[0].0, asked.len());
+            let message = format!("a lookup queried {} {} times", asked[0].0, asked.len());
             return Err(Violation::new("lookup-result", message).at(node));
         }
     }
@@ -263,7 +263,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         let ids: BTreeSet<Id> = asked.iter().map(|asked| asked.1).collect();
         let answered: BTreeSet<Id> = asked.iter().filter(|a| a.3).map(|a| a.1).collect();
         if ids.len() > 2 || answered.len() > 1 {
-            let message = format!("a lookup asked {} of those at {}", ids.len(), asked[0].0);
+            let message = format!("a lookup queried {} different ids at {}", ids.len(), asked[0].0);
             return Err(Violation::new("lookup-result", message).at(node));
         }
     }
@@ -285,7 +285,7 @@ pub fn check_tables(
         let bytes = core.bytes() - stored;
         let paths = core.lookups() * core.config().paths.max(1);
         if bytes > NODE_BYTES + paths * PATH_BYTES {
-            let message = format!("a node with {} lookups takes {bytes} bytes", core.lookups());
+            let message = format!("a node with {} lookups uses {bytes} bytes", core.lookups());
             return Err(Violation::new("memory", message).at(node));
         }
         core.check();
@@ -293,7 +293,7 @@ pub fn check_tables(
     let waiting = world.waiting() - world.under_way();
     let most = world.nodes().count() * EVENTS_PER_NODE + world.len() as usize;
     if waiting > most {
-        let message = format!("{waiting} timers wait, more than {most}");
+        let message = format!("{waiting} timers are pending, more than {most}");
         return Err(Violation::new("timers", message));
     }
     Ok(())
@@ -323,12 +323,12 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
     for contact in table.contacts() {
         let depth = own.shared_bits(contact.id).min(last);
         if depth < before {
-            return structure(format!("{} is in a bucket too late", contact.id));
+            return structure(format!("{} is in the wrong bucket", contact.id));
         }
         before = depth;
         counts[depth as usize] += 1;
         if contact.id == own {
-            return structure("a node is its own contact".into());
+            return structure("a node is in its own routing table".into());
         }
         networks.push((depth, u32::from(*contact.address.ip()) >> 8));
         addresses.push(contact.address);
@@ -337,14 +337,14 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
             .has_answered(node, contact.address, contact.id)
         {
             let message = format!(
-                "{} at {} is in a table, and has never answered",
+                "{} at {} is in a routing table but has never responded",
                 contact.id, contact.address
             );
             return Err(Violation::new("poisoning", message));
         }
         let ip = (*contact.address.ip()).into();
         if config.secure_ids && !secure_id::is_valid(contact.id, ip) {
-            let message = format!("{} is not an id of {}", contact.id, contact.address);
+            let message = format!("{} is not a valid id for {}", contact.id, contact.address);
             return Err(Violation::new("poisoning", message));
         }
     }
@@ -360,12 +360,12 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
     }
     addresses.sort_unstable();
     if addresses.windows(2).any(|two| two[0] == two[1]) {
-        return structure("two contacts at one address".into());
+        return structure("two contacts have the same address".into());
     }
     networks.sort_unstable();
     let mut crowds = networks.chunk_by(|a, b| a == b);
     if crowds.any(|crowd| crowd.len() > config.per_network) {
-        return structure("a bucket has too many contacts of one network".into());
+        return structure("a bucket has too many contacts from one subnet".into());
     }
     Ok(())
 }
@@ -388,7 +388,7 @@ impl Depths {
 /// One that was split off since is as fresh as the one that it was part of.
 pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
     let now = world.now();
-    assert!(now - then.0 >= REFRESHED_WITHIN, "there was time for it");
+    assert!(now - then.0 >= REFRESHED_WITHIN, "enough time must have passed for a refresh");
     for (node, core) in world.nodes() {
         let Some(depth) = then.1.get(&node) else {
             continue;
@@ -410,7 +410,7 @@ pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
             if lives.any(is_there) {
                 let minutes = (now - heard) / MINUTE;
                 let message =
-                    format!("nobody of bucket {depth} was heard of for {minutes} minutes");
+                    format!("no contact in bucket {depth} has been seen for {minutes} minutes");
                 return Err(Violation::new("refresh", message).at(node));
             }
         }
@@ -434,7 +434,7 @@ pub fn check_kept(
             });
             let mut kept = core.table().contacts();
             if is_there && !kept.any(|contact| contact.id == *id && contact.address == *address) {
-                let message = format!("{id} at {address} lives, and has lost its place");
+                let message = format!("{id} at {address} is alive but was evicted");
                 return Err(Violation::new("long-lived-stay", message).at(*node));
             }
         }

@@ -75,12 +75,12 @@ const MARKS: &[&str] = &[
 pub fn info() -> ScenarioInfo {
     ScenarioInfo {
             name: NAME.into(),
-            description: "the DHT: lookups find the closest nodes and what they store, whoever dies, leaves or lies"
+            description: "DHT: lookups find the closest nodes and their stored items despite crashes, churn and Byzantine nodes"
                 .into(),
             finds: [
                 "stored items that are not found",
-                "nodes that attackers can aim at others",
-                "halves of a network that stay apart",
+                "reflection attacks through nodes",
+                "network splits that never heal",
             ]
             .map(String::from)
             .into(),

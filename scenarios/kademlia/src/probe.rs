@@ -516,7 +516,7 @@ impl Probes {
             let mut query = Query::new(id, Call::Ping);
             query.is_read_only = true;
             Message::query(&transaction, query).encode(bytes);
-            assert_eq!(bytes.pop(), Some(b'e'), "a message is a dictionary");
+            assert_eq!(bytes.pop(), Some(b'e'), "a message must be a dictionary");
             write_bytes(bytes, b"z");
             bytes.extend_from_slice(&what);
             bytes.push(b'e');

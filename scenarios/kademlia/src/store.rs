@@ -127,7 +127,7 @@ impl Tally {
         let most = judge::allowed(self.wanted, self.expected / self.wanted as f64);
         if self.missed > most {
             let message = format!(
-                "{} of {} missed; at most {most} may be",
+                "{} of {} missed; at most {most} allowed",
                 self.missed, self.wanted
             );
             return Err(Violation::new(property, message));
@@ -470,7 +470,7 @@ impl Storage {
         self.histories.told(at, *target, value, version)?;
         let sequence = version.map(|(sequence, _)| sequence);
         if found.is_some_and(|before| before >= sequence) {
-            let message = format!("{target} is told at {sequence:?} after {found:?}");
+            let message = format!("{target} was reported with sequence number {sequence:?} after {found:?}");
             return Err(Violation::new("never-put", message));
         }
         *found = Some(sequence);
@@ -496,7 +496,7 @@ impl Storage {
             };
             // A liar may name anybody, but nobody at port 0.
             if peer.port() == 0 || !(is_announced || self.histories.has_liars) {
-                let message = format!("{peer} is told for {info_hash}, and was not announced");
+                let message = format!("{peer} was returned for {info_hash} but never announced");
                 return Err(Violation::new("never-put", message));
             }
             if let (Some(told), SocketAddr::V4(peer)) = (&mut told, peer) {
@@ -584,7 +584,7 @@ impl Storage {
         self.check_asked(end)?;
         let count = end.closest.len();
         if self.is_calm && !is_mutable && (end.stored as usize != count || count == 0) {
-            let message = format!("{} is stored at {} of {count}", end.target, end.stored);
+            let message = format!("{} was stored on only {} of {count} nodes", end.target, end.stored);
             return Err(Violation::new("put-stores", message));
         }
         Ok(())
@@ -595,7 +595,7 @@ impl Storage {
         let refused: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
         let (asked, count) = ((end.stored + refused) as usize, end.closest.len());
         if asked * 2 < count && !self.histories.has_liars {
-            let message = format!("{asked} of {count} were asked to store {}", end.target);
+            let message = format!("only {asked} of {count} nodes responded to the put of {}", end.target);
             return Err(Violation::new("put-stores", message));
         }
         Ok(())
@@ -611,7 +611,7 @@ impl Storage {
         let mut refusals = end.refusals.iter();
         match refusals.find(|(number, _)| !is_reason(*number)) {
             Some((number, count)) if !self.histories.has_liars => {
-                let message = format!("{count} refuse {} with {number}", end.target);
+                let message = format!("{count} nodes rejected {} with error {number}", end.target);
                 Err(Violation::new("refusals", message))
             }
             _ => Ok(()),
@@ -632,7 +632,7 @@ impl Storage {
         match tasks.find(|(_, task)| now - task.at > ENDS_WITHIN) {
             Some(((node, _), task)) => {
                 let seconds = (now - task.at) / SECOND;
-                let message = format!("a lookup has not ended after {seconds} s: {task:?}");
+                let message = format!("a lookup has not finished after {seconds} s: {task:?}");
                 Err(Violation::new("lookup-ends", message).at(*node))
             }
             None => Ok(()),

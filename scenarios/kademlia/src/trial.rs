@@ -293,7 +293,7 @@ impl Run {
                 let sent = (self.world.counts().sent - before) as f64;
                 let rate = sent / seconds / f64::from(chosen.nodes);
                 if rate > IDLE_RATE {
-                    let message = format!("{rate:.2} datagrams a node and second, asked nothing");
+                    let message = format!("{rate:.2} datagrams per node per second while idle");
                     self.fail(Violation::new("idle-traffic", message));
                 }
                 if chosen.links.loss == 0.0 && self.violation.is_none() {
@@ -332,7 +332,7 @@ impl Run {
         for node in were {
             sometimes!(self.marks, MARKS, "table-deserted");
             if deserted(&self.world, node) {
-                let message = "everybody can be reached again, and nobody is known".to_owned();
+                let message = "the network is reachable again, but the node has no live contacts".to_owned();
                 self.fail(Violation::new("rejoin", message).at(node));
             }
         }
@@ -541,7 +541,7 @@ impl Run {
         let late = self.asked.iter().find(|(_, asked)| late(asked));
         if let Some(((node, _), asked)) = late {
             let seconds = (now - asked.at) / SECOND;
-            let message = format!("a lookup has not ended after {seconds} s");
+            let message = format!("a lookup has not finished after {seconds} s");
             self.fail(Violation::new("lookup-ends", message).at(*node));
         }
     }

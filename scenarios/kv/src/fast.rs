@@ -140,7 +140,7 @@ fn history(cluster: &Cluster<KvWorkload>) -> Vec<kv::Operation> {
         };
         let returned = match &operation.returned {
             Some((at, KvAnswer::Kv(answer))) => Some((*at, answer.clone())),
-            Some((_, other)) => panic!("{call:?} was answered with {other:?}"),
+            Some((_, other)) => panic!("unexpected response to {call:?}: {other:?}"),
             None => None,
         };
         Some(kv::Operation {
@@ -206,9 +206,9 @@ impl fmt::Display for KvAnswer {
         match self {
             KvAnswer::Kv(answer) => write!(f, "{answer}"),
             KvAnswer::Watched { changes, next } => {
-                write!(f, "{} changes, go on from rev {next}", changes.len())
+                write!(f, "{} changes, resume from rev {next}", changes.len())
             }
-            KvAnswer::Gone { oldest } => write!(f, "gone, oldest is rev {oldest}"),
+            KvAnswer::Gone { oldest } => write!(f, "already compacted, oldest is rev {oldest}"),
             KvAnswer::Compacted => write!(f, "compacted"),
         }
     }
@@ -393,10 +393,10 @@ impl Workload for KvWorkload {
                     oldest: compact_revision,
                 },
                 Err(other) => {
-                    panic!("a watch is refused only when it asks for too old a past: {other}")
+                    panic!("a watch should fail only for a compacted revision: {other}")
                 }
             },
-            KvCall::Compact { .. } => unreachable!("a compaction is no read"),
+            KvCall::Compact { .. } => unreachable!("a compaction is not a read"),
         }
     }
 
@@ -432,7 +432,7 @@ impl Workload for KvWorkload {
                 actor.watches.push(watch_from(*oldest));
             }
             (KvCall::Compact { .. }, KvAnswer::Compacted) => {}
-            other => unreachable!("an answer of another kind: {other:?}"),
+            other => unreachable!("response type does not match the request: {other:?}"),
         }
     }
 }

@@ -21,14 +21,14 @@ pub const NAME: &str = "raft-kv";
 pub fn info() -> ScenarioInfo {
     ScenarioInfo {
         name: NAME.into(),
-        description: "a replicated key-value store: linearizable, exactly once, whatever fails"
+        description: "replicated key-value store: linearizable, with exactly-once commands, under any faults"
             .into(),
         finds: [
-            "acknowledged writes that are lost",
+            "lost acknowledged writes",
             "stale reads",
-            "commands carried out twice",
-            "replicas that differ",
-            "nodes that do not start again",
+            "commands applied twice",
+            "divergent replicas",
+            "nodes that fail to restart",
         ]
         .map(String::from)
         .into(),

@@ -109,7 +109,7 @@ fn write_digits(mut number: u64, digits: &mut [u8]) {
         *digit = b'0' + (number % 10) as u8;
         number /= 10;
     }
-    assert_eq!(number, 0, "it has room");
+    assert_eq!(number, 0, "the number must fit in the digits");
 }
 
 fn read_digits(digits: &[u8]) -> Option<u64> {
@@ -161,7 +161,7 @@ impl Generator {
 
     /// The same with values of these lengths.
     pub fn with_lengths(self, lengths: Lengths) -> Self {
-        assert!(lengths.longest < LENGTH_UNIT, "longer than a value can say");
+        assert!(lengths.longest < LENGTH_UNIT, "the length is too large to encode in a value");
         Generator { lengths, ..self }
     }
 
@@ -317,7 +317,7 @@ pub fn read(machine: &Kv, call: &Call) -> Answer {
     let range = match call {
         Call::Get { key } => KeyRange::key(key_bytes(*key)),
         Call::Range { from, to } => KeyRange::between(key_bytes(*from), key_bytes(*to)),
-        other => unreachable!("{other:?} goes through the log"),
+        other => unreachable!("{other:?} must go through the log"),
     };
     let result = machine.range(&range, None, RangeLimits::NONE);
     let pairs = result.expect("the present is readable").pairs;

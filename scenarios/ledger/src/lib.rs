@@ -68,11 +68,11 @@ pub fn info() -> ScenarioInfo {
     let marks = MARKS.iter().map(|mark| mark.to_string());
     ScenarioInfo {
         name: NAME.to_owned(),
-        description: "a double-entry ledger on a cluster, used through TigerBeetle's protocol"
+        description: "double-entry ledger on a cluster, accessed through the TigerBeetle protocol"
             .to_owned(),
         finds: [
-            "transfers that are lost or made twice",
-            "balances that do not add up",
+            "lost or duplicated transfers",
+            "inconsistent balances",
         ]
         .map(str::to_owned)
         .to_vec(),
@@ -196,7 +196,7 @@ impl World {
                 }
             }
         }
-        broken("recovery", "the ledger does not answer in a hundred starts")
+        broken("recovery", "the ledger did not respond after 100 restarts")
     }
 
     /// Starts the process, which may lose its power in that, and gives it the commands that it lacks.
@@ -216,12 +216,12 @@ impl World {
             Ok(books) => books,
             // A sync has failed. The process is started again.
             Err(error) if error.to_string().contains("the device reported") => return Ok(()),
-            Err(error) => return broken("recovery", format!("the ledger does not open: {error}")),
+            Err(error) => return broken("recovery", format!("the ledger failed to open: {error}")),
         };
         let applied = books.applied();
         if applied < self.persisted || applied > self.log.len() as u64 {
             let message = format!(
-                "the ledger begins with entry {applied}, and {} were persisted",
+                "the ledger recovered at entry {applied}, but {} entries were persisted",
                 self.persisted
             );
             return broken("recovery", message);
@@ -251,7 +251,7 @@ impl World {
             let Some(copy) = self.copies.get(file) else {
                 broken(
                     "recovery",
-                    format!("{file} was never damaged, and is said to be: {why}"),
+                    format!("{file} was reported as corrupt but was never corrupted: {why}"),
                 )?;
                 return Ok(opened);
             };
@@ -268,7 +268,7 @@ impl World {
                 .and_then(|()| restore(disk, directory, file, &target));
             match restored {
                 Ok(()) if is_spoilt => {
-                    broken("storage", format!("{file} was replaced by a damaged copy"))?
+                    broken("storage", format!("{file} was replaced by a corrupt copy"))?
                 }
                 Ok(()) => self.machine.note("damaged-file-mended"),
                 Err(SegmentsError::Damaged { .. }) if is_spoilt => {}
@@ -324,7 +324,7 @@ impl World {
                     .collect()
             };
             let message = format!(
-                "entry {}: the ledger says {:?}, and should say {:?}",
+                "entry {}: the ledger returned {:?}, expected {:?}",
                 known.command.index,
                 names(&found),
                 names(&known.results)
@@ -338,7 +338,7 @@ impl World {
     fn stop(&mut self, books: &Books, error: &DiskMachineError) -> Result<bool, Violation> {
         let is_noted = books.damage().is_some() || self.profile.sync_error > 0.0;
         if error.0.contains("is damaged") && !is_noted && !self.machine.disk.power_failed() {
-            broken("recovery", format!("{error}, and nobody will mend it"))?;
+            broken("recovery", format!("{error}, but the corruption was not recorded for repair"))?;
         }
         Ok(self.fail())
     }
@@ -511,7 +511,7 @@ impl World {
         // Another replica that has the same files is not sent them.
         let known = books.shared_files().map(|shared| shared.parts_of(&sent));
         if known != Some(KnownParts::Found(files)) {
-            broken("storage", "the files in what is sent are not found again")?;
+            broken("storage", "the files listed in the snapshot were not found")?;
         }
         // It has no errors: they would only be mistaken for those of the copy.
         let profile = DiskProfile {
@@ -520,7 +520,7 @@ impl World {
         };
         let mut other = SimDisk::new(self.machine.draws.bits(), 1, &profile);
         let failed = |error: &dyn std::fmt::Display| {
-            let message = format!("another replica cannot use what it was sent: {error}");
+            let message = format!("another replica cannot install the snapshot: {error}");
             broken("recovery", message)
         };
         let received = write_file(&mut other, Path::new(RECEIVED), &sent);
@@ -544,7 +544,7 @@ impl World {
         if hashes.0 != hashes.1 || copy.applied() != books.applied() {
             broken(
                 "convergence",
-                "another replica has another state than it was sent",
+                "another replica's state differs from the snapshot it received",
             )?;
         }
         if self.machine.draws.chance(0.5) && !self.machine.disk.power_failed() {
@@ -561,7 +561,7 @@ impl World {
             Ok(found) if found == expected => Ok(true),
             Ok(found) => {
                 let message =
-                    format!("{question:?}: the ledger says {found}, and should say {expected}");
+                    format!("{question:?}: the ledger returned {found}, expected {expected}");
                 broken("recall", message).map(|()| true)
             }
             Err(error) => self.stop(books, &error),

@@ -137,7 +137,7 @@ impl History {
             if !of_key().any(is_written) {
                 return broken(
                     "never-put",
-                    format!("has {value}, which nobody has written"),
+                    format!("has {value}, which was never written"),
                 );
             }
             let replaces = |write: &Write| {
@@ -145,7 +145,7 @@ impl History {
                 is_over && write.seen.contains(value)
             };
             if of_key().any(replaces) {
-                return broken("read-after-put", format!("has {value}, which was replaced"));
+                return broken("read-after-put", format!("has {value}, which was overwritten"));
             }
         }
         for write in of_key() {
@@ -161,7 +161,7 @@ impl History {
             if !of_key().any(may_replace) {
                 return broken(
                     "recall",
-                    format!("lacks {value}, and nobody who had read it has written since"),
+                    format!("is missing {value}, although no client that read it has written since"),
                 );
             }
         }

@@ -58,33 +58,33 @@ const BUGS: &[Planted] = zoo! {
     "clocks" Fast {
         "V1" "name-kept" "holdfast-causality" OfScenario(Mutant::NameKept as u8),
             "basho/riak_kv#679",
-            "a server that has lost writes numbers the next ones as it numbered those";
+            "a server that has lost writes reuses their counters";
         "V2" "names-from-few" "holdfast-causality" OfScenario(Mutant::NamesFromFew as u8),
-            "basho/riak_kv#1027: names made of the second in which a server starts",
-            "two servers have the same name";
+            "basho/riak_kv#1027: server ids derived from the start time in seconds",
+            "two servers have the same id";
         "V3" "deleted-forgotten" "holdfast-causality" OfScenario(Mutant::DeletedForgotten as u8),
-            "basho/riak_kv#226: tombstones that are removed at once",
-            "the clock of a deleted key is dropped while other servers have its value";
+            "basho/riak_kv#226: tombstones removed immediately",
+            "the clock of a deleted key is dropped while other servers still have its value";
         "V4" "slowest-left-out" "holdfast-causality" OfScenario(Mutant::SlowestLeftOut as u8),
-            "basho/riak_kv#1094: a tombstone is reaped while a server is away",
-            "a clock is dropped though one server has not caught up";
+            "basho/riak_kv#1094: a tombstone is reaped while a server is down",
+            "a clock is dropped before every server has caught up";
         "V5" "clocks-pruned" "holdfast-causality" OfScenario(Mutant::Pruned as u8),
-            "basho/riak_kv#283: pruned clocks make siblings",
-            "a long clock loses its smallest entries";
+            "basho/riak_kv#283: pruned clocks create siblings",
+            "the smallest entries of a large clock are pruned";
         "V6" "no-dots" "holdfast-causality" OfScenario(Mutant::NoDots as u8),
             "Riak before 2.0: sibling explosion",
-            "a value is replaced only by a write that has seen the whole clock of its key";
+            "a value is replaced only by a write that has seen the key's entire clock";
         "V7" "last-write-wins" "holdfast-causality" OfScenario(Mutant::LastWriteWins as u8),
             "Riak's allow_mult=false",
-            "a write replaces values that its author has not seen";
+            "a write replaces values that its client has not seen";
         "V8" "half-copied" "holdfast-causality" OfScenario(Mutant::HalfCopied as u8),
-            "a classic of handoffs: what has ended passes for complete",
-            "a server counts as up to date after a copy that left keys out";
+            "common handoff bug: a transfer that has ended is assumed complete",
+            "a server is considered up to date after a transfer that omitted keys";
     }
     "clocks" Full {
         "V9" "numbers-begin-anew" "holdfast-clocks" OfScenario(NUMBERS_BEGIN_ANEW),
-            "basho/riak_kv#679, #1040: a key that is written again after it was deleted",
-            "the numbers of a deleted key's writes begin anew, and an old context covers new values";
+            "basho/riak_kv#679, #1040: a key is rewritten after deletion",
+            "the write counter of a deleted key is reset, so an old context covers new values";
     }
 };
 
@@ -93,11 +93,11 @@ impl Scenario for Clocks {
         ScenarioInfo {
             name: NAME.into(),
             description:
-                "vector clocks: no write is lost or comes back, whoever crashes, forgets or leaves"
+                "vector clocks: no write is lost or resurrected when servers crash, lose data or leave"
                     .into(),
             finds: [
-                "updates that are lost",
-                "values that come back after they were replaced",
+                "lost updates",
+                "overwritten values that reappear",
             ]
             .map(String::from)
             .into(),
@@ -284,16 +284,16 @@ impl World {
         self.draw(at, || format!("key {key}: {count} values, {clock:?}"));
         let fault = match (found & !expected, expected & !found) {
             (0, 0) if count == found.count_ones() as usize => None,
-            (0, 0) => Some(("false-sibling", "has one value twice".to_owned())),
+            (0, 0) => Some(("false-sibling", "has a duplicate value".to_owned())),
             (0, lost) => Some((
                 "lost-update",
-                format!("lacks write {}", lost.trailing_zeros()),
+                format!("is missing write {}", lost.trailing_zeros()),
             )),
             (old, _) => {
                 let old = old.trailing_zeros();
                 Some((
                     "false-sibling",
-                    format!("has write {old} again, which was replaced"),
+                    format!("has write {old}, which was overwritten"),
                 ))
             }
         };
@@ -336,12 +336,12 @@ impl World {
         copy.models[key].replace(context.writes);
         copy.models[key].known |= 1 << write;
         self.draw(at, || {
-            format!("key {key} = {write}, seen {:?}", context.clock)
+            format!("key {key} = {write}, context {:?}", context.clock)
         });
         match self.dots.insert(dot) {
             true => Ok(()),
             false => {
-                let message = format!("server {:x} used number {} twice", dot.0, dot.1);
+                let message = format!("server {:x} used counter {} twice", dot.0, dot.1);
                 Err(Violation::new("number-used-twice", message).at(at as u32))
             }
         }
@@ -363,7 +363,7 @@ impl World {
         copy.server.copy(&source.server);
         let models = copy.models.iter_mut().zip(source.models);
         models.for_each(|(model, other)| model.add(other));
-        self.draw(to, || format!("copies server {}", from + 1));
+        self.draw(to, || format!("copies from server {}", from + 1));
     }
 
     /// The process ends and starts again with what was synced.
@@ -417,7 +417,7 @@ impl World {
                 values.is_empty() && !clock.is_empty() && clock <= *server.reflects()
             };
             if let Some(key) = (0..KEYS).find(is_kept) {
-                let message = format!("key {key} has no value, and its clock is kept");
+                let message = format!("key {key} has no value, but its clock is retained");
                 return Err(Violation::new("clock-kept", message).at(at as u32));
             }
         }

@@ -193,7 +193,7 @@ impl World {
                 }
                 Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {
                     return Err(
-                        Violation::new("storage", format!("the disk is well, and: {why}")).at(0),
+                        Violation::new("storage", format!("failure without an injected disk fault: {why}")).at(0),
                     );
                 }
                 Ok(()) | Err(Stop::Failed(_)) => {}
@@ -210,7 +210,7 @@ impl World {
             return Err(Stop::Broken(
                 "recovery",
                 format!(
-                    "the tables begin with entry {}, and {} were persisted",
+                    "the tables recovered at entry {}, but {} entries were persisted",
                     tables.applied(),
                     self.persisted
                 ),
@@ -325,7 +325,7 @@ impl World {
         {
             return Err(Stop::Broken(
                 "convergence",
-                "another replica has made another state of the same log".into(),
+                "another replica reached a different state from the same log".into(),
             ));
         }
         let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
@@ -397,7 +397,7 @@ impl World {
         Err(Stop::Broken(
             "model",
             format!(
-                "row {at} of `{}` is {:?}, and must be {:?}",
+                "row {at} of `{}` is {:?}, expected {:?}",
                 question.sql("*"),
                 found.get(at),
                 expected.get(at)

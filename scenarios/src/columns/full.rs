@@ -166,7 +166,7 @@ impl Person {
             if self.world.now() > self.world.horizon() + Duration::from_secs(60) {
                 self.world.fail(
                     "liveness",
-                    format!("no answer long after the last fault: {sql}: {error}"),
+                    format!("no response long after the last fault: {sql}: {error}"),
                     None,
                 );
                 return None;
@@ -241,7 +241,7 @@ impl Person {
         if found != *expected {
             self.world.fail(
                 property,
-                format!("`{sql}` gives {found:?}, and must give {expected:?}"),
+                format!("`{sql}` returned {found:?}, expected {expected:?}"),
                 None,
             );
             return None;

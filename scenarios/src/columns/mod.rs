@@ -23,46 +23,46 @@ const BUGS: &[Planted] = zoo! {
             "PARQUET-1222: statistics of columns with NaN",
             "a filter skips a row group whose only matching value is NaN";
         "Q2" "zone-cut-short" "holdfast-columnar" OfScenario(Mutant::ZoneCutShort as u8),
-            "a classic of zone maps: an upper bound that is cut off and not raised",
-            "a filter misses long texts";
+            "common zone map bug: an upper bound is truncated without rounding up",
+            "a filter misses long strings";
         "Q3" "zone-without-nulls" "holdfast-columnar" OfScenario(Mutant::ZoneWithoutNulls as u8),
-            "a classic of zone maps: a missing count of nulls taken for 0",
+            "common zone map bug: a missing null count is treated as 0",
             "IS NULL misses rows";
         "Q4" "versions-merged-away" "holdfast-columnar" OfScenario(Mutant::HistoryMergedAway as u8),
-            "a classic of multi-version stores: cleaning up under an old reader",
-            "a merge drops rows that earlier versions still have";
+            "common MVCC bug: garbage collection while an old reader is active",
+            "a merge drops rows that are still visible in earlier versions";
         "Q5" "rows-back-after-merge" "holdfast-columnar" OfScenario(Mutant::DeleteLostInMerge as u8),
             "tantivy#969: deletions that race with a merge",
-            "deleted rows come back after a merge";
+            "deleted rows reappear after a merge";
         "Q6" "rows-not-saved" "holdfast-columnar" OfScenario(Mutant::BufferNotSaved as u8),
-            "a classic of checkpoints: the log is cut before the buffer is on the disk",
-            "rows that are in no file yet are lost at a start";
+            "common checkpoint bug: the log is truncated before the buffer is flushed",
+            "unflushed rows are lost on restart";
         "Q7" "insert-keys-not-saved" "holdfast-columnar" OfScenario(Mutant::KeysNotSaved as u8),
-            "a classic of deduplication: its window is kept in memory only",
-            "a batch that is sent again after a start is there twice";
+            "common deduplication bug: the window is kept only in memory",
+            "a batch that is retried after a restart is inserted twice";
         "Q8" "piece-taken-twice" "holdfast-columnar" OfScenario(Mutant::PieceTakenTwice as u8),
-            "a classic of uploads in parts: a retry appends",
-            "a piece of a large insert that is sent again spoils its file";
+            "common multipart upload bug: a retry appends",
+            "a retried chunk of a large insert corrupts its file";
         "Q9" "half-committed" "holdfast-columnar" OfScenario(Mutant::HalfCommitted as u8),
-            "ClickHouse's inserts, which are atomic only for each block",
-            "a transaction that fails leaves its first steps";
+            "ClickHouse inserts, which are atomic only per block",
+            "a failed transaction leaves its first steps applied";
         "Q10" "row-deleted-twice" "holdfast-columnar" OfScenario(Mutant::ConflictIgnored as u8),
-            "the lost update, which snapshot isolation must refuse",
+            "the lost update anomaly, which snapshot isolation must prevent",
             "two transactions change the same row, and both commit";
         "Q11" "files-gone-under-reader" "holdfast-columnar" OfScenario(Mutant::ReadersIgnored as u8),
             "Delta Lake's VACUUM with too short a retention",
-            "a merge removes files that a query still reads";
+            "a merge removes files that a query is still reading";
         "Q12" "column-id-reused" "holdfast-columnar" OfScenario(Mutant::ColumnIdReused as u8),
-            "Hive's columns by name, the reason for Iceberg's field ids",
-            "a new column shows the values of one that was dropped";
+            "Hive resolves columns by name, which is why Iceberg has field ids",
+            "a new column shows the values of a dropped column";
         "Q13" "own-rows-not-renumbered" "holdfast-columnar" OfScenario(Mutant::OwnRowsNotRenumbered as u8),
-            "a classic of positional deletes: positions from before a concurrent append",
-            "a transaction that deletes its own new rows hits those of another";
+            "common positional delete bug: positions computed before a concurrent append",
+            "a transaction that deletes its own new rows deletes another transaction's rows instead";
     }
     "columns" Full {
         "Q14" "stale-table" "holdfast-columns" OfScenario(Mutant::StaleRead as u8),
-            "ClickHouse's replicas without select_sequential_consistency",
-            "a node answers from what it has, and misses acknowledged batches";
+            "ClickHouse replicas without select_sequential_consistency",
+            "a node serves queries from stale local state and misses acknowledged batches";
     }
 };
 
@@ -71,10 +71,10 @@ impl Scenario for ColumnStore {
         ScenarioInfo {
             name: NAME.to_owned(),
             description:
-                "column store: answers in SQL equal those of a list of all rows, for every version"
+                "column store: SQL results match a reference list of all rows at every version"
                     .to_owned(),
             finds: [
-                "batches that are lost, half there or there twice",
+                "lost, partial or duplicated batches",
                 "earlier versions that change",
             ]
             .map(str::to_owned)

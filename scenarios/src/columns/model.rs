@@ -147,7 +147,7 @@ impl sql::Catalog for Only<'_> {
 pub(super) fn ask(disk: &mut dyn Disk, table: &Table, sql: &str) -> sql::Result<(Vec<Row>, u64)> {
     let (statements, environment) = (parse(sql, Dialect::Postgres)?, Environment::default());
     let [(Statement::Query(select), _)] = &statements[..] else {
-        unreachable!("only queries are asked");
+        unreachable!("only queries are expected");
     };
     let (mut cursor, mut rows) = (
         Planner::new(&Only(table), &environment)

@@ -217,7 +217,7 @@ impl World {
                 return Err(Stop::Broken(
                     "isolation",
                     format!(
-                        "a transaction that must {} has ended with {other:?}",
+                        "a transaction that must {} ended with {other:?}",
                         if succeeds { "commit" } else { "fail" }
                     ),
                 ));
@@ -238,7 +238,7 @@ impl World {
             other => Err(Stop::Broken(
                 "exactly-once",
                 format!(
-                    "the transaction of version {version} was sent again, and ended with {other:?}"
+                    "a retry of the transaction of version {version} ended with {other:?}"
                 ),
             )),
         }

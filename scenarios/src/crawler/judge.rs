@@ -35,7 +35,7 @@ pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
         let (site, name) = (&web.sites[asked.site], url(asked.site, &asked.path));
         let is_robots = asked.path == "/robots.txt";
         if !is_robots && (site.robots == Robots::Broken || asked.path.starts_with("/private")) {
-            return Err(("robots-obeyed", format!("{name} was asked for")));
+            return Err(("robots-obeyed", format!("{name} was requested although disallowed")));
         }
         let Some(before) = last.insert(asked.site, asked) else {
             match is_robots {
@@ -43,7 +43,7 @@ pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
                 false => {
                     return Err((
                         "robots-obeyed",
-                        format!("{name} was asked for before robots.txt"),
+                        format!("{name} was requested before robots.txt"),
                     ));
                 }
             }
@@ -59,7 +59,7 @@ pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
             return Err((
                 "polite-gap",
                 format!(
-                    "{name} was asked for at {:?}, {gap:?} after {}, not {owed:?}; by {from:?}",
+                    "{name} was requested at {:?}, {gap:?} after {}, but the required delay is {owed:?}; clients: {from:?}",
                     asked.at, before.path
                 ),
             ));
@@ -90,7 +90,7 @@ pub(super) fn judge(world: &World, web: &Web, seen: &Seen) -> Result<(), Broken>
     if months > MONTHS {
         return Err((
             "bounded",
-            format!("{months} months of the calendar were read"),
+            format!("{months} months of the calendar were crawled"),
         ));
     }
     recorded(world, &seen.whole, web.reachable(), &times)?;
@@ -140,7 +140,7 @@ fn recorded(
             world.mark("request-repeated");
             if last > seen || *before > calm(world) {
                 let message = format!(
-                    "{} was fetched at {before:?} and at {last:?}, and was seen recorded at {seen:?}",
+                    "{} was fetched at {before:?} and again at {last:?}; it was observed as recorded at {seen:?}",
                     page.url
                 );
                 return Err(("fetched-once", message));
@@ -150,7 +150,7 @@ fn recorded(
     match wanted.first() {
         Some(first) => Err((
             "coverage",
-            format!("{} pages were not read, such as {first}", wanted.len()),
+            format!("{} pages were not crawled, such as {first}", wanted.len()),
         )),
         None => Ok(()),
     }

@@ -53,37 +53,37 @@ const BUGS: &[Planted] = zoo! {
     "crawler" Full {
         "CR1" "crawl-delay-ignored" "holdfast-crawl" OfScenario(Mutant::CrawlDelayIgnored as u8),
             "headless-chrome-crawler#194: obeys robots.txt, but not its Crawl-delay",
-            "a host is asked faster than its robots.txt allows";
+            "a host receives requests faster than its robots.txt allows";
         "CR2" "crawl-takeover-at-once" "holdfast-crawl" OfScenario(Mutant::TakeoverAtOnce as u8),
-            "a classic of leases: the new holder does not wait for the old one",
-            "two nodes ask one host at the same time";
+            "common lease bug: the new holder does not wait for the old lease to expire",
+            "two nodes crawl one host at the same time";
         "CR3" "paced-by-job" "holdfast-crawl" OfScenario(Mutant::PacedByJob as u8),
-            "crawlers whose delay holds for each spider, not for each host",
-            "two jobs together ask a host twice as often as it allows";
+            "crawlers that apply the delay per spider instead of per host",
+            "two jobs together send a host twice the allowed request rate";
         "CR4" "crawl-retry-after-ignored" "holdfast-crawl" OfScenario(Mutant::RetryAfterIgnored as u8),
-            "stormcrawler#867: no backing off after 429",
-            "a host is asked again before the time that it has named";
+            "stormcrawler#867: no backoff after 429",
+            "a request is retried before the host's Retry-After time";
         "CR5" "crawl-robots-error-allows" "holdfast-crawl" OfScenario(Mutant::RobotsErrorAllows as u8),
             "RFC 9309, section 2.3.1.4, which early parsers did not follow",
-            "a host whose robots.txt answers 500 is crawled";
+            "a host whose robots.txt returns 500 is crawled";
         "CR6" "resume-reseeds" "holdfast-crawl" OfScenario(Mutant::ResumeReseeds as u8),
-            "scrapy#4509: the start pages are fetched again after a pause",
-            "a page that is recorded is fetched again";
+            "scrapy#4509: seed pages are fetched again after a pause",
+            "an already recorded page is fetched again";
         "CR7" "pause-drops-results" "holdfast-crawl" OfScenario(Mutant::PauseDropsResults as u8),
-            "a classic of pausing: requests under way are forgotten",
-            "a page is fetched twice although nothing has failed";
+            "common pause bug: in-flight requests are dropped",
+            "a page is fetched twice although nothing failed";
         "CR8" "page-before-links" "holdfast-crawl" OfScenario(Mutant::PageBeforeLinks as u8),
-            "a classic of work queues: the acknowledgement comes before the new work is stored",
-            "a crash loses the pages behind one that was recorded";
+            "common work queue bug: an item is acknowledged before its follow-up work is stored",
+            "a crash loses the links of a recorded page";
         "CR9" "calendar-endless" "holdfast-crawl" OfScenario(Mutant::CalendarEndless as u8),
             "crawler4j#31: an endless calendar",
-            "a job follows months far into the future";
+            "a job follows calendar links far into the future";
         "CR10" "unchanged-forgotten" "holdfast-crawl" OfScenario(Mutant::UnchangedForgotten as u8),
-            "a classic of conditional requests: 304 takes another path than 200",
-            "a page that has not changed is never visited again";
+            "common conditional request bug: 304 and 200 take different code paths",
+            "an unchanged page is never revisited";
         "CR11" "wall-clock-schedule" "holdfast-crawl" OfScenario(Mutant::WallClockSchedule as u8),
-            "a classic of schedulers: due times by a clock that is set back",
-            "the crawl stands still until the wall clock has caught up";
+            "common scheduler bug: due times use a clock that can be set back",
+            "the crawl stalls until the wall clock catches up";
     }
 };
 
@@ -91,8 +91,8 @@ impl Scenario for Crawler {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "a crawler on a cluster: polite to each host, every page recorded once, revisits in time".to_owned(),
-            finds: ["hosts that are asked too often", "pages that a crash loses"].map(str::to_owned).to_vec(),
+            description: "crawler on a cluster: obeys per-host rate limits, records every page once and revisits on schedule".to_owned(),
+            finds: ["exceeded per-host rate limits", "pages lost in a crash"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 12, MARKS)],
         }
     }

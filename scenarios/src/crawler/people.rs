@@ -37,7 +37,7 @@ struct Person<'a> {
 }
 
 fn unanswered(error: ClientError) -> Broken {
-    ("liveness", format!("the crawler does not answer: {error}"))
+    ("liveness", format!("the crawler does not respond: {error}"))
 }
 
 pub(super) async fn work(world: &World, host: &Host) -> Result<Seen, Broken> {
@@ -143,7 +143,7 @@ impl Person<'_> {
                     return Err((
                         "liveness",
                         format!(
-                            "long after the last fault a job is {status}: {}",
+                            "a job is still {status} long after the last fault: {}",
                             told.totals()
                         ),
                     ));

@@ -339,7 +339,7 @@ impl Chosen {
 pub(super) fn dht_address(machine: u32) -> SocketAddrV4 {
     match World::ip(machine) {
         std::net::IpAddr::V4(ip) => SocketAddrV4::new(ip, DHT_PORT),
-        std::net::IpAddr::V6(_) => unreachable!("machines are numbered in IPv4"),
+        std::net::IpAddr::V6(_) => unreachable!("machines have IPv4 addresses"),
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) async fn judge(
     judge.quotas().await;
     if judge.stage.chosen.is_forgotten {
         judge.forget().await;
-        judge.look("after the DHT had forgotten them").await;
+        judge.look("after the DHT lost its records").await;
     }
     judge.person.asked
 }
@@ -90,7 +90,7 @@ impl Judge {
     fn all_run(&self, when: &str) {
         for node in 0..self.stage.world.plan().nodes {
             if self.stage.door(node).is_none() {
-                let message = format!("it does not run long {when}");
+                let message = format!("the node is not running long {when}");
                 self.fail("recovery", message, Some(node));
             }
         }
@@ -103,7 +103,7 @@ impl Judge {
             let state = member.discovery.state();
             self.stage.check_known(door.node, &state);
             let Some(known) = &state.known else {
-                let message = format!("long {when} it knows no list: {:?}", state.error);
+                let message = format!("the node has no member list long {when}: {:?}", state.error);
                 self.fail("members-known", message, Some(door.node));
                 continue;
             };
@@ -120,7 +120,7 @@ impl Judge {
                 let client = kind.writes.then(|| provider(other).to_string());
                 if addresses.peer.as_ref() != Some(&peer) || addresses.client != client {
                     let message = format!(
-                        "long {when} list {} of member {} has {addresses:?} of member {number}, which is at {peer}",
+                        "long {when}, list {} on member {} has {addresses:?} for member {number}, which is at {peer}",
                         known.sequence(),
                         door.node + 1
                     );
@@ -129,7 +129,7 @@ impl Judge {
             }
         }
         if numbers.len() > 1 {
-            let message = format!("long {when} members know different lists: {numbers:?}");
+            let message = format!("members have different lists long {when}: {numbers:?}");
             self.fail("members-agree", message, None);
         }
         numbers.last().copied()
@@ -166,7 +166,7 @@ impl Judge {
             }
             if found != sequence {
                 let message = format!(
-                    "long {when} it finds list {found:?}, and the members know {sequence:?}"
+                    "long {when}, a lookup finds list {found:?}, but the members have {sequence:?}"
                 );
                 self.fail("list-found", message, Some(door.node));
             }
@@ -187,7 +187,7 @@ impl Judge {
         let first = at(0);
         let put = first.put(b"judge", value.clone(), Condition::None);
         if let Err(error) = put.await {
-            let message = format!("long {when} the cluster takes no write: {error}");
+            let message = format!("the cluster accepts no writes long {when}: {error}");
             self.fail("cluster-serves", message, None);
             return;
         }
@@ -204,7 +204,7 @@ impl Judge {
                 _ => false,
             };
             if !is_right {
-                let message = format!("long {when} what was written is read as {read:?}");
+                let message = format!("long {when}, reading back a write returned {read:?}");
                 self.fail("cluster-serves", message, Some(member));
             }
         }
@@ -214,7 +214,7 @@ impl Judge {
     async fn announcements(&mut self, when: &str) {
         for (door, member) in self.stage.members() {
             let Some(listed) = self.person.list(door.node).await else {
-                let message = format!("long {when} it does not list its blobs");
+                let message = format!("the node cannot list its blobs long {when}");
                 self.fail("blob-list", message, Some(door.node));
                 continue;
             };
@@ -230,16 +230,16 @@ impl Judge {
             let kept: BTreeMap<Id, Option<u32>> =
                 kept.map(|one| (one.target, one.stored)).collect();
             if let Some(unsaid) = has.iter().find(|key| !kept.contains_key(key)) {
-                let message = format!("long {when} it has {unsaid}, and does not announce it");
+                let message = format!("long {when}, the node has {unsaid} but does not announce it");
                 self.fail("announces-what-it-has", message, Some(door.node));
             }
             if let Some(untrue) = kept.keys().find(|key| !has.contains(key)) {
-                let message = format!("long {when} it announces {untrue}, and has it not");
+                let message = format!("long {when}, the node announces {untrue} but does not have it");
                 self.fail("announces-what-it-has", message, Some(door.node));
             }
             // It is the same by the store's own account.
             if member.blobs.blobs().list(None, usize::MAX).len() != listed.len() {
-                let message = format!("it lists {} blobs, and has others", listed.len());
+                let message = format!("the node lists {} blobs, but its store has a different number", listed.len());
                 self.fail("blob-list", message, Some(door.node));
             }
         }
@@ -276,7 +276,8 @@ impl Judge {
             tell_fetched(&self.stage, &fetched);
             if let Err(error) = fetched {
                 let message = format!(
-                    "long {when} members {holders:?} have {id}, of {providers:?} that are known, and it is not fetched: {error}"
+                    "long {when}, {id} cannot be fetched although members {holders:?} have it (known providers: \
+                     {providers:?}): {error}"
                 );
                 self.fail("blob-found", message, Some(door.node));
                 continue;
@@ -289,7 +290,7 @@ impl Judge {
             });
             let right = &self.stage.blobs[blob].content;
             if !read.await.is_ok_and(|bytes| bytes == *right) {
-                let message = format!("{id} was fetched, and is something else");
+                let message = format!("{id} was fetched with the wrong content");
                 self.fail("fetched-bytes", message, Some(door.node));
             }
         }
@@ -320,7 +321,7 @@ impl Judge {
                 };
                 if status != Some(expected) {
                     let message = format!(
-                        "{} blobs take {taken} bytes, of {limits:?}, and one of {length} is answered {status:?}",
+                        "with {} blobs using {taken} bytes and limits {limits:?}, a put of {length} bytes returned {status:?}",
                         listed.len()
                     );
                     self.fail("quota-honest", message, Some(member));
@@ -329,7 +330,7 @@ impl Judge {
             // The last put has begun a draft, and with that removed what was given up before.
             let drafts = Taken::by(&self.stage, member).drafts;
             if has_begun && drafts.len() > 1 {
-                let message = format!("{drafts:?} are left, which nobody writes");
+                let message = format!("orphaned temporary files remain: {drafts:?}");
                 self.fail("drafts-left", message, Some(member));
             }
         }

@@ -49,7 +49,7 @@ pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: A
     };
     let left = Taken::by(&stage, node).drafts;
     if let Some(left) = drafts.intersection(&left).next() {
-        let message = format!("after a start there is {left} still, which nobody writes");
+        let message = format!("orphaned temporary file {left} remains after a restart");
         world.fail("drafts-left", message, Some(node));
     }
     if !kind.is_told {
@@ -61,7 +61,7 @@ pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: A
     let (Some(dht), Some(discovery), Some(blobs)) =
         (started.dht(), started.discovery(), started.blobs())
     else {
-        world.fail("recovery", "a node lacks a service".into(), Some(node));
+        world.fail("recovery", "a node is missing a service".into(), Some(node));
         return;
     };
     let member = MemberDoor {
@@ -107,11 +107,11 @@ fn inspect(stage: &Stage, node: u32, member: &MemberDoor) {
     let fail = |message: String| stage.world.fail("blob-quota", message, Some(node));
     if taken.bytes > limits.store_bytes {
         let most = limits.store_bytes;
-        fail(format!("its blobs take {} bytes of {most}", taken.bytes));
+        fail(format!("blobs use {} bytes, exceeding the limit of {most}", taken.bytes));
     }
     let (blobs, drafts) = (taken.blobs, taken.drafts.len());
     if blobs > limits.blobs || drafts > MAX_DRAFTS {
-        fail(format!("{blobs} blobs and {drafts} drafts are on its disk"));
+        fail(format!("too many files on disk: {blobs} blobs and {drafts} temporary files"));
     }
 }
 

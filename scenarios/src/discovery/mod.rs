@@ -80,12 +80,13 @@ impl Scenario for Discovery {
         ScenarioInfo {
             name: NAME.into(),
             description:
-                "members and blobs are found through the DHT, whoever dies, moves, forgets or lies"
+                "discovery: members and blobs are found through the DHT despite crashes, address changes, lost records \
+                 and Byzantine nodes"
                     .into(),
             finds: [
-                "files that change on their way",
-                "clusters that do not find each other",
-                "forged lists of members that are believed",
+                "files corrupted in transit",
+                "cluster members that cannot find each other",
+                "forged member lists that are accepted",
             ]
             .map(String::from)
             .into(),

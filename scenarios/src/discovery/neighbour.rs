@@ -38,7 +38,7 @@ pub(super) async fn live(
     let dht = match Dht::start(&host, stage.chosen.dht(node, true)).await {
         Ok(dht) => dht,
         Err(error) => {
-            let message = format!("a node of the DHT cannot start: {error}");
+            let message = format!("a DHT node failed to start: {error}");
             world.fail("recovery", message, Some(node));
             return;
         }
@@ -124,7 +124,7 @@ impl Downloader {
         if let Err(error) = self.check_downloads().await
             && self.stage.disk_errors(self.node) == errors
         {
-            self.fail("download", format!("what was fetched: {error}"));
+            self.fail("download", format!("cannot access the fetched files: {error}"));
         }
         let pause = self.stage.chosen.pause.as_nanos() as u64 * 2;
         loop {
@@ -156,7 +156,7 @@ impl Downloader {
             Ok::<_, io::Error>(None)
         });
         if let Some((id, bytes)) = wrong.await? {
-            let message = format!("after a start the {bytes} bytes of {id} are something else");
+            let message = format!("after a restart, {id} has the wrong content ({bytes} bytes)");
             self.fail("fetched-bytes", message);
         }
         Ok(())
@@ -184,7 +184,7 @@ impl Downloader {
                 }
             }
             Err(FetchError::InUse { target }) => {
-                let message = format!("{} is in use, and by nobody", target.display());
+                let message = format!("{} is reported as in use, but no download is using it", target.display());
                 self.fail("download", message);
             }
             Err(FetchError::Nobody(_) | FetchError::TimedOut { .. }) => {}
@@ -207,14 +207,14 @@ impl Downloader {
             Ok(bytes) if bytes == right.content => {}
             Ok(bytes) => {
                 let message = format!(
-                    "{} was fetched, and its {} bytes are something else",
+                    "{} was fetched with the wrong content ({} bytes)",
                     right.id,
                     bytes.len()
                 );
                 self.fail("fetched-bytes", message);
             }
             Err(error) => {
-                let message = format!("{} was fetched, and cannot be read: {error}", right.id);
+                let message = format!("{} was fetched but cannot be read: {error}", right.id);
                 self.fail("download", message);
             }
         }

@@ -151,7 +151,7 @@ impl Person {
                     .as_ref()
                     .is_some_and(|stored| stored.id == id.to_string() && stored.bytes == length)
                 {
-                    let message = format!("{id} was put, and {stored:?} stored");
+                    let message = format!("the put of {id} returned {stored:?}");
                     self.fail("blob-answer", message, member);
                 }
                 let now = self.stage.world.now();
@@ -261,7 +261,7 @@ impl Person {
         let must = self.stage.ledger().must_be_there(begun);
         match response.head.status {
             StatusCode::NOT_FOUND if must => {
-                let message = format!("{id} was stored, and is not there");
+                let message = format!("{id} was stored but is not found");
                 self.fail("blob-lost", message, member);
             }
             StatusCode::OK | StatusCode::PARTIAL_CONTENT if must && started > 1 => {
@@ -280,11 +280,11 @@ impl Person {
             StatusCode::OK | StatusCode::PARTIAL_CONTENT => {
                 if response.body != right {
                     let bytes = response.body.len();
-                    let message = format!("bytes {from} to {to} of {id} are {bytes} other ones");
+                    let message = format!("range {from} to {to} of {id} returned the wrong content ({bytes} bytes)");
                     self.fail("blob-bytes", message, member);
                 }
                 if !self.stage.ledger().was_put(member, blob) {
-                    let message = format!("{id} is given, and was never put");
+                    let message = format!("{id} was returned but never put");
                     self.fail("never-put", message, member);
                 }
             }
@@ -334,14 +334,14 @@ impl Person {
             }
         }
         if !listed.is_sorted_by(|a, b| a.id < b.id) {
-            let message = format!("a list of blobs is out of order: {listed:?}");
+            let message = format!("the blob list is not sorted: {listed:?}");
             self.fail("blob-list", message, member);
         }
         for (blob, begun) in begun.into_iter().enumerate() {
             let id = self.stage.blobs[blob].id;
             let is_listed = listed.iter().any(|one| one.id == id.to_string());
             if !is_listed && self.stage.ledger().must_be_there(begun) {
-                let message = format!("{id} was stored, and is not listed");
+                let message = format!("{id} was stored but is not listed");
                 self.fail("blob-lost", message, member);
             }
         }
@@ -356,7 +356,7 @@ impl Person {
                     && self.stage.ledger().was_put(member, blob)
             });
             if !is_right {
-                self.fail("never-put", format!("it lists {one:?}"), member);
+                self.fail("never-put", format!("the node lists an unexpected blob: {one:?}"), member);
             }
         }
         Some(listed)

@@ -224,7 +224,7 @@ impl Stage {
                 let sequence = known.sequence();
                 fail(
                     "list-right",
-                    format!("it believes list {sequence}, {wrong}"),
+                    format!("the node accepted list {sequence}, {wrong}"),
                 );
             }
         }
@@ -248,7 +248,7 @@ impl Stage {
         // What it could not save it need not know after a start.
         let must_know = before.start == start || before.errors_before == errors;
         if must_know && sequence < before.sequence {
-            let message = format!("it knew list {:?}, and now {sequence:?}", before.sequence);
+            let message = format!("the list's sequence number went back from {:?} to {sequence:?}", before.sequence);
             fail("list-goes-back", message);
         }
     }
@@ -257,13 +257,13 @@ impl Stage {
     pub(super) fn stranger(&self, roster: &Roster) -> Option<String> {
         let numbers = roster.members().keys().copied();
         if !numbers.eq(1..=u64::from(self.chosen.count())) {
-            return Some(format!("which is of {:?}", roster.members().keys()));
+            return Some(format!("which has the wrong members {:?}", roster.members().keys()));
         }
         let seen = self.seen();
         roster.members().iter().find_map(|(member, addresses)| {
             let peer = addresses.peer.as_ref()?;
             let is_his = seen.addresses[member].contains(peer);
-            (!is_his).then(|| format!("in which member {member} is at {peer}, where it never was"))
+            (!is_his).then(|| format!("in which member {member} has address {peer}, which it never had"))
         })
     }
 
@@ -274,7 +274,7 @@ impl Stage {
             None
         };
         let Some((sequence, signature)) = found.version else {
-            return fail("the cluster's item has no number".into());
+            return fail("the cluster's item has no sequence number".into());
         };
         let signed = match SignedRoster::of_checked(found.value.clone(), sequence, signature) {
             Ok(signed) => signed,

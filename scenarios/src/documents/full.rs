@@ -262,7 +262,7 @@ impl Person {
         }
         if let Err(error) = self.document.apply(body) {
             self.world
-                .fail("refusal", format!("an update of a node: {error}"), None);
+                .fail("refusal", format!("cannot apply an update from a node: {error}"), None);
         }
         None
     }
@@ -376,7 +376,7 @@ async fn judge(
         };
         if let Some(person) = people.iter().position(|person| *person != content) {
             let message = format!(
-                "person {} has {:?}, and the node has {content:?}",
+                "client {} has {:?}, but the node has {content:?}",
                 person + 1,
                 people[person]
             );
@@ -393,7 +393,7 @@ async fn judge(
             .map_or(0, |all| all["array"].as_u64().unwrap_or(0));
         if counted != found.len() as u64 {
             let message = format!(
-                "{counted} values were counted, and {} are there",
+                "the counter is {counted}, but the document has {} values",
                 found.len()
             );
             return world.fail("exactly-once", message, Some(node));
@@ -402,7 +402,7 @@ async fn judge(
             let times = found.iter().filter(|found| *found == value).count();
             if times > 1 || *is_acknowledged && times == 0 {
                 let message =
-                    format!("{value} is there {times} times, acknowledged: {is_acknowledged}");
+                    format!("{value} occurs {times} times (acknowledged: {is_acknowledged})");
                 return world.fail("exactly-once", message, Some(node));
             }
         }

@@ -20,40 +20,40 @@ pub struct Documents;
 const BUGS: &[Planted] = zoo! {
     "documents" Fast {
         "Y1" "order-of-arrival" "holdfast-crdt" OfScenario(Mutant::OrderOfArrival as u8),
-            "a classic of YATA: authors at one place are not compared",
-            "of two texts typed at one place the one that comes first stays first";
+            "common YATA bug: client ids are not compared for inserts at the same position",
+            "concurrent inserts at the same position are ordered by arrival";
         "Y2" "right-ignored" "holdfast-crdt" OfScenario(Mutant::RightIgnored as u8),
             "YATA without the right origin",
-            "what was typed before different units finds its place as if it had been before the same";
+            "inserts with different right origins are ordered as if they had the same one";
         "Y3" "deletions-dropped" "holdfast-crdt" OfScenario(Mutant::DeletionsDropped as u8),
-            "pending deletes that were not kept in early versions of Yjs",
-            "a deletion that comes before what it deletes is forgotten";
+            "early versions of Yjs did not keep pending deletes",
+            "a delete that arrives before its target is dropped";
         "Y4" "late-dropped" "holdfast-crdt" OfScenario(Mutant::LateDropped as u8),
-            "pycrdt 0.14: updates out of order stay incomplete",
-            "an update that builds on one that is not there is forgotten";
+            "pycrdt 0.14: out-of-order updates stay incomplete",
+            "an update whose dependency is missing is dropped";
         "Y5" "overlap-skipped" "holdfast-crdt" OfScenario(Mutant::OverlapSkipped as u8),
-            "a classic of differences: a run that is known in part passes for known",
-            "the end of a run whose beginning is known is skipped";
+            "common diff bug: a partially known run is treated as known",
+            "the rest of a run is skipped if its start is already known";
         "Y6" "last-comer-wins" "holdfast-crdt" OfScenario(Mutant::LastComerWins as u8),
-            "a map by order of arrival",
-            "the value of a member that comes last counts, wherever its place is";
+            "a map that resolves conflicts by arrival order",
+            "the last value to arrive for a map key wins, regardless of its position";
         "Y7" "short-difference" "holdfast-crdt" OfScenario(Mutant::ShortDifference as u8),
-            "off by one in a state vector",
-            "a difference leaves out the first unit that the other lacks";
+            "off-by-one error in a state vector",
+            "a diff omits the first unit that the peer is missing";
         "Y8" "deleted-again" "holdfast-crdt" OfScenario(Mutant::WrongRange as u8),
             "a deletion that ends in the middle of a run",
-            "a deletion takes the whole run that it ends in";
+            "a delete removes the entire run in which it ends";
         "Y9" "shared-members" "holdfast-crdt" OfScenario(Mutant::SharedMembers as u8),
-            "counters and sets built on a map with one member for all authors, as tutorials for Yjs do",
-            "what is counted or added at the same time is lost";
+            "counters and sets built on one map key shared by all clients, as in Yjs tutorials",
+            "concurrent increments or additions are lost";
         "Y10" "circles-left" "holdfast-crdt" OfScenario(Mutant::CirclesLeft as u8),
-            "trees whose nodes were moved into each other, the reason for Kleppmann's move operation",
-            "nodes that are moved into each other vanish from the tree";
+            "cycles from concurrent moves in a tree, the motivation for Kleppmann's move operation",
+            "nodes that are moved under each other disappear from the tree";
     }
     "documents" Full {
         "Y11" "merged-not-told" "holdfast-documents" OfScenario(full::MERGED_NOT_TOLD),
-            "yetone/cumora#262: a document that is compacted while others read its updates",
-            "a node that is behind is not told of updates that were merged meanwhile";
+            "yetone/cumora#262: a document is compacted while its updates are being read",
+            "a lagging node is not notified of updates that were merged in the meantime";
     }
 };
 

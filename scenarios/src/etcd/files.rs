@@ -52,20 +52,20 @@ const MUTANTS: [E; 5] = [
 const BUGS: &[Planted] = zoo! {
     "etcd-files" Full {
         "E17" "deletion-merged-away" "holdfast-kv" OfScenario(E::DeletionMergedAway as u8),
-            "a classic of log-structured stores: a tombstone dropped above the lowest level",
-            "a file leaves out a compacted deletion although an older file has the key, which comes back";
+            "common LSM tree bug: a tombstone is dropped above the lowest level",
+            "a compacted tombstone is dropped although an older file has the key, so the key reappears";
         "E18" "readable-version-merged-away" "holdfast-kv" OfScenario(E::ReadableVersionMergedAway as u8),
-            "a classic of log-structured stores: a merge that forgets the readers of the past",
-            "merging files of history drops versions that are replaced, but not compacted";
+            "common LSM tree bug: a merge ignores readers of old versions",
+            "merging history files drops versions that are overwritten but not yet compacted";
         "E19" "store-file-unsynced" "holdfast-kv" OfScenario(E::FileUnsynced as u8),
             "Pillai et al., All File Systems Are Not Created Equal (OSDI 2014)",
-            "a snapshot names a file that was not synced";
+            "a snapshot references a file that was not fsynced";
         "E20" "store-folder-unsynced" "holdfast-kv" OfScenario(E::FolderUnsynced as u8),
-            "the same paper: a new file whose folder is not synced",
-            "a snapshot names files whose names were not synced";
+            "Pillai et al., OSDI 2014: a new file whose directory is not fsynced",
+            "a snapshot references files whose directory entries were not fsynced";
         "E21" "lease-keys-not-saved" "holdfast-kv" OfScenario(E::LeaseKeysNotSaved as u8),
-            "a classic of snapshots: an index that is neither saved nor built again",
-            "a node that starts from its files forgets which keys belong to a lease";
+            "common snapshot bug: an index is neither saved nor rebuilt",
+            "a node that restarts from its files loses the mapping from leases to keys";
     }
 };
 
@@ -73,8 +73,8 @@ impl Scenario for EtcdFiles {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "the key-value store beyond memory: its files are written, merged, sent and found again after crashes".to_owned(),
-            finds: ["deleted keys that come back", "snapshots whose files are lost"]
+            description: "key-value store larger than memory: files are written, merged, transferred and recovered after crashes".to_owned(),
+            finds: ["deleted keys that reappear", "snapshots with missing files"]
                 .map(str::to_owned)
                 .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],

@@ -127,7 +127,7 @@ impl Guest {
             Ok(answer) => {
                 let is_early = revision_of(&answer.header) <= self.open_until;
                 client.check(is_early, "permissions", || {
-                    format!("node {} has answered the guest's {txn:?}", node + 1)
+                    format!("node {} served the guest's unauthorized {txn:?}", node + 1)
                 });
             }
             Err(error) if error == Error::PERMISSION_DENIED => client.world.mark("guest-refused"),
@@ -153,7 +153,7 @@ impl Guest {
                     self.is_known && covers(&key(READABLE.start), &key(READABLE.end), &pair.key);
                 let is_fine = may_read || pair.mod_revision <= self.open_until;
                 self.client.check(is_fine, "permissions", || {
-                    format!("node {} has told the guest of {pair:?}", node + 1)
+                    format!("node {} sent the guest an unauthorized event for {pair:?}", node + 1)
                 })?;
             }
         }

@@ -125,7 +125,7 @@ impl History<'_> {
             || {
                 let known = asked.after;
                 format!(
-                    "node {node} answered from revision {base} after {known} was known: {:?}",
+                    "node {node} responded from revision {base} after revision {known} was observed: {:?}",
                     asked.txn
                 )
             },
@@ -133,7 +133,7 @@ impl History<'_> {
         let (right, events) = self.states.play(asked, base).unzip();
         ensure(right.as_ref() == Some(&answer), "model", || {
             format!(
-                "node {node} answered {answer:?} at revision {revision}, not {right:?}, to {:?}",
+                "node {node} returned {answer:?} at revision {revision}, expected {right:?}, for {:?}",
                 asked.txn
             )
         })?;
@@ -141,7 +141,7 @@ impl History<'_> {
         let is_its_own = !has_changed || (events == told && claimed.insert(revision));
         ensure(is_its_own, "linearizability", || {
             format!(
-                "node {node} acknowledged {}; watchers got {}",
+                "node {node} acknowledged {}, but watchers received {}",
                 words(&events),
                 words(told)
             )
@@ -159,7 +159,7 @@ impl History<'_> {
         let has_cause = cause.is_some_and(|cause| only_deletes || spent.insert(cause));
         self.world.mark("unanswered-write-happened");
         ensure(has_cause, "never-put", || {
-            format!("no request that may have succeeded makes {}", words(told))
+            format!("no request that may have succeeded produces {}", words(told))
         })
     }
 
@@ -189,7 +189,7 @@ impl History<'_> {
         let right = Vec::from_iter(own.map(|pair| deletion(pair, revision)));
         ensure(id != 0 && told == right, "lease-keys", || {
             format!(
-                "the end of lease {id} makes {}, not {}",
+                "revoking lease {id} produced {}, expected {}",
                 words(told),
                 words(&right)
             )
@@ -209,7 +209,7 @@ impl History<'_> {
         self.world.mark("lease-expired");
         ensure(at >= lease.promised, "lease-time", || {
             format!(
-                "lease {id} was gone at {at:?}, and was promised until {:?}",
+                "lease {id} was gone at {at:?}, but was guaranteed until {:?}",
                 lease.promised
             )
         })
@@ -255,7 +255,7 @@ impl History<'_> {
             ensure(events == due, "watch", || {
                 let (got, due) = (words(events), words(&due));
                 format!(
-                    "from revision {next} to {last} node {node} told {got}, not {due}, to {request:?}"
+                    "for revisions {next} to {last}, node {node} sent {got}, expected {due}, for {request:?}"
                 )
             })?;
             next = next.max(last + 1);
@@ -272,7 +272,7 @@ impl History<'_> {
                 "one-holder",
                 || {
                     let (key, revision) = (&turn.key, turn.revision);
-                    format!("{key:?} got its turn at revision {revision}, when {first:?} was first")
+                    format!("{key:?} became the holder at revision {revision}, but {first:?} was first in the queue")
                 },
             )?;
             let before = first.and_then(|own| self.states.at(own.create_revision - 1));
@@ -286,7 +286,7 @@ impl History<'_> {
                 .at(*revision)
                 .and_then(|keys| first_in(keys, ELECTION));
             ensure(first == Some(told), "one-holder", || {
-                format!("{told:?} was named the leader at revision {revision}, not {first:?}")
+                format!("{told:?} was reported as leader at revision {revision}, expected {first:?}")
             })?;
         }
         Ok(())

@@ -48,7 +48,7 @@ async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
         .await
         .ok()?;
     client.check(granted.ttl >= ttl, "lease-time", || {
-        format!("{request:?} was answered with {granted:?}")
+        format!("unexpected response to {request:?}: {granted:?}")
     })?;
     Some((id, promise(client, id, sent, granted.ttl)))
 }

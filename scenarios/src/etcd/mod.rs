@@ -100,52 +100,52 @@ const BUGS: &[Planted] = zoo! {
     "etcd" Full {
         "E1" "stale-range" "holdfast-kv" OfScenario(E::StaleRead as u8),
             "etcd-io/etcd#741",
-            "a range is read without the check by a quorum";
+            "a range read skips the quorum check";
         "E2" "stale-txn" "holdfast-kv" OfScenario(E::StaleTxn as u8),
             "etcd-io/etcd#741, for transactions",
-            "a transaction that only reads skips the check by a quorum";
+            "a read-only transaction skips the quorum check";
         "E3" "progress-ahead-of-events" "holdfast-kv" OfScenario(E::ProgressAheadOfEvents as u8),
             "etcd-io/etcd#15220",
-            "a requested notification of progress tells the store's revision while a watcher of the stream is behind";
+            "a requested progress notification reports the store's revision while a watcher on the stream is behind";
         "E4" "future-watch-gets-past" "holdfast-kv" OfScenario(E::FutureWatchGetsPast as u8),
             "etcd-io/etcd#15271, #20221",
-            "a watcher from a revision that the node has not reached gets earlier events";
+            "a watcher that starts at a future revision receives earlier events";
         "E5" "catch-up-repeats" "holdfast-kv" OfScenario(E::CatchUpRepeats as u8),
             "etcd-io/etcd#17247",
-            "a watcher that catches up gets a revision twice";
+            "a watcher receives a revision twice while catching up";
         "E6" "slow-watcher-skips" "holdfast-kv" OfScenario(E::SlowWatcherSkips as u8),
             "etcd-io/etcd#17529",
-            "a watcher behind a compaction goes on without a cancellation";
+            "a watcher that falls behind a compaction is not cancelled";
         "E7" "tombstone-swept" "holdfast-kv" OfScenario(E::TombstoneSwept as u8),
             "etcd-io/etcd#18089",
-            "a deletion at the revision of a compaction is lost";
+            "a delete at the compaction revision is lost";
         "E8" "txn-fails-late" "holdfast-kv" OfScenario(E::TxnFailsLate as u8),
             "etcd-io/etcd#18667",
-            "a transaction that reads a compacted revision fails after its earlier writes";
+            "a transaction that reads a compacted revision fails after applying its earlier writes";
         "E9" "expiry-ignores-renewal" "holdfast-kv" OfScenario(E::ExpiryIgnoresRenewal as u8),
             "etcd-io/etcd#15247",
-            "a former leader proposes expiries, and they revoke leases that were renewed meanwhile";
+            "expiries proposed by a former leader revoke leases that have since been renewed";
         "E10" "lease-on-wall-clock" "holdfast-kv" OfScenario(E::LeaseOnWallClock as u8),
-            "a classic: durations taken from a clock that is set",
-            "leases run on the wall clock";
+            "common bug: durations measured with an adjustable clock",
+            "leases use the wall clock";
         "E11" "lease-keys-lost-in-snapshot" "holdfast-kv" OfScenario(E::LeaseKeysLostInSnapshot as u8),
-            "a classic of snapshots: an index that is not built again",
-            "a node that reads a snapshot forgets which keys belong to a lease";
+            "common snapshot bug: an index is not rebuilt",
+            "a node that loads a snapshot loses the mapping from leases to keys";
         "E12" "new-leader-forgets-leases" "holdfast-kv" OfScenario(E::NewLeaderForgetsLeases as u8),
-            "a classic of failover: timers that only the old leader had",
-            "a node tracks only the leases that are granted or renewed while it leads";
+            "common failover bug: timers exist only on the old leader",
+            "a node tracks only leases granted or renewed while it is leader";
         "E13" "auth-lost-in-snapshot" "holdfast-kv" OfScenario(E::AuthLostInSnapshot as u8),
             "etcd-io/etcd#14571",
-            "a node that reads a snapshot forgets that authentication is on";
+            "a node that loads a snapshot loses the setting that enables authentication";
         "E14" "watch-checks-first-key" "holdfast-kv" OfScenario(E::WatchChecksFirstKey as u8),
-            "a classic of permissions on ranges: the end is not looked at",
-            "only the first key of a watcher is checked against permissions";
+            "common range permission bug: the end of the range is not checked",
+            "permissions are checked only for the first key of a watch";
         "E15" "lock-waits-once" "holdfast-kv" OfScenario(E::LockWaitsOnce as u8),
-            "ZooKeeper's recipe for locks, without its step back to the list of waiters",
-            "a waiter takes a lock when the one before it goes, without looking for earlier ones";
+            "ZooKeeper's lock recipe without rechecking the list of waiters",
+            "a waiter acquires the lock when its predecessor leaves, without checking for earlier waiters";
         "E16" "revision-split" "holdfast-kv" OfScenario(E::RevisionSplit as u8),
-            "etcd's guarantees of watches: the events of a revision come in one answer",
-            "catching up cuts a revision into two answers";
+            "etcd's watch guarantees: all events of a revision arrive in one response",
+            "a revision is split across two responses during catch-up";
     }
 };
 
@@ -153,8 +153,8 @@ impl Scenario for Etcd {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "etcd's interface: transactions, watches, leases, locks and permissions hold on every node".to_owned(),
-            finds: ["watches that miss events", "leases that end early", "two holders of a lock"]
+            description: "etcd API: transactions, watches, leases, locks and permissions are correct on every node".to_owned(),
+            finds: ["watches that miss events", "leases that expire early", "two holders of a lock"]
                 .map(str::to_owned)
                 .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],

@@ -106,7 +106,7 @@ impl Stream {
             return self.note_cancellation(client, answer);
         }
         let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
-        client.check(is_known, "watch", || format!("out of turn: {answer:?}"))?;
+        client.check(is_known, "watch", || format!("unexpected watch response: {answer:?}"))?;
         if answer.created {
             let request = self.wanted.get_mut(&id)?;
             if request.start_revision == 0 {
@@ -162,7 +162,7 @@ impl Stream {
         client.world.mark("watch-cancelled-by-compaction");
         let is_right = (next + 1..=compacting).contains(&answer.compact_revision);
         client.check(is_right, "watch", || {
-            format!("a watcher at revision {next} was cancelled, with {compacting} compacted: {answer:?}")
+            format!("a watcher at revision {next} was wrongly cancelled (compacted up to {compacting}): {answer:?}")
         })
     }
 }
@@ -184,7 +184,7 @@ fn write_down(client: &Client, events: &[Event]) -> Option<()> {
             client.book.open().recorded(),
         );
         client.check(revision <= recorded + 1, "watch", || {
-            format!("a watcher of all keys got revision {revision} after {recorded}")
+            format!("a watcher of all keys received revision {revision} after {recorded}")
         })?;
         if revision > recorded {
             let events = events.to_vec();

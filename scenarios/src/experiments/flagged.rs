@@ -58,7 +58,7 @@ async fn visit(person: &mut Person, told: &mut Told, user: u64) -> Option<()> {
             .entry((flag.to_owned(), format!("u{user}")))
             .or_insert(variant.clone());
         person.check(*before == variant, "same-variant", || {
-            format!("u{user} had {before} in {flag}, and has {variant}")
+            format!("the variant of u{user} in {flag} changed from {before} to {variant}")
         })?;
     }
     person.check(taken == 1, "layer", || {
@@ -75,7 +75,7 @@ async fn judge_exposures(person: &mut Person, mut told: Told) -> Option<()> {
             .map(|(_, variant)| variant)
             .collect();
         person.check(variants.len() == 2, "split", || {
-            format!("all units of {flag} have {variants:?}")
+            format!("all units of {flag} were assigned {variants:?}")
         })?;
     }
     let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right')";
@@ -96,7 +96,7 @@ async fn judge_exposures(person: &mut Person, mut told: Told) -> Option<()> {
         .collect();
     let odd = told.symmetric_difference(&stored).next();
     person.check(odd.is_none(), "exposures", || {
-        format!("{odd:?} was only given out, or only stored")
+        format!("exposure {odd:?} was served but not stored, or stored but not served")
     })
 }
 
@@ -146,7 +146,7 @@ async fn judge_risky(person: &mut Person) -> Option<()> {
         }
         let is_early = person.is_early();
         person.check(is_early, "guardrail", || {
-            "a broken guardrail has not stopped its experiment".to_owned()
+            "a violated guardrail did not stop its experiment".to_owned()
         })?;
         person.pause(2_000).await;
     }
@@ -155,7 +155,7 @@ async fn judge_risky(person: &mut Person) -> Option<()> {
     for user in 0..20 {
         let variant = evaluate(person, "risky", user).await?;
         person.check(variant == "control", "guardrail", || {
-            format!("u{user} gets {variant} after a guardrail has stopped the experiment")
+            format!("u{user} was assigned {variant} after a guardrail stopped the experiment")
         })?;
     }
     Some(())

@@ -67,43 +67,43 @@ const MUTANTS: [Mutant; 12] = [
 const BUGS: &[Planted] = zoo! {
     "experiments" Fast {
         "X1" "peeking" "holdfast-experiment" OfScenario(Mutant::Peeking as u8),
-            "Johari and others, Peeking at A/B Tests (2017)",
-            "a test for one look is read every day, and cries wolf";
+            "Johari et al., Peeking at A/B Tests (2017)",
+            "a fixed-horizon test is evaluated daily, which inflates false positives";
         "X2" "events-as-units" "holdfast-experiment" OfScenario(Mutant::EventsAsUnits as u8),
             "Deng, Knoblich and Lu, Applying the Delta Method in Metric Analytics (2018)",
-            "the events of one unit pass for independent ones, and intervals are too narrow";
+            "events from one unit are treated as independent, so confidence intervals are too narrow";
     }
     "experiments" Full {
         "X3" "repeated-events-counted" "holdfast-experiment" OfScenario(Mutant::RepeatsCounted as u8),
-            "a classic of delivery at least once",
-            "an event that is sent again counts again";
+            "common bug with at-least-once delivery",
+            "a retried event is counted twice";
         "X4" "arrival-decides" "holdfast-experiment" OfScenario(Mutant::ArrivalDecides as u8),
-            "a classic of streams: the time of arrival taken for the time of the event",
-            "a unit's window begins with a later exposure that arrived first";
+            "common stream processing bug: arrival time is used as event time",
+            "a unit's window starts at a later exposure that arrived first";
         "X5" "mixed-units-kept" "holdfast-experiment" OfScenario(Mutant::MixedKept as u8),
-            "a classic of logins: one user in two variants",
-            "a unit that has seen two variants counts for one of them";
+            "common login bug: one user in two variants",
+            "a unit exposed to two variants is counted in one of them";
         "X6" "open-windows-counted" "holdfast-experiment" OfScenario(Mutant::OpenWindowsCounted as u8),
-            "a classic of cohorts: retention of users who had no time to return",
-            "a unit counts before its window is over";
+            "common cohort bug: retention includes users who had no time to return",
+            "a unit is counted before its window has closed";
         "X7" "window-end-included" "holdfast-experiment" OfScenario(Mutant::WindowEndIncluded as u8),
-            "a classic of SQL's BETWEEN",
-            "an event at the very end of a window counts";
+            "common bug with SQL BETWEEN",
+            "an event exactly at the end of a window is counted";
         "X8" "twin-events-merged" "holdfast-experiments" OfScenario(Mutant::TwinsMerged as u8),
-            "a classic of deduplication by content",
-            "two equal purchases in one second count as one";
+            "common bug with content-based deduplication",
+            "two identical purchases in the same second are counted as one";
         "X9" "salt-shared" "holdfast-experiment" OfScenario(Mutant::SaltShared as u8),
-            "a classic of bucketing: one hash for traffic and variant",
+            "common bucketing bug: one hash for both traffic allocation and variant",
             "all units of an experiment in a layer get the same variant";
         "X10" "slots-overlap" "holdfast-experiments" OfScenario(Mutant::SlotsOverlap as u8),
-            "a classic of namespaces whose ranges are set by hand",
+            "common bug with manually assigned namespace ranges",
             "a unit is in two experiments of one layer";
         "X11" "exposures-dropped" "holdfast-experiments" OfScenario(Mutant::ExposuresDropped as u8),
-            "a classic of analytics clients: the buffer is cleared before the server has answered",
-            "exposures from flags are lost while the cluster has no leader";
+            "common analytics client bug: the buffer is cleared before the server responds",
+            "flag exposures are lost while the cluster has no leader";
         "X12" "flag-left-on" "holdfast-experiments" OfScenario(Mutant::FlagLeftOn as u8),
-            "a classic of two systems that are changed one after the other",
-            "a guardrail stops the experiment, and the bad variant is still given out";
+            "common dual-write bug: two systems are updated one after the other",
+            "a guardrail stops the experiment, but the bad variant is still served";
     }
 };
 
@@ -111,8 +111,8 @@ impl Scenario for Experiments {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "experiments: units keep their variants, each event counts once, and false alarms are as rare as promised".to_owned(),
-            finds: ["units that change their variant", "reports that differ from the true events", "tests that cry wolf"].map(str::to_owned).to_vec(),
+            description: "experiments: assignments are stable, each event is counted once, and the false positive rate stays within its bound".to_owned(),
+            finds: ["units whose variant changes", "reports that do not match the events", "excess false positives"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS), lane(NAME, Lane::Full, 30, MARKS)],
         }
     }
@@ -147,7 +147,7 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
     let expected = case.promise * f64::from(TRIALS);
     let broken = (f64::from(alarms) > expected + 6.0 * expected.sqrt()).then(|| Violation {
         property: "false-alarms",
-        message: format!("{}: {alarms} of {TRIALS} experiments without an effect raise an alarm, and {expected} may", case.name),
+        message: format!("{}: {alarms} of {TRIALS} experiments with no effect are false positives; {expected} allowed", case.name),
         node: None,
         at_ns: None,
     });

@@ -134,14 +134,14 @@ fn judge(person: &Person, units: &[Unit], report: &Report) -> Option<()> {
                 && told.value.is_some_and(|value| (value - truth).abs() < 1e-9);
             person.check(is_right, "true-events", || {
                 format!(
-                    "{}: {told:?}, and it is {truth} of {count} units",
+                    "{}: reported {told:?}, expected {truth} over {count} units",
                     metric.name
                 )
             })?;
         }
         let open = &report.metrics[3].variants[variant];
         person.check(open.units == 0, "true-events", || {
-            format!("units count whose window is open: {open:?}")
+            format!("units with an open window are counted: {open:?}")
         })?;
     }
     Some(())
@@ -172,7 +172,7 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
         report.metrics.pop();
         let first = first.get_or_insert_with(|| report.metrics.clone());
         person.check(*first == report.metrics, "same-report", || {
-            format!("node {} has other numbers than node 1", node + 1)
+            format!("the report on node {} differs from that on node 1", node + 1)
         })?;
     }
     Some(())

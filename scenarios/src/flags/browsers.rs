@@ -121,7 +121,7 @@ impl Browser {
 pub(super) fn judge(world: &World, shown: &[u64], newest: u64) {
     if let Some(browser) = shown.iter().position(|version| *version != newest) {
         let message = format!(
-            "browser {} shows version {}, and was not told of version {newest}",
+            "browser {} shows version {} and was not notified of version {newest}",
             browser + 1,
             shown[browser]
         );

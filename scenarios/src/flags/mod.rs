@@ -65,32 +65,32 @@ const MARKS: &[&str] = &[
 const BUGS: &[Planted] = zoo! {
     "flags" Full {
         "F1" "never-confirmed" "holdfast-flags-service" OfScenario(Mutant::NeverConfirmed as u8),
-            "every client of flags that keeps its last known values for ever",
-            "a node that is cut off goes on answering from flags that were changed long ago";
+            "any flag client that keeps its last known values indefinitely",
+            "a partitioned node keeps serving outdated flags";
         "F2" "asked-itself" "holdfast-flags-service" OfScenario(Mutant::AskedItself as u8),
-            "a classic of leases: asking the local copy whether the local copy is current",
-            "a node asks itself whether its flags are the newest";
+            "common lease bug: freshness is checked against the local copy",
+            "a node checks whether its flags are current against its own state";
         "F3" "silence-forgiven" "holdfast-flags-service" OfScenario(Mutant::SilenceForgiven as u8),
-            "unleash-java-sdk#203 and others: an error of the server passes for `not modified`",
-            "a node takes silence of the cluster for `nothing new`";
+            "unleash-java-sdk#203 and others: a server error is treated as `not modified`",
+            "a node treats no response from the cluster as `not modified`";
         "F4" "older-version-told" "holdfast-flags-service" OfScenario(Mutant::OlderVersionTold as u8),
-            "OFREP, flagConfigEtag: a fetch after a change that is answered from before it",
-            "a program that has seen a newer version is answered from an older one";
+            "OFREP, flagConfigEtag: a fetch after a change returns the previous state",
+            "a client that has seen a newer version is served an older one";
         "F5" "version-ignored" "holdfast-flags-service" OfScenario(Mutant::VersionIgnored as u8),
-            "a classic lost update",
-            "a flag file replaces one that its author has not seen";
+            "the lost update anomaly",
+            "a flag file overwrites a version that its author has not seen";
         "F6" "change-not-counted" "holdfast-flags-service" OfScenario(Mutant::ChangeNotCounted as u8),
-            "unleash-dotnet-sdk#310: a tag that does not change with what it stands for",
+            "unleash-dotnet-sdk#310: an ETag that does not change with the content",
             "only the first version of a flag file reaches the nodes";
         "F7" "salted-by-version" "holdfast-flags-service" OfScenario(Mutant::SaltedByVersion as u8),
-            "growthbook-flutter#134: another way of hashing, and everybody is drawn anew",
-            "each change of a flag file draws anew who belongs to the ten percent";
+            "growthbook-flutter#134: a hash change reassigns all users",
+            "every change to a flag file reshuffles the users in a 10% rollout";
         "F8" "rules-kept" "holdfast-flags-service" OfScenario(Mutant::RulesKept as u8),
-            "flagd#2012: an answer from a cache under the tag of a newer configuration",
-            "rules stay as they were at first, and the version goes on";
+            "flagd#2012: a cached response is served with the ETag of a newer configuration",
+            "the version advances, but the rules are never updated";
         "F9" "resumed-from-now" "holdfast-flags-service" OfScenario(Mutant::ResumedFromNow as u8),
-            "a classic of event streams: Last-Event-ID is not heeded, and a switch is missed between two connections",
-            "a stream of changes that a client resumes begins with what comes next";
+            "common event stream bug: Last-Event-ID is ignored, so a change between two connections is missed",
+            "a resumed change stream delivers only future changes";
     }
 };
 
@@ -98,8 +98,8 @@ impl Scenario for Flags {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "feature flags: every node gives the same user the same variant, and knows of changes in time".to_owned(),
-            finds: ["switched-off features that stay on", "users who lose a feature that is rolled out"]
+            description: "feature flags: all nodes assign a user the same variant and see changes in time".to_owned(),
+            finds: ["disabled features that stay on", "users who lose a feature during its rollout"]
                 .map(str::to_owned)
                 .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 40, MARKS)],
@@ -236,7 +236,7 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
         let known = client.ask::<Show>(&show(None)).await;
         let (version, known) = match &known {
             Ok(known) => (known.version, serde_json::from_str(&known.definition)),
-            Err(error) if error.to_string().contains("there is no flag set") => (0, Ok(json!({}))),
+            Err(error) if error.to_string().contains("flag set `default` not found") => (0, Ok(json!({}))),
             Err(_) => continue,
         };
         let known: Value = known.expect("an editor has written it");
@@ -268,7 +268,7 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
                     at: world.now(),
                 });
             }
-            Err(error) if error.to_string().contains("by now") => {
+            Err(error) if error.to_string().contains("is now at version") => {
                 world.mark("other-editor-was-first")
             }
             Err(_) => {}
@@ -390,7 +390,7 @@ async fn judge(
         .unwrap_or(0);
     if edits < applied.len() as u64 || edits > tries {
         let message = format!(
-            "{} edits were acknowledged of {tries}, and {edits} are there",
+            "{} of {tries} attempted edits were acknowledged, but {edits} are stored",
             applied.len()
         );
         return fail("exactly-once", message, None);
@@ -398,20 +398,20 @@ async fn judge(
     for one in told {
         let context = json!({"targetingKey": one.user});
         let Some(set) = sets.get(&one.version) else {
-            let message = format!("version {} was told, and is not there", one.version);
+            let message = format!("version {} was served but does not exist", one.version);
             return fail("never-put", message, Some(one.node));
         };
         let right = set.evaluate(FLAG, &context, 0).variant;
         if one.variant.as_deref() != right {
             let message = format!(
-                "{} got {:?} in version {}, which gives {right:?}",
+                "{} got {:?} in version {}, expected {right:?}",
                 one.user, one.variant, one.version
             );
             return fail("answers", message, Some(one.node));
         }
         if one.version < one.seen {
             let message = format!(
-                "version {} was told to a program that had seen {}",
+                "version {} was served to a client that had seen version {}",
                 one.version, one.seen
             );
             return fail("list-goes-back", message, Some(one.node));
@@ -422,7 +422,7 @@ async fn judge(
             .find(|edit| one.version < edit.version && edit.at + bound < one.asked_at);
         if let Some(missed) = missed {
             let message = format!(
-                "version {} was told {:?} after version {} was acknowledged",
+                "version {} was served {:?} after version {} was acknowledged",
                 one.version,
                 one.asked_at - missed.at,
                 missed.version

@@ -127,7 +127,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         if world.now() >= deadline {
             world.fail(
                 "liveness",
-                format!("it never got {}", stage.files[file].name),
+                format!("the node never downloaded {}", stage.files[file].name),
                 Some(node),
             );
             break;
@@ -264,7 +264,7 @@ impl Stage {
                 SourceState::Lied if is_honest(&source.address) => {
                     self.world.fail(
                         "honest-blamed",
-                        format!("it took {} for a liar", source.address),
+                        format!("honest source {} was wrongly flagged as malicious", source.address),
                         Some(node),
                     );
                 }
@@ -289,14 +289,14 @@ impl Stage {
             Ok(read) => self.world.fail(
                 "download",
                 format!(
-                    "{name} is done, and its {} bytes are not the right ones",
+                    "download of {name} completed with the wrong content ({} bytes)",
                     read.len()
                 ),
                 Some(node),
             ),
             Err(error) => self.world.fail(
                 "download",
-                format!("{name} was done, and cannot be read: {error}"),
+                format!("download of {name} completed, but the file cannot be read: {error}"),
                 Some(node),
             ),
         }

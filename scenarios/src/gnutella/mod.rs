@@ -56,66 +56,66 @@ const fn in_service(bug: Service) -> u8 {
 const BUGS: &[Planted] = zoo! {
     "gnutella" Fast {
         "U1" "ttl-kept" "holdfast-gnutella" OfScenario(Mutant::TtlKept as u8),
-            "a classic of flooding",
-            "a relayed query keeps its TTL";
+            "common flooding bug",
+            "the TTL of a relayed query is not decremented";
         "U2" "high-ttl-accepted" "holdfast-gnutella" OfScenario(Mutant::HighTtlAccepted as u8),
-            "the 0.6 draft, which trims the TTLs that greedy servents sent",
-            "a query with any TTL is relayed as it came";
+            "the Gnutella 0.6 draft, which caps the excessive TTLs that some servents sent",
+            "a query with an excessive TTL is relayed without capping it";
         "U3" "forwarded-back" "holdfast-gnutella" OfScenario(Mutant::ForwardedBack as u8),
-            "a classic of flooding",
-            "a query also goes to the link that brought it";
+            "common flooding bug",
+            "a query is also forwarded on the link it arrived on";
         "U4" "probe-answered-again" "holdfast-gnutella" OfScenario(Mutant::ProbeAnsweredAgain as u8),
-            "the proposal of dynamic querying, on extendable probes",
-            "a query that comes again with a higher TTL is answered again";
+            "the dynamic querying proposal, on extendable probes",
+            "a query repeated with a higher TTL gets a second response";
         "U5" "deeper-probe-dropped" "holdfast-gnutella" OfScenario(Mutant::DeeperProbeDropped as u8),
-            "the same: the probe shields all that lies behind it",
-            "a query that comes again with a higher TTL is dropped as a duplicate";
+            "the dynamic querying proposal: a probed node hides the nodes behind it",
+            "a query repeated with a higher TTL is dropped as a duplicate";
         "U6" "routes-forgotten-early" "holdfast-gnutella" OfScenario(Mutant::RoutesForgottenEarly as u8),
-            "a classic of duplicate filters: a memory shorter than a round trip",
-            "routes are forgotten while their queries are still under way";
+            "common duplicate filter bug: entries expire in less than a round trip",
+            "routes expire while their queries are still in flight";
         "U7" "patch-before-reset" "holdfast-gnutella" OfScenario(Mutant::PatchBeforeReset as u8),
             "GnutellaBun's notes on QRP: Bye 413",
-            "a new link gets patches without a reset";
+            "a new link receives patches without a preceding reset";
         "U8" "nibbles-swapped" "holdfast-gnutella" OfScenario(Mutant::NibblesSwapped as u8),
-            "a classic of packed fields",
-            "the two slots in a byte of a patch are read in the wrong order";
+            "common bug with packed fields",
+            "the two nibbles of a patch byte are read in the wrong order";
         "U9" "leaf-words-unpublished" "holdfast-gnutella" OfScenario(Mutant::LeafWordsUnpublished as u8),
-            "a classic of caches: a change that nobody announces",
-            "an ultrapeer does not tell its neighbours of the words of a new leaf";
+            "common cache bug: a change is not propagated",
+            "an ultrapeer does not send a new leaf's keywords to its neighbours";
         "U10" "push-routed-by-message-id" "holdfast-gnutella" OfScenario(Mutant::PushRoutedByMessageId as u8),
-            "the 0.6 draft, which warns of it",
-            "a push is routed by the id of its message, not by that of the servent";
+            "the Gnutella 0.6 draft, which warns against it",
+            "a push is routed by message id instead of servent id";
         "U11" "deflate-unflushed" "holdfast-gnutella" OfScenario(Mutant::DeflateUnflushed as u8),
-            "a classic of compressed streams",
+            "common bug with compressed streams",
             "a compressed link is not flushed after a message";
         "U12" "search-never-stops" "holdfast-gnutella" OfScenario(Mutant::SearchNeverStops as u8),
-            "the network of 2000, which drowned in queries for popular files",
-            "a dynamic query goes on when it has enough results";
+            "the Gnutella network in 2000, overloaded by queries for popular files",
+            "a dynamic query continues after it has enough results";
         "U13" "queries-unlimited" "holdfast-gnutella" OfScenario(Mutant::QueriesUnlimited as u8),
             "Daswani and Garcia-Molina 2002: query floods",
-            "the queries of a link are not counted against a budget";
+            "queries are not rate-limited per link";
         "U14" "spam-counted" "holdfast-gnutella" OfScenario(Mutant::SpamCounted as u8),
             "spam that echoes the query, for which leaf guidance was proposed",
-            "one host's results can satisfy a search";
+            "results from a single host can satisfy a search";
         "U15" "hosts-forgotten" "holdfast-gnutella" OfScenario(Mutant::HostsForgotten as u8),
-            "a classic of overlays: an empty cache after an outage",
-            "a host that does not answer once is forgotten";
+            "common overlay bug: the host cache is empty after an outage",
+            "a host is evicted after failing to respond once";
         "U16" "dead-links-kept" "holdfast-gnutella" OfScenario(Mutant::DeadLinksKept as u8),
-            "this project, found by this simulator: other pings put the deadline off",
-            "a link that has fallen silent stays open";
+            "this project, found by this simulator: later pings extended the deadline",
+            "an unresponsive link stays open";
     }
     "gnutella" Full {
         "U17" "download-unchecked" "holdfast-gnutella-service" OfScenario(in_service(Service::HashUnchecked)),
             "Liang and others 2005: pollution in file sharing",
-            "a download ends without a check of its hash";
+            "a download completes without hash verification";
         "U18" "whole-taken-for-range" "holdfast-gnutella-service" OfScenario(in_service(Service::WholeTakenForRange)),
-            "a classic of resumed downloads: a server may ignore Range",
-            "an answer with the whole file is written at the offset of the range";
+            "common bug in resumed downloads: a server may ignore Range",
+            "a response with the whole file is written at the offset of the requested range";
         "U19" "download-named-unsynced" "holdfast-gnutella-service" OfScenario(in_service(Service::NamedUnsynced)),
-            "files of length zero after a rename without a sync, as on ext4 in 2009",
-            "a download gets its final name before its bytes are synced";
+            "zero-length files after a rename without fsync, as on ext4 in 2009",
+            "a download is renamed to its final name before it is fsynced";
         "U20" "changed-file-served" "holdfast-gnutella-service" OfScenario(in_service(Service::ChangedFileServed)),
-            "a classic of shared folders: a tag editor rewrites a file",
+            "common shared directory bug: a tag editor rewrites a file",
             "a file that changed after it was hashed is served under its old hash";
     }
 };
@@ -124,8 +124,8 @@ impl Scenario for Gnutella {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "Gnutella: searches find what is there within their budgets, whoever leaves, floods or lies".to_owned(),
-            finds: ["queries that live too long or come twice", "files that a search misses", "downloads with wrong bytes"].map(str::to_owned).to_vec(),
+            description: "Gnutella: searches find available files within their budgets despite churn, flooding and Byzantine nodes".to_owned(),
+            finds: ["duplicate queries or queries that outlive their TTL", "files that a search misses", "corrupt downloads"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Fast, 100, trial::MARKS), lane(NAME, Lane::Full, 60, full::MARKS)],
         }
     }

@@ -31,7 +31,7 @@ pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
                 .await
                 .expect("a client has its name");
             let SocketAddr::V4(front) = found[0] else {
-                unreachable!("names have IPv4 addresses")
+                unreachable!("names resolve to IPv4 addresses")
             };
             let _service = own
                 .start(&host, &files, |section| section.advertise = Some(front))
@@ -114,7 +114,7 @@ async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
         head if head.contains(" 404 ") => stage.world.mark("changed-file-refused"),
         head => stage.world.fail(
             "upload",
-            format!("a file that had changed was served under its old hash: {head:?}"),
+            format!("a modified file was served under its old hash: {head:?}"),
             None,
         ),
     }

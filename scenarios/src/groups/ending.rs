@@ -46,7 +46,7 @@ pub(super) async fn change_members(world: &World, host: &Host) -> bool {
 async fn replace(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
     let client = client(host, others);
     let removed = client.remove_member(u64::from(one) + 1).await;
-    removed.map_err(|error| format!("a member cannot be removed: {error}"))?;
+    removed.map_err(|error| format!("cannot remove a member: {error}"))?;
     settle(world, host, &client).await?;
     start_empty(world, one);
     add(&client, one).await?;
@@ -62,11 +62,11 @@ async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result
     let recovered = world.disk(one, |disk| {
         recover_alone(disk, Path::new("/data"), seed, false)
     });
-    recovered.map_err(|error| format!("it cannot go on alone: {error}"))?;
+    recovered.map_err(|error| format!("single-node recovery failed: {error}"))?;
     world.restart(one);
     let client = client(host, &[one]);
     let served = client.put(b"alone", "served", Condition::None).await;
-    served.map_err(|error| format!("it does not serve after its recovery: {error}"))?;
+    served.map_err(|error| format!("the node does not serve requests after recovery: {error}"))?;
     for node in others {
         start_empty(world, *node);
         add(&client, *node).await?;
@@ -104,13 +104,13 @@ async fn add(client: &Client, node: u32) -> Result<(), String> {
     let added = client.add_member(&request).await;
     added
         .map(drop)
-        .map_err(|error| format!("a member cannot be added: {error}"))
+        .map_err(|error| format!("cannot add a member: {error}"))
 }
 
 /// Waits until the change is over for all groups, as `engine cluster` does.
 async fn settle(world: &World, host: &Host, client: &Client) -> Result<(), String> {
     let deadline = world.now() + CHANGING;
-    let mut last = "nobody leads".to_owned();
+    let mut last = "no leader".to_owned();
     while world.now() < deadline {
         for endpoint in client.endpoints() {
             let Ok(status) = client.status(endpoint).await else {
@@ -129,5 +129,5 @@ async fn settle(world: &World, host: &Host, client: &Client) -> Result<(), Strin
         }
         host.sleep(LOOK).await;
     }
-    Err(format!("the members still change: {last}"))
+    Err(format!("the membership change has not finished: {last}"))
 }

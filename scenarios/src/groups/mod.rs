@@ -70,8 +70,8 @@ const MARKS: &[&str] = &[
 const BUGS: &[Planted] = zoo! {
     "groups" Full {
         "G8" "group-unnamed" "holdfast-replica" Replica(Mutant::GroupUnnamed),
-            "a classic of shared ports: a connection is taken for the group that is at hand",
-            "a replica takes messages of another group for its own";
+            "common shared port bug: a connection is assigned to the wrong group",
+            "a replica accepts messages addressed to another group";
     }
 };
 
@@ -80,12 +80,12 @@ impl Scenario for Groups {
         ScenarioInfo {
             name: NAME.to_owned(),
             description:
-                "several Raft groups on the same nodes, which rest while nothing is asked of them"
+                "multiple Raft groups on the same nodes, which quiesce when idle"
                     .to_owned(),
             finds: [
-                "keys that are lost",
+                "lost keys",
                 "keys in the wrong group",
-                "groups that do not wake",
+                "groups that do not wake from quiescence",
             ]
             .map(str::to_owned)
             .to_vec(),
@@ -294,7 +294,7 @@ async fn judge(
                 .iter()
                 .map(|(node, store)| (node, store.revision()))
                 .collect();
-            let message = format!("group {} long after the last fault: {told:?}", NAMES[group]);
+            let message = format!("group {} has not converged long after the last fault: {told:?}", NAMES[group]);
             return world.fail("liveness", message, None);
         }
         host.sleep(ATTEMPT / 10).await;
@@ -313,7 +313,7 @@ fn compare(world: &World, node: u32, store: &Kv, keys: &BTreeMap<String, bool>) 
     if let Some((key, _)) = lost {
         world.fail(
             "recall",
-            format!("{key} was acknowledged, and is lost"),
+            format!("{key} was acknowledged but is lost"),
             Some(node),
         );
     }

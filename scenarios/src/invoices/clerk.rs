@@ -92,7 +92,7 @@ pub(super) async fn work(world: World, host: Host, outside: Arc<Outside>, number
         {
             world.fail(
                 "refusal",
-                format!("an ordinary request is refused: {error}"),
+                format!("a valid request was rejected: {error}"),
                 None,
             );
         }

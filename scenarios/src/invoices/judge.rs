@@ -32,7 +32,7 @@ const QUIET: Duration = Duration::from_secs(3);
 fn unanswered(error: ClientError) -> Broken {
     (
         "liveness",
-        format!("no answer long after the last fault: {error}"),
+        format!("no response long after the last fault: {error}"),
     )
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn judge(
         .map_err(unanswered)?;
     let books = loop {
         holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
-            "tasks are under way long after the last fault".to_owned()
+            "tasks are still pending long after the last fault".to_owned()
         })?;
         host.sleep(QUIET).await;
         if is_idle(&client).await.map_err(unanswered)? {
@@ -194,7 +194,7 @@ fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
         holds(
             counts.iter().copied().eq(1..=counts.len() as u32),
             "numbering",
-            || format!("{form} has the numbers {counts:?}"),
+            || format!("the numbers of {form} are not consecutive: {counts:?}"),
         )?;
     }
     for told in notes.iter().flat_map(|notes| notes.issued.values()) {
@@ -203,7 +203,7 @@ fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
             .get(&told.id)
             .map(|it| (&it.number, it.totals.total));
         holds(now == Some((&told.number, told.total)), "numbering", || {
-            format!("{} of {} has become {now:?}", told.name(), told.total)
+            format!("{} with total {} changed to {now:?}", told.name(), told.total)
         })?;
     }
     Ok(())
@@ -216,7 +216,7 @@ fn dates(books: &Books) -> Result<(), Broken> {
     holds(
         first.map(|first| first.plus(60)) >= last,
         "numbering",
-        || format!("invoices are dated from {first:?} to {last:?}"),
+        || format!("invoice dates span too long a period: {first:?} to {last:?}"),
     )
 }
 
@@ -275,7 +275,7 @@ fn ledger(books: &Books) -> Result<(), Broken> {
         let [booked, right] =
             [&books.balances, &expected].map(|all| all.get(name).copied().unwrap_or(0));
         holds(booked == right, "books-agree", || {
-            format!("{name} has {booked}, and the invoices say {right}")
+            format!("{name} has balance {booked}, but the invoices imply {right}")
         })?;
     }
     for proof in books.proofs.values() {
@@ -288,14 +288,14 @@ fn ledger(books: &Books) -> Result<(), Broken> {
                 .sum::<i64>(),
         );
         holds(proof.books_agree, "books-agree", || {
-            format!("the proof of {} fails: {:?}", it.name(), proof.faults)
+            format!("the proof of {} failed: {:?}", it.name(), proof.faults)
         })?;
         holds(
             credited == it.credited && credited <= it.total.max(0),
             "books-agree",
             || {
                 format!(
-                    "{} of {} has credit notes of {credited}",
+                    "{} with total {} has credit notes totalling {credited}",
                     it.name(),
                     it.total
                 )
@@ -320,7 +320,7 @@ fn payments(world: &World, books: &Books, notes: &[Notes]) -> Result<(), Broken>
             .map(|one| one.amount)
             .collect();
         holds(found == [*amount], "exactly-once", || {
-            format!("payment {id} of {amount} is there as {found:?}")
+            format!("payment {id} of {amount} is recorded as {found:?}")
         })?;
     }
     for (invoice, transferred) in notes.iter().flat_map(|notes| &notes.transferred) {
@@ -330,7 +330,7 @@ fn payments(world: &World, books: &Books, notes: &[Notes]) -> Result<(), Broken>
             .map(|one| one.amount)
             .sum();
         holds(recorded <= *transferred, "exactly-once", || {
-            format!("{transferred} were transferred for {invoice}, and {recorded} recorded")
+            format!("{transferred} was transferred for {invoice}, but {recorded} is recorded")
         })?;
         if recorded > 0 {
             world.mark("bank-line-matched");
@@ -355,7 +355,7 @@ fn periods(world: &World, books: &Books) -> Result<(), Broken> {
             world.mark("subscription-renewed");
             holds(before.end.plus(1) == period.start, "exactly-once", || {
                 format!(
-                    "{subscription} is billed until {}, and then from {}",
+                    "{subscription} is billed until {}, but the next period starts on {}",
                     before.end, period.start
                 )
             })?;
@@ -389,7 +389,7 @@ fn charges(books: &Books, seen: &Seen) -> Result<(), Broken> {
         holds(
             charged.len() <= 1 && charged == recorded,
             "exactly-once",
-            || format!("{id} was charged {charged:?}, and has {recorded:?}"),
+            || format!("{id} was charged {charged:?}, but its recorded payments are {recorded:?}"),
         )?;
     }
     Ok(())
@@ -412,7 +412,7 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
             _ => true,
         };
         holds(is_right, "webhooks", || {
-            format!("an event has an older state: {event}")
+            format!("an event has an outdated state: {event}")
         })?;
         heard.entry(it.id).or_default().push(it.version);
     }
@@ -431,7 +431,7 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
             .collect();
         holds(heard.iter().copied().eq(1..=it.version), "webhooks", || {
             format!(
-                "of {} events of {}, these came: {heard:?}",
+                "expected {} events for {}, received {heard:?}",
                 it.version, it.id
             )
         })?;
@@ -442,7 +442,7 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
             let is_owed =
                 mail.reminder.is_none() && task.state == TaskState::Done && task.reason.is_none();
             holds(has_arrived || !is_owed, "recall", || {
-                format!("{} counts as sent, and the server has not got it", task.id)
+                format!("{} is marked as sent, but the mail server did not receive it", task.id)
             })?;
             if has_arrived && mail.reminder.is_some() {
                 world.mark("reminder-mailed");

@@ -67,50 +67,50 @@ const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 const BUGS: &[Planted] = zoo! {
     "invoices" Full {
         "I1" "number-at-draft" "holdfast-invoices" OfScenario(Mutant::NumberAtDraft as u8),
-            "a classic of numbering: the number comes from a sequence when the row is made",
-            "drafts leave gaps in the numbers";
+            "common numbering bug: the number is taken from a sequence when the row is created",
+            "drafts leave gaps in the invoice numbers";
         "I2" "finalized-again" "holdfast-invoices" OfScenario(Mutant::FinalizedAgain as u8),
-            "a classic of retries: the answer was lost, and the number is drawn once more",
-            "an invoice changes its number";
+            "common retry bug: the response is lost and a second number is allocated",
+            "an invoice's number changes";
         "I3" "entry-id-by-attempt" "holdfast-invoices" OfScenario(Mutant::EntryIdByAttempt as u8),
-            "a classic of idempotency keys: one is made for each attempt",
-            "the ledger has entries that the invoice does not know";
+            "common idempotency bug: a new key is generated for each attempt",
+            "the ledger has entries that the invoice does not reference";
         "I4" "silence-is-booked" "holdfast-invoices" OfScenario(Mutant::SilenceIsBooked as u8),
-            "a classic of writing to two systems: the second write's error is dropped",
-            "the ledger lacks an invoice";
+            "common dual-write bug: an error from the second write is ignored",
+            "an invoice is missing from the ledger";
         "I5" "provider-event-again" "holdfast-invoices" OfScenario(Mutant::ProviderEventAgain as u8),
-            "sokosumi#3120: a webhook that is delivered again has its effect again",
+            "sokosumi#3120: a redelivered webhook is processed twice",
             "one charge is recorded as two payments";
         "I6" "silence-is-declined" "holdfast-invoices" OfScenario(Mutant::SilenceIsDeclined as u8),
-            "hyperswitch#2380: a payment without an answer is set to failed, and the provider is not asked",
-            "a customer has paid, and the invoice stays open";
+            "hyperswitch#2380: a payment with no response is marked as failed without querying the provider",
+            "a customer has paid, but the invoice stays open";
         "I7" "charged-in-one-step" "holdfast-invoices" OfScenario(Mutant::ChargedInOneStep as u8),
-            "commcare-hq#33509: the provider has forgotten the idempotency key when the retry comes",
+            "commcare-hq#33509: the provider's idempotency key expires before the retry",
             "a customer is charged twice";
         "I8" "subscribed-again" "holdfast-invoices" OfScenario(Mutant::SubscribedAgain as u8),
-            "storj#6501: a billing job that runs again makes its invoices again",
+            "storj#6501: rerunning a billing job duplicates its invoices",
             "a period is billed twice";
         "I9" "statement-line-again" "holdfast-invoices" OfScenario(Mutant::StatementLineAgain as u8),
-            "a classic of bank imports: two statements overlap",
+            "common bank import bug: two statements overlap",
             "one transfer is recorded as two payments";
         "I10" "hook-not-retried" "holdfast-invoices" OfScenario(Mutant::HookNotRetried as u8),
-            "hyperswitch#3408: a webhook is noted as sent before it has arrived",
+            "hyperswitch#3408: a webhook is marked as sent before it is delivered",
             "the customer's system misses an event";
         "I11" "hook-before-change" "holdfast-invoices" OfScenario(Mutant::HookBeforeChange as u8),
-            "hyperswitch#9278: a webhook has the status from before the change",
-            "an event says `paid` of an invoice that is open";
+            "hyperswitch#9278: a webhook carries the status from before the change",
+            "a `paid` event carries an invoice that is still open";
         "I12" "tasks-overtake" "holdfast-invoices" OfScenario(Mutant::TasksOvertake as u8),
-            "a classic of queues: a retry comes behind later work",
-            "the customer's system hears of a payment before the invoice";
+            "common queue bug: a retry is ordered after later work",
+            "the customer's system is notified of a payment before its invoice";
         "I13" "credits-forgotten" "holdfast-invoices" OfScenario(Mutant::CreditsForgotten as u8),
-            "a classic of refunds: each is compared with the whole amount",
+            "common refund bug: each refund is checked against the full amount",
             "credit notes add up to more than their invoice";
         "I14" "clock-believed" "holdfast-invoices" OfScenario(Mutant::ClockBelieved as u8),
-            "a classic of billing by the wall clock: one machine's is a year ahead for some seconds",
-            "subscriptions are billed a year ahead, and numbers of the next year are drawn";
+            "common bug in wall-clock billing: one machine's clock is a year ahead for a few seconds",
+            "subscriptions are billed a year ahead, using next year's invoice numbers";
         "I15" "charged-unchecked" "holdfast-invoices" OfScenario(UNCHECKED),
-            "a classic of retries: the job runs again with the facts of its first attempt",
-            "a card is charged for an invoice that was paid meanwhile";
+            "common retry bug: the job reruns with stale data from its first attempt",
+            "a card is charged for an invoice that has since been paid";
     }
 };
 
@@ -118,8 +118,8 @@ impl Scenario for Invoices {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "invoices on a cluster: numbers without gaps, books that agree, every payment counted once".to_owned(),
-            finds: ["gaps in invoice numbers", "customers who are charged twice"].map(str::to_owned).to_vec(),
+            description: "invoices on a cluster: gapless numbering, a consistent ledger, and every payment recorded once".to_owned(),
+            finds: ["gaps in invoice numbers", "double charges"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 12, MARKS)],
         }
     }

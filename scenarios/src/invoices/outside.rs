@@ -186,7 +186,7 @@ impl Outside {
         if let Some(&owed) = owed.get(invoice_of(intent))
             && intent["amount"].as_i64() > Some(owed)
         {
-            let message = format!("{owed} is open, and this is confirmed: {intent}");
+            let message = format!("a charge was confirmed for more than the outstanding {owed}: {intent}");
             self.world.fail("still-owed", message, None);
         }
         if intent["status"] != "requires_confirmation" {
@@ -287,7 +287,7 @@ impl Handler for Web {
                     (_, ["v1", "payment_intents", id, "confirm"]) => {
                         outside.confirm(host, place(id))
                     }
-                    (_, other) => unreachable!("nothing asks for {other:?}"),
+                    (_, other) => unreachable!("unexpected request for {other:?}"),
                 };
             if outside.fails(0.15) {
                 if answer["status"] == "succeeded" {

@@ -155,7 +155,7 @@ impl Clerk {
             Some(id) => {
                 let (told, found) = (self.booked.get(id), found.get(id));
                 Err(format!(
-                    "transaction {id} was told to be {told:?}, and is {found:?}"
+                    "transaction {id} was acknowledged as {told:?}, but is stored as {found:?}"
                 ))
             }
             None => Ok(()),
@@ -192,12 +192,12 @@ pub(super) async fn read_along(
                     ..read
                 };
                 if read != told {
-                    let message = format!("{told:?} was booked, and {read:?} is read");
+                    let message = format!("{told:?} was booked, but a read returned {read:?}");
                     return world.fail("recall", message, Some(node as u32));
                 }
             }
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
-                let message = format!("transaction {} was booked, and is not found", told.id);
+                let message = format!("transaction {} was booked but is not found", told.id);
                 return world.fail("recall", message, Some(node as u32));
             }
             // It is down, or does not know whether it is behind.
@@ -262,7 +262,7 @@ async fn ask<T: Typed>(
                 return None;
             }
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::BadRequest => {
-                world.fail("refusal", format!("the clerk was refused: {problem}"), None);
+                world.fail("refusal", format!("an HTTP client's request was rejected: {problem}"), None);
                 return None;
             }
             Err(_) => host.sleep(PATIENCE / 4).await,

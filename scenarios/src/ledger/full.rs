@@ -107,12 +107,12 @@ pub(crate) async fn work(world: World) -> u64 {
                     Ok(Ok(books)) => return Some(books),
                     Ok(Err(told)) => outside.fail(
                         "refusal",
-                        format!("a banker was turned away: {told:?}"),
+                        format!("a TigerBeetle client was evicted: {told:?}"),
                         None,
                     ),
                     Err(_) => outside.fail(
                         "liveness",
-                        "a banker waits long after the last fault".into(),
+                        "a TigerBeetle client is still waiting long after the last fault".into(),
                         None,
                     ),
                 }
@@ -134,7 +134,7 @@ pub(crate) async fn work(world: World) -> u64 {
         if worked.is_err() {
             outside.fail(
                 "liveness",
-                "the clerk waits long after the last fault".into(),
+                "the HTTP client is still waiting long after the last fault".into(),
                 None,
             );
         }
@@ -162,7 +162,7 @@ pub(crate) async fn work(world: World) -> u64 {
                 Ok(Ok(())) => {}
                 Ok(Err(fault)) => return outside.fail("recall", fault, Some(node)),
                 Err(_) => {
-                    let message = "a node does not tell its books long after the last fault";
+                    let message = "a node does not respond to the audit long after the last fault";
                     return outside.fail("liveness", message.into(), Some(node));
                 }
             }
@@ -283,7 +283,7 @@ impl Banker<'_> {
                 AccountStatus::Created | AccountStatus::Exists
             );
             if !is_there {
-                world.fail("register", format!("an account: {:?}", result.status), None);
+                world.fail("register", format!("account creation returned {:?}", result.status), None);
             }
         }
         let mean = banker.draws.magnitude(5, 1_000);
@@ -365,7 +365,7 @@ impl Banker<'_> {
             && self.passing.contains_key(&transfer.pending_id);
         if !is_created && !ran_out && (ends || status != TransferStatus::ExceedsCredits) {
             let message =
-                format!("{status:?} was told of a transfer that can be made: {transfer:?}");
+                format!("a valid transfer returned {status:?}: {transfer:?}");
             return self.world.fail("register", message, None);
         }
         self.books
@@ -415,7 +415,7 @@ fn account(id: u128) -> Account {
 /// Compares what one node tells with what must be there.
 async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(), String> {
     let nodes = vec![(name(node), PORT)];
-    let told = |told: Evicted| format!("the auditor was turned away: {told:?}");
+    let told = |told: Evicted| format!("the audit client was evicted: {told:?}");
     let id = u128::from(BANKERS + 1 + node);
     let mut client = Client::register(host, nodes, 0, PATIENCE, id)
         .await
@@ -446,14 +446,14 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
         let is_right = |place: usize| (least.0[place]..=most.0[place]).contains(&found.0[place]);
         if !(0..4).all(is_right) {
             return Err(format!(
-                "account {} has {found:?}, not {least:?} to {most:?}",
+                "account {} has {found:?}, expected between {least:?} and {most:?}",
                 account.id
             ));
         }
         let [debits, credits, reserved, _] = found.0;
         if account.id != BANK && debits + reserved > credits {
             return Err(format!(
-                "account {} has spent more than it had: {found:?}",
+                "account {} is overdrawn: {found:?}",
                 account.id
             ));
         }
@@ -475,7 +475,7 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
         .find(|(id, time)| found.get(id) != time.as_ref());
     match wrong {
         Some((id, time)) => Err(format!(
-            "transfer {id:x} was told to be {time:?}, and is {:?}",
+            "transfer {id:x} was acknowledged as {time:?}, but is stored as {:?}",
             found.get(id)
         )),
         None => Ok(()),

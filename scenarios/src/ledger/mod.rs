@@ -19,49 +19,49 @@ pub struct Ledger;
 const BUGS: &[Planted] = zoo! {
     "ledger" Full {
         "A1" "request-run-again" "holdfast-ledger-service" OfScenario(Mutant::RunAgain as u8),
-            "a classic of payments: a retry after a lost answer",
-            "a request that is sent again is carried out again, and its client is told that its transfers exist";
+            "common payment bug: a retry after a lost response",
+            "a retried request is executed again, and the client gets `exists` for its own transfers";
         "A2" "clients-not-in-snapshot" "holdfast-ledger-service" OfScenario(Mutant::SessionsNotKept as u8),
-            "a classic of deduplication: the table of clients is not part of the state",
-            "the state on the disk leaves out the clients, which are turned away after a start";
+            "common deduplication bug: the client table is not part of the state",
+            "the persisted state omits client sessions, so clients are evicted after a restart";
         "A12" "parts-apart" "holdfast-ledger-service" OfScenario(Mutant::PartsApart as u8),
-            "a payment whose fee is booked without it",
-            "the transfers of a transaction are made one by one, and a refused one leaves the others there";
+            "a fee that is booked without its payment",
+            "the transfers of a transaction are not atomic: if one is rejected, the others stay applied";
         "A13" "reversed-again" "holdfast-ledger-service" OfScenario(Mutant::ReversedAgain as u8),
-            "refunds that are paid twice after a time-out",
-            "a reversal that is sent again is booked again";
+            "refunds that are paid twice after a timeout",
+            "a retried reversal is booked twice";
         "A14" "expiry-not-taken-up" "holdfast-ledger-service" OfScenario(Mutant::ExpiryNotTakenUp as u8),
-            "etcd-io/etcd#4167 and its like: leases that only a leader ends, and a leader that changes",
-            "a node that has lost its office ends no reservations when it leads again";
+            "etcd-io/etcd#4167 and similar: only the leader expires leases, and the leader changes",
+            "a node that regains leadership no longer expires reservations";
     }
     "ledger" Fast {
         "A3" "own-clock" "holdfast-ledger-service" OfScenario(Mutant::OwnClock as u8),
-            "a classic of replicated state machines: the time of day in `apply`",
-            "each replica gives events the time of its own clock";
+            "common replicated state machine bug: reading the wall clock in `apply`",
+            "each replica timestamps events with its own clock";
         "A4" "applied-ahead" "holdfast-ledger-service" OfScenario(Mutant::AppliedAhead as u8),
-            "a classic of recovery: a position that is stored before its effect",
-            "the state on the disk says that it has one command more than it has";
+            "common recovery bug: a log position is persisted before its effects",
+            "the persisted applied index is one command ahead of the persisted state";
         "A5" "old-ids-forgotten" "holdfast-ledger-service" OfScenario(Mutant::OldIdsForgotten as u8),
-            "payments made twice by systems that remember idempotency keys for a day",
-            "an id that is on the disk only can be used again";
+            "duplicate payments in systems that retain idempotency keys for only a day",
+            "an id that is stored only on disk can be reused";
         "A6" "old-ends-forgotten" "holdfast-ledger-service" OfScenario(Mutant::OldEndsForgotten as u8),
-            "a classic of card payments: an authorisation that is captured twice",
-            "the end of a reservation that is on the disk only is forgotten";
+            "common card payment bug: an authorisation is captured twice",
+            "the resolution of a reservation is ignored once it is stored only on disk";
         "A7" "last-not-indexed" "holdfast-ledger-service" OfScenario(Mutant::LastOfPartNotFound as u8),
-            "off by one at the end of a file",
-            "the last record of each part of the history is in no index";
+            "off-by-one error at the end of a file",
+            "the last record of each history segment is not indexed";
         "A8" "places-not-moved" "holdfast-ledger-service" OfScenario(Mutant::PlacesNotMoved as u8),
-            "compactions that lose what they merge, as TigerBeetle's fuzzers found",
-            "a merged index names the places that records had within their parts";
+            "compactions that lose data, as found by TigerBeetle's fuzzers",
+            "a merged index keeps the offsets that records had in their original segments";
         "A9" "damage-not-noted" "holdfast-ledger-service" OfScenario(Mutant::DamageNotNoted as u8),
-            "storage that finds a damaged block again and again, and never repairs it",
-            "a damaged file is not noted, so that the next start works with it again";
+            "storage that repeatedly detects a corrupt block but never repairs it",
+            "a corrupt file is not recorded as such, so it is used again after a restart";
         "A10" "burnt-ids-forgotten" "holdfast-ledger-service" OfScenario(Mutant::BurntIdsForgotten as u8),
-            "a retry that succeeds after the first try was refused for good",
-            "the id of a transfer that can never be made can be used again once it is on the disk only";
+            "a retry that succeeds after the first attempt was permanently rejected",
+            "the id of a permanently failed transfer can be reused once it is stored only on disk";
         "A11" "limits-forgotten" "holdfast-ledger-service" OfScenario(Mutant::LimitsForgotten as u8),
-            "a credit line that is gone after a restart",
-            "a replica that starts again has no limits of single accounts";
+            "a credit line that is lost on restart",
+            "a replica loses per-account limits on restart";
     }
 };
 

@@ -59,7 +59,7 @@ fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
     let (broken, all) = (broken.count() as u64, rows.len() as u64);
     if (job.total_links, job.broken_count, job.pending) != (all, broken, 0) {
         let message = format!(
-            "the job counts {} links, {} broken, {} pending; there are {all}, {broken} broken",
+            "the job reports {} links, {} broken, {} pending; the results have {all} links, {broken} broken",
             job.total_links, job.broken_count, job.pending
         );
         return Err(("right-counts", message));
@@ -77,7 +77,7 @@ fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Resu
     match there == *verdicts {
         true => Ok(()),
         false => {
-            let message = format!("the job counts {verdicts:?}; there are {there:?}");
+            let message = format!("the job reports {verdicts:?}; the results have {there:?}");
             Err(("right-counts", message))
         }
     }
@@ -88,7 +88,7 @@ fn once(rows: &[LinkResult]) -> Result<(), Broken> {
     let mut places: BTreeMap<&Option<String>, BTreeSet<u32>> = BTreeMap::new();
     for row in rows {
         if !places.entry(&row.source).or_default().insert(row.ordinal) {
-            let message = format!("link {} of {:?} is there twice", row.ordinal, row.source);
+            let message = format!("link {} of {:?} is reported twice", row.ordinal, row.source);
             return Err(("each-link-once", message));
         }
     }
@@ -191,7 +191,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
         let must = !question.was_cut && (*depth == 0 || !is_bounded);
         let has_links = links.contains_key(page.as_str());
         if must && has_links && !found.contains_key(page.as_str()) {
-            return Err(("each-link-once", format!("nothing was found on {page}")));
+            return Err(("each-link-once", format!("no links were found on {page}")));
         }
     }
     for (page, mut there) in found {
@@ -202,14 +202,14 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             && is_bounded
             && *depth > question.options.max_depth
         {
-            return Err(("scope", format!("{page} is {depth} links away")));
+            return Err(("scope", format!("{page} is at depth {depth}, beyond the maximum")));
         }
         let mut expected: Vec<String> = expected.iter().map(|target| name(target)).collect();
         there.sort_unstable();
         expected.sort_unstable();
         let missing = less(&expected, &there);
         if !missing.is_empty() {
-            let message = format!("on {page} {missing:?} are missing; there are {there:?}");
+            let message = format!("links {missing:?} are missing on {page}; found {there:?}");
             return Err(("each-link-once", message));
         }
         let is_decoy = |target: &&&str| {
@@ -217,7 +217,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             truth.is_some_and(|truth| truth.verdicts.is_empty())
         };
         if let Some(decoy) = less(&there, &expected).iter().find(is_decoy) {
-            return Err(("each-link-once", format!("on {page} {decoy} is no link")));
+            return Err(("each-link-once", format!("{decoy} on {page} was reported but is not a link")));
         }
     }
     Ok(())
@@ -283,7 +283,7 @@ fn verdict(question: &Question<'_>, row: &LinkResult) -> Result<(), Broken> {
         return Ok(());
     }
     let message = format!(
-        "{target} ({}) on {:?}: {said:?} ({}, {} attempts: {}), right is {:?}",
+        "{target} ({}) on {:?}: got {said:?} ({}, {} attempts: {}), expected {:?}",
         truth.case, row.source, row.reason, row.attempts, row.detail, truth.verdicts
     );
     Err(("right-verdict", message))

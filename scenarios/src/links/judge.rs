@@ -76,7 +76,7 @@ pub(super) async fn judge(
         && before.rows != after.rows
     {
         let message = format!(
-            "{:?} rows, and {:?} after a restart",
+            "{:?} rows before a restart, but {:?} after it",
             before.rows, after.rows
         );
         stage.world.fail("recovery", message, None);
@@ -127,7 +127,7 @@ impl Judge<'_> {
     ) {
         let world = self.world();
         let Some(job) = job else {
-            let message = format!("job {} is gone", ended.id);
+            let message = format!("job {} is lost", ended.id);
             return world.fail("durable-job", message, None);
         };
         let active = self.stage.active();
@@ -239,13 +239,13 @@ impl Judge<'_> {
         let mut first = None;
         for (node, endpoint) in endpoints.iter().enumerate() {
             let Ok(status) = client.status_with_digest(endpoint).await else {
-                let message = "a node does not answer long after the last fault".into();
+                let message = "a node does not respond long after the last fault".into();
                 self.world().fail("liveness", message, Some(node as u32));
                 return;
             };
             let (applied, digest) = first.get_or_insert((status.applied, status.digest.clone()));
             if *applied == status.applied && *digest != status.digest {
-                let message = "its store differs from node 1's".into();
+                let message = "the store differs from that of node 1".into();
                 self.world().fail("equal-state", message, Some(node as u32));
             }
         }

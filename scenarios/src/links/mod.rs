@@ -145,11 +145,11 @@ impl Scenario for BrokenLinks {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "a broken-link checker on a cluster: each link judged once and rightly, whatever fails".into(),
+            description: "link checker on a cluster: each link gets exactly one correct verdict under any faults".into(),
             finds: [
-                "links judged wrongly",
+                "wrong verdicts",
                 "jobs that lose work in a crash",
-                "hosts that are asked too often",
+                "exceeded per-host rate limits",
             ]
             .map(String::from)
             .into(),

@@ -68,7 +68,7 @@ pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) ->
     person.stage.job_ends(person.errand.number);
     if ended.is_none() {
         let message = format!(
-            "job {} has not ended {:.0} s after the last fault",
+            "job {} has not finished {:.0} s after the last fault",
             person.errand.number + 1,
             (person.end - person.stage.world.horizon()).as_secs_f64()
         );
@@ -105,7 +105,7 @@ impl Person {
         let id = match created.await? {
             Ok(job) => job.id,
             Err(refused) => {
-                self.refused("to create", &refused);
+                self.refused("failed to create", &refused);
                 return None;
             }
         };
@@ -123,14 +123,14 @@ impl Person {
                 }
                 // It was faster.
                 Err(refused) if refused.status == StatusCode::CONFLICT => break,
-                Err(refused) => self.refused("to cancel", &refused),
+                Err(refused) => self.refused("failed to cancel", &refused),
             }
             self.host.sleep(again).await;
             self.begins();
             let resume = format!("{path}/resume");
             match self.change("linksResumeJob", &resume, Bytes::new()).await? {
                 Ok(_) => self.stage.world.mark("job-resumed"),
-                Err(refused) => self.refused("to resume", &refused),
+                Err(refused) => self.refused("failed to resume", &refused),
             }
         }
         while self.stage.world.now() < self.end {
@@ -143,7 +143,7 @@ impl Person {
                     return Some(Ended { errand, id });
                 }
                 Some(Err(refused)) => {
-                    self.refused("to read", &refused);
+                    self.refused("failed to read", &refused);
                     return None;
                 }
                 _ => self.host.sleep(LOOK).await,
@@ -235,7 +235,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
         let page = match asker.read::<ResultsReply>(&path).await {
             Some(Ok(page)) => page,
             Some(Err(refused)) => {
-                let message = format!("a page of job {id}: {refused}");
+                let message = format!("failed to read a result page of job {id}: {refused}");
                 stage.world.fail("refusal", message, None);
                 continue;
             }
@@ -252,7 +252,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
             }
         }
         if !page.results.is_sorted_by(|a, b| a.id < b.id) || page.results.len() > PAGE {
-            let message = format!("a page of job {id} is out of order");
+            let message = format!("a result page of job {id} is out of order");
             stage.world.fail("stable-results", message, None);
         }
         for result in &page.results {
@@ -260,7 +260,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
             if let Some(before) = known.insert((id.0, result.id), now.clone())
                 && !before.may_become(&now)
             {
-                let message = format!("result {} was {before:?}, and is {now:?}", result.id);
+                let message = format!("result {} changed from {before:?} to {now:?}", result.id);
                 stage.world.fail("stable-results", message, None);
             }
         }

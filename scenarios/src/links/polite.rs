@@ -92,7 +92,7 @@ impl Conditions<'_> {
         match crowds.iter().find(is_too_large) {
             Some(crowd) => {
                 let (most, origin) = (crowd.under_way, &self.web.origins()[crowd.origin]);
-                let message = format!("{most} requests of one node under way at {}", origin.base());
+                let message = format!("one node has {most} requests in flight to {}", origin.base());
                 Err(("polite-concurrency", message))
             }
             None => Ok(()),
@@ -151,7 +151,7 @@ impl Conditions<'_> {
                 && !self.stood_still(before.client, from)
             {
                 let message = format!(
-                    "{} at {:.3} s, {:.0} ms after {} instead of {:.0} ms; {} nodes",
+                    "{} was requested at {:.3} s, {:.0} ms after {}, but the required delay is {:.0} ms; {} nodes",
                     self.name(record),
                     at.as_secs_f64(),
                     passed.as_secs_f64() * 1e3,
@@ -189,7 +189,7 @@ impl Conditions<'_> {
         });
         if let Some(((origin, target), count)) = often {
             let base = origins[*origin].base().trim_end_matches('/');
-            let message = format!("{base}{target} was asked for {count} times, more than {most}");
+            let message = format!("{base}{target} was requested {count} times, more than {most}");
             return Err(("bounded-requests", message));
         }
         for ((origin, begin), requests) in trapped {
@@ -197,7 +197,7 @@ impl Conditions<'_> {
             let cap = traps.find(|(b, _)| b == begin).map_or(0, |(_, cap)| *cap);
             let cap = cap + self.explained as usize;
             if requests > cap {
-                let message = format!("{requests} requests in the trap {begin}, more than {cap}");
+                let message = format!("{requests} requests to crawler trap {begin}, more than {cap}");
                 return Err(("bounded-requests", message));
             }
         }
@@ -233,7 +233,7 @@ impl Conditions<'_> {
             if is_same && at - from + slack < PUT_OFF && !self.stood_still(record.client, at) {
                 let name = self.name(record);
                 let passed = (at - from).as_secs_f64() * 1e3;
-                let message = format!("{name} is asked again after {passed:.0} ms");
+                let message = format!("{name} was retried after only {passed:.0} ms");
                 return Err(("put-off", message));
             }
         }
@@ -249,7 +249,7 @@ impl Conditions<'_> {
             };
             if !self.active.iter().any(runs) {
                 let message = format!(
-                    "{} at {:.3} s, when no job had run for {:.0} s",
+                    "{} was requested at {:.3} s, when no job had run for {:.0} s",
                     self.name(record),
                     at.as_secs_f64(),
                     grace.as_secs_f64()

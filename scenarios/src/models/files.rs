@@ -173,12 +173,12 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
         Data::F32(tags),
     ] = &all[..]
     else {
-        return Some(format!("the outputs are {outputs:?}"));
+        return Some(format!("unexpected outputs: {outputs:?}"));
     };
     let wanted = Vec::from_iter(picks.iter().map(|pick| tag(mark, *pick)));
     if *tags != wanted {
         return Some(format!(
-            "the tags are {tags:?}, but this request and version have {wanted:?}"
+            "the tags are {tags:?}, expected {wanted:?} for this request and version"
         ));
     }
     let alone = Exact::default()
@@ -192,7 +192,7 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
             .sum();
         if labels[row] != i64::from(x[0] > SPLIT) || (ys[row] - product).abs() > 1e-4 {
             return Some(format!(
-                "a row with the first feature {} and the product {product} has the label {} and {}",
+                "a row with first feature {} and expected product {product} got label {} and product {}",
                 x[0], labels[row], ys[row]
             ));
         }
@@ -201,7 +201,7 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
         ));
         if !own.expect("the row is valid")[1].is_identical(&outputs[1].slice(row..row + 1)) {
             return Some(format!(
-                "the product {} has other bits than that of the row alone",
+                "product {} is not bit-identical to the result of evaluating the row alone",
                 ys[row]
             ));
         }

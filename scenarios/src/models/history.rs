@@ -102,7 +102,7 @@ impl History {
         } = seen;
         let (id, routes) = (&asked.id, self.routes.get(revision));
         person.check(seen.id == *id && asked.is_valid(), "answered-once", || {
-            format!("request {id} has the reply of {}", seen.id)
+            format!("request {id} received the response to request {}", seen.id)
         })?;
         let wanted = routes.and_then(|routes| match (&*asked.version, routes.canary) {
             ("", Some((canary, percent)))
@@ -123,11 +123,11 @@ impl History {
                 .ok()
                 .filter(|number| routes.versions.contains(number)),
         });
-        person.check(wanted == Some(*version), "routes", || format!("request {id} of {} got version {version} at revision {revision}, which has {routes:?}", asked.unit))?;
+        person.check(wanted == Some(*version), "routes", || format!("request {id} for {} was served by version {version} at revision {revision}, whose routes are {routes:?}", asked.unit))?;
         let fault = fault(self.marks[version], &asked.inputs, &seen.outputs);
         person.check(fault.is_none(), "one-version", || {
             format!(
-                "request {id} by version {version}: {}",
+                "request {id}, served by version {version}: {}",
                 fault.unwrap_or_default()
             )
         })
@@ -142,7 +142,7 @@ impl History {
             let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(file(self.marks[version])));
             let refusal = self.without_file.iter().find(|told| told.contains(&hash));
             person.check(refusal.is_none(), "whole", || {
-                format!("version {version} was published, but {refusal:?}")
+                format!("version {version} was published, but its file is missing: {refusal:?}")
             })?;
         }
         Some(())
@@ -157,7 +157,7 @@ impl History {
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
             person.check(is_new, "logged-once", || {
-                format!("the log has request {} twice", entry.request)
+                format!("request {} is logged twice", entry.request)
             })?;
             let Some(seen) = seen.get(&entry.request) else {
                 continue;
@@ -183,7 +183,7 @@ impl History {
             };
             person.check(is_right, "logged-once", || {
                 format!(
-                    "the log has another prediction than request {} got: {entry:?}",
+                    "the logged prediction differs from the response to request {}: {entry:?}",
                     entry.request
                 )
             })?;
@@ -210,7 +210,7 @@ async fn settle(person: &mut Person, history: &Mutex<History>, node: usize) -> O
             }
         }
         person.check(person.is_early(), "liveness", || {
-            format!("node {node} never serves revision {last}")
+            format!("node {node} never served revision {last}")
         })?;
         person.pause(500).await;
     }
@@ -246,7 +246,7 @@ pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Opti
             .await?;
         let again: Repeated = serde_json::from_slice(&answer).expect("it is a repetition");
         person.check(again.is_identical, "same-bytes", || {
-            format!("{entry:?} is now {again:?}")
+            format!("replaying {entry:?} returned {again:?}")
         })?;
         person.world.mark("repeated");
     }

@@ -79,46 +79,46 @@ const BUGS: &[Planted] = zoo! {
     "models" Full {
         "N1" "scattered-by-arrival" "holdfast-models" OfScenario(Mutant::ScatteredByArrival as u8),
             "Triton, issue 4133: wrong results with dynamic batching",
-            "a request gets the rows of another one in its batch";
+            "a request receives the rows of another request in its batch";
         "N2" "overflow-lost" "holdfast-models" OfScenario(Mutant::OverflowLost as u8),
-            "a classic of batching: the item that did not fit",
-            "the request behind a full batch is never run";
+            "common batching bug: the item that did not fit is dropped",
+            "the request after a full batch is never run";
         "N3" "batch-fails-together" "holdfast-models" OfScenario(Mutant::BatchFailsTogether as u8),
-            "a classic of batching: the poison pill",
-            "one bad request makes those of other clients fail";
+            "common batching bug: a poison pill",
+            "one bad request fails the requests of other clients";
         "N4" "named-afterwards" "holdfast-models" OfScenario(Mutant::NamedAfterwards as u8),
-            "a classic of hot reloads: the version is read twice",
-            "a reply names a version that has not computed it";
+            "common hot reload bug: the version is read twice",
+            "a response reports a version that did not compute it";
         "N5" "canary-by-chance" "holdfast-models" OfScenario(Mutant::CanaryByChance as u8),
-            "a classic of traffic splits in load balancers",
-            "a user changes between the live version and the canary";
+            "common bug with traffic splitting in load balancers",
+            "a user alternates between the live version and the canary";
         "N6" "canary-kept" "holdfast-models" OfScenario(Mutant::CanaryKept as u8),
-            "KServe, issue 2130: the route of an earlier canary stays",
-            "a canary still answers after its rollback";
+            "KServe, issue 2130: the route to an earlier canary remains",
+            "a canary still serves requests after its rollback";
         "N7" "published-first" "holdfast-models" OfScenario(Mutant::PublishedFirst as u8),
-            "a classic of model folders that are polled while a file is copied",
-            "a version is published whose file is not there";
+            "common bug: a model directory is polled while a file is being copied",
+            "a version is published before its file is available";
         "N8" "number-reused" "holdfast-models" OfScenario(Mutant::NumberReused as u8),
-            "a classic of ids that are the highest one plus one",
-            "two files have had the same version number";
+            "common bug: ids are allocated as the current maximum plus one",
+            "two files get the same version number";
         "N9" "revision-ignored" "holdfast-models" OfScenario(Mutant::RevisionIgnored as u8),
-            "a classic of caches: no reading of one's own writes",
-            "a client that knows of a switch still gets the version before";
+            "common cache bug: no read-your-writes consistency",
+            "a client that has seen a version switch is still served the previous version";
         "N10" "page-stored-twice" "holdfast-models" OfScenario(Mutant::PageStoredTwice as u8),
-            "a classic of delivery at least once",
-            "predictions stand twice in the log after a leader's failure";
+            "common bug with at-least-once delivery",
+            "predictions are logged twice after a leader failure";
         "N11" "older-routes-installed" "holdfast-models" OfScenario(Mutant::OlderRoutesInstalled as u8),
-            "a classic of reloads that overtake each other",
-            "a slow load undoes the rollback that came after it";
+            "common bug: reloads complete out of order",
+            "a slow load undoes a later rollback";
         "N12" "binary-forest-labelled-zero" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::BinaryForestLabelledZero)),
-            "tract 0.23, with forests of two classes from scikit-learn",
-            "the probabilities are right, and every label is 0";
+            "tract 0.23, with two-class forests from scikit-learn",
+            "the probabilities are correct, but every label is 0";
         "N13" "strict-split" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::StrictSplit)),
-            "a classic of converters: XGBoost splits by <, scikit-learn by <=",
-            "a row exactly on a split takes the wrong branch";
+            "common converter bug: XGBoost splits on <, scikit-learn on <=",
+            "a row exactly at a split threshold takes the wrong branch";
         "N14" "sum-depends-on-batch" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::SumDependsOnBatch)),
-            "a classic of BLAS: one kernel for a vector, another for a matrix",
-            "a row gets other bits when other requests share its batch";
+            "common BLAS pitfall: different kernels for vectors and matrices",
+            "a row's result is not bit-identical when other requests share its batch";
     }
 };
 
@@ -126,8 +126,8 @@ impl Scenario for Models {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "model serving: each reply is of the one version that it names, whatever is switched or fails".to_owned(),
-            finds: ["replies of another version or request", "requests that are lost in a batch", "predictions that cannot be repeated"].map(str::to_owned).to_vec(),
+            description: "model serving: each response comes from exactly the version it reports, across version switches and faults".to_owned(),
+            finds: ["responses from the wrong version or request", "requests lost in a batch", "irreproducible predictions"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
         }
     }

@@ -90,7 +90,7 @@ impl Operator<'_> {
         let number = changed.version.as_ref()?.number;
         let before = lock(self.history).marks.insert(number, mark);
         self.person.check(before.is_none(), "one-version", || {
-            format!("the number {number} is given to a second file")
+            format!("version number {number} was assigned to a second file")
         })?;
         match role {
             0 => self.go_live(number),
@@ -291,12 +291,12 @@ async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Aske
         ProblemKind::BadRequest => {
             person.world.mark("one-request-failed");
             person.check(!asked.is_valid(), "answered-once", || {
-                format!("a valid request is refused: {told}")
+                format!("a valid request was rejected: {told}")
             })?;
         }
         ProblemKind::ReadTimeout if told.contains("its timeout") => {
             person.check(took > TIMEOUT / 2, "answered-once", || {
-                format!("a request is dropped after {took:?}: {told}")
+                format!("a request was dropped after only {took:?}: {told}")
             })?;
         }
         ProblemKind::Overloaded => person.world.mark("queue-full"),
@@ -335,7 +335,7 @@ pub(super) async fn use_model(
         {
             let (revision, least) = (seen.revision, before.max(seen.asked.min_revision));
             person.check(revision >= least, "no-way-back", || {
-                format!("node {node} answers from revision {revision} where {least} was known")
+                format!("node {node} responded from revision {revision} after revision {least} was observed")
             })?;
             newest[node] = newest[node].max(revision);
             lock(history).seen.push(seen);

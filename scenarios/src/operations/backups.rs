@@ -184,7 +184,7 @@ pub(super) async fn judge(
             Err(why) => {
                 return world.fail(
                     "recall",
-                    format!("the backup of {:?}: {why}", backup.called),
+                    format!("backup requested at {:?}: {why}", backup.called),
                     None,
                 );
             }
@@ -219,7 +219,7 @@ async fn restore_through_cuts(
     }
     world.mark("restore-interrupted");
     if has("replica") && Node::check(host, config).await.is_ok() {
-        return Err("a node would start with half of it".to_owned());
+        return Err("a node would start from a partial restore".to_owned());
     }
     world.disk(machine, attempt)
 }
@@ -251,7 +251,7 @@ async fn check(
     }
     let goes_on = client.ask::<Put>(&row("later")).await;
     node.shutdown(Duration::ZERO).await;
-    goes_on.map_err(|error| format!("it takes no writes: {error}"))?;
+    goes_on.map_err(|error| format!("the restored node accepts no writes: {error}"))?;
     if backup.is_stale {
         return Ok(());
     }
@@ -260,7 +260,7 @@ async fn check(
         .find(|write| write.acknowledged.is_some_and(|at| at < latest))
     {
         Some(write) => Err(format!(
-            "it lacks `{}`, which was acknowledged before {latest:?}",
+            "missing `{}`, which was acknowledged before {latest:?}",
             write.name
         )),
         None => Ok(()),

@@ -74,23 +74,23 @@ const MUTANTS: [Mutant; 6] = [
 const BUGS: &[Planted] = zoo! {
     "operations" Full {
         "O1" "backup-stale" "holdfast-node" OfScenario(Mutant::BackupStale as u8),
-            "a classic: a backup from a follower that is behind",
-            "a backup has what its node has, and lacks acknowledged writes";
+            "common bug: a backup taken from a lagging follower",
+            "a backup contains only its node's local state and misses acknowledged writes";
         "O2" "restore-unsynced" "holdfast-node" OfScenario(Mutant::RestoreUnsynced as u8),
-            "Pillai et al., OSDI 2014: a rename that is on the disk before the bytes are",
-            "a restore ends before its files are durable";
+            "Pillai et al., OSDI 2014: a rename becomes durable before the file's data",
+            "a restore completes before its files are durable";
         "O3" "plain-peer-let-in" "holdfast-node" OfScenario(Mutant::PlainPeerLetIn as u8),
-            "a classic: TLS is offered, and not required",
-            "a peer without a key is answered";
+            "common bug: TLS is offered but not required",
+            "a peer without a key is accepted";
         "O4" "files-read-once" "holdfast-node" OfScenario(Mutant::FilesReadOnce as u8),
-            "a classic: certificates that are read only at the start",
-            "a key that was taken out of the file still opens the port";
+            "common bug: certificates are read only at startup",
+            "a key that was removed from the file is still accepted";
         "O5" "restored-log-behind" "holdfast-node" OfScenario(Mutant::RestoredLogBehind as u8),
-            "this project, found by this scenario while it was written",
-            "after a stale backup of a node that has just started, the restored tables skip new commands";
+            "this project, found by this scenario during its development",
+            "after restoring a stale backup of a newly started node, the tables skip new commands";
         "O6" "hung-leader-stays" "holdfast-node" OfScenario(Mutant::HungLeaderStays as u8),
-            "this project: heartbeats need no disk, so nobody campaigns",
-            "a leader whose disk hangs goes on leading, until it refuses all writes";
+            "this project: heartbeats do not touch the disk, so no follower campaigns",
+            "a leader with a hung disk stays leader until it rejects all writes";
     }
 };
 
@@ -99,9 +99,9 @@ impl Scenario for Operations {
         ScenarioInfo {
             name: NAME.to_owned(),
             description:
-                "backups, compaction, and a cluster key that is changed while people write"
+                "backups, compaction and cluster key rotation under write load"
                     .to_owned(),
-            finds: ["backups that lack writes", "strangers that are let in"]
+            finds: ["backups that miss writes", "untrusted peers that are accepted"]
                 .map(str::to_owned)
                 .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 20, MARKS)],
@@ -241,7 +241,7 @@ async fn check_history(world: &World, host: &Host, node: u32) {
     if kept > HISTORY_VERSIONS {
         world.fail(
             "storage",
-            format!("{kept} old versions are kept"),
+            format!("{kept} old versions are still retained"),
             Some(node),
         );
     }
@@ -289,7 +289,7 @@ async fn check_hung_leader(world: &World, host: &Host) {
         host.sleep(Duration::from_secs(1)).await;
     }
     let message = format!(
-        "the leader's disk has hung for {GIVE_WAY:?}, and no other member leads and takes writes"
+        "the leader's disk has been hung for {GIVE_WAY:?}, but no other member has become leader and accepted writes"
     );
     world.fail("liveness", message, Some(hung));
 }

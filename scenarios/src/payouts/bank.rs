@@ -244,7 +244,7 @@ impl Bank {
         let Some(name) = path.strip_prefix("/out/") else {
             self.holds(!path.starts_with("/in/refused/"), "answers-read", || {
                 format!(
-                    "this answer is refused: {}",
+                    "this bank response was rejected: {}",
                     String::from_utf8_lossy(&bytes)
                 )
             });
@@ -256,7 +256,7 @@ impl Bank {
         };
         let is_new = self.received.insert(name.to_owned());
         self.holds(is_new, "handed-once", || {
-            format!("the bank gets the file {name} a second time")
+            format!("the bank received file {name} twice")
         });
         match iso::read(&bytes).map(|message| (message.id, message.body)) {
             Ok((id, Body::Payments(payments))) => self.take_payments(&id, payments),
@@ -343,25 +343,25 @@ impl Bank {
     /// Judges a transfer by what was ordered, and draws its fate.
     fn take(&mut self, mut it: Transfer) {
         let (State::Waiting(day), name) = (it.state, it.payout.clone()) else {
-            unreachable!("it is new")
+            unreachable!("a new transfer is always waiting")
         };
         let ordered = self.ordered[&name].clone();
         self.holds(it.amount == ordered.amount, "as-ordered", || {
-            format!("{name} comes with another amount")
+            format!("{name} arrived with the wrong amount")
         });
         self.holds(ordered.on.is_none_or(|on| on <= day), "as-ordered", || {
-            format!("{name} is dated {day}, before its day")
+            format!("{name} is dated {day}, before its scheduled date")
         });
         self.holds(!ordered.is_unfunded, "reserved-first", || {
-            format!("{name} is sent, and its source is not there")
+            format!("{name} was sent without funds in its source account")
         });
         self.holds(!ordered.lacks_approval, "approved-first", || {
-            format!("{name} is sent without the approval of a second person")
+            format!("{name} was sent without a second approver")
         });
         self.holds(
             it.is_instant || is_open(it.account(), day),
             "banking-day",
-            || format!("{name} is dated {day}, when the bank is closed"),
+            || format!("{name} is dated {day}, which is not a banking day"),
         );
         let is_live = |other: &&Transfer| {
             other.payout == name && matches!(other.state, State::Waiting(_) | State::Paid(_))
@@ -369,7 +369,7 @@ impl Bank {
         let twin = self.transfers.iter().find(is_live);
         self.holds(twin.is_none(), "paid-once", || {
             format!(
-                "{name} comes as {}, and the bank has it as {twin:?}",
+                "{name} arrived as {}, but the bank already has it as {twin:?}",
                 it.reference
             )
         });

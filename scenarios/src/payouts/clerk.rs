@@ -128,7 +128,7 @@ pub(super) async fn work(world: World, host: Host, bank: Shared, number: u32) ->
         {
             world.fail(
                 "refusal",
-                format!("an ordinary request is refused: {error}"),
+                format!("a valid request was rejected: {error}"),
                 None,
             );
         }
@@ -272,7 +272,7 @@ impl Clerk {
         if self.draws.chance(0.05) {
             request["id"] = id.to_lowercase().into();
             if self.ask::<Create>(request).await.is_ok() {
-                let message = format!("{id} is acknowledged again in lower case, and paid once");
+                let message = format!("{id} was acknowledged again in lower case, but is paid only once");
                 self.bank.lock().world.fail("durability", message, None);
             }
         }

@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 fn unanswered(error: ClientError) -> Broken {
     (
         "liveness",
-        format!("no answer long after the last fault: {error}"),
+        format!("no response long after the last fault: {error}"),
     )
 }
 
@@ -100,7 +100,7 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
     let events = all::<Events, _>(&client).await.map_err(unanswered)?;
     while !is_told(&bank.lock(), &events)? {
         holds(world.now() < world.horizon() + PATIENCE, "webhooks", || {
-            "the webhook has not had all events".to_owned()
+            "the webhook has not received all events".to_owned()
         })?;
         host.sleep(PAUSE).await;
     }
@@ -149,7 +149,7 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
         ));
     }
     if !is_bank_done || !bank.lock().is_done() {
-        return Ok(format!("the bank is not done. Alarms: {troubles}"));
+        return Ok(format!("the bank has not finished processing. Alarms: {troubles}"));
     }
     let lines = all::<Unmatched, _>(client).await?;
     for line in &lines {
@@ -198,7 +198,7 @@ fn compare(world: &World, bank: &Bank, payouts: &[Payout]) -> Result<(), Broken>
         .filter(|(_, ordered)| ordered.is_acknowledged)
     {
         holds(payouts.iter().any(|it| it.id == *id), "durability", || {
-            format!("{id} was acknowledged, and is not there")
+            format!("{id} was acknowledged but is lost")
         })?;
     }
     for it in payouts {
@@ -226,7 +226,7 @@ fn compare(world: &World, bank: &Bank, payouts: &[Payout]) -> Result<(), Broken>
             };
             holds(is_right, "as-the-bank-says", || {
                 format!(
-                    "{} is {}, and the bank has {last:?}",
+                    "{} is {}, but the bank has {last:?}",
                     attempt.end_to_end, attempt.status
                 )
             })?;
@@ -237,7 +237,7 @@ fn compare(world: &World, bank: &Bank, payouts: &[Payout]) -> Result<(), Broken>
         let could_go_on =
             last == Some(State::Rejected("CNOR")) && !ordered.has_rail && !ordered.is_unwanted;
         holds(!could_go_on, "paid-where-possible", || {
-            format!("{} has failed, and another rail could pay it", it.id)
+            format!("{} failed although another rail could have paid it", it.id)
         })?;
         if it.status == Status::Settled && it.attempts.len() > 1 {
             world.mark("paid-at-second-attempt");
@@ -256,7 +256,7 @@ async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(),
         .map_err(unanswered)?
         .reservations;
     holds(reserved.is_empty(), "books-agree", || {
-        format!("{} reservations are open, and no payout is", reserved.len())
+        format!("{} reservations are open, but no payout is open", reserved.len())
     })?;
     let accounts = ask::<LedgerAccounts>(client, json!({}))
         .await
@@ -304,7 +304,7 @@ async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(),
             let found = balances.get(&name).copied().unwrap_or(0);
             holds(found == amount, "books-agree", || {
                 format!(
-                    "{name} has {found} after {} payouts, and the bank makes it {amount}",
+                    "{name} has balance {found} after {} payouts, but the bank's records imply {amount}",
                     payouts.len()
                 )
             })?;
@@ -321,7 +321,7 @@ fn is_told(bank: &Bank, events: &[Event]) -> Result<bool, Broken> {
         if seen.insert(event.sequence, event.status).is_none() {
             let before = last.insert(event.payout.clone(), event.sequence);
             holds(before < Some(event.sequence), "webhooks", || {
-                format!("the webhook hears {event:?} behind a later event")
+                format!("the webhook received {event:?} after a later event")
             })?;
         }
     }

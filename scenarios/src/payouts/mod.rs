@@ -72,43 +72,43 @@ const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 const BUGS: &[Planted] = zoo! {
     "payouts" Full {
         "P1" "silence-is-failure" "holdfast-payouts" OfScenario(Mutant::SilenceIsFailure as u8),
-            "hyperswitch#2380: a payment without an answer is set to failed, and the provider is not asked",
-            "a slow bank and another rail both pay";
+            "hyperswitch#2380: a payment with no response is marked as failed without querying the provider",
+            "a payout is paid both by a slow bank and over another rail";
         "P2" "return-again" "holdfast-payouts" OfScenario(Mutant::ReturnAgain as u8),
-            "a classic of ACH: the same return file comes twice",
-            "the source gets its money back twice";
+            "common ACH bug: the same return file arrives twice",
+            "the source account is refunded twice";
         "P3" "handed-in-one-step" "holdfast-payouts" OfScenario(Mutant::HandedInOneStep as u8),
-            "a classic of file transfer: the upload has worked, and the note of it is lost",
-            "the bank gets a file twice";
+            "common file transfer bug: the upload succeeds, but the record of it is lost",
+            "the bank receives a file twice";
         "P4" "sent-unreserved" "holdfast-payouts" OfScenario(Mutant::SentUnreserved as u8),
-            "a classic of writing to two systems: the second is not waited for",
-            "money leaves that nobody had";
+            "common dual-write bug: the second write is not awaited",
+            "a payout is sent without reserved funds";
         "P5" "latest-report-wins" "holdfast-payouts" OfScenario(Mutant::LatestReportWins as u8),
-            "a classic of status reports: the last one to arrive is taken for the newest",
-            "a settled payout is open again";
+            "common status report bug: the last report to arrive is treated as the newest",
+            "a settled payout is reopened";
         "P6" "return-by-amount" "holdfast-payouts" OfScenario(Mutant::ReturnByAmount as u8),
-            "moov-io/ach#1024: a return does not lead to its trace number",
-            "the wrong one of two equal payouts is returned, and paid again";
+            "moov-io/ach#1024: a return cannot be matched to its trace number",
+            "the wrong one of two identical payouts is returned and paid again";
         "P7" "duplicate-fails" "holdfast-payouts" OfScenario(Mutant::DuplicateFails as u8),
-            "a classic of ISO 20022: the rejection of a second copy has the id of the first",
-            "a payout that the bank pays counts as failed";
+            "common ISO 20022 bug: the rejection of a duplicate carries the id of the original",
+            "a payout that the bank pays is marked as failed";
         "P8" "line-again" "holdfast-payouts" OfScenario(Mutant::LineAgain as u8),
-            "a classic of bank imports: a statement comes twice",
-            "the books differ from the bank";
+            "common bank import bug: a statement arrives twice",
+            "the ledger differs from the bank's records";
         "P9" "answer-moved-first" "holdfast-payouts" OfScenario(Mutant::AnswerMovedFirst as u8),
-            "hyperswitch#3408: a message is noted as handled before it is",
-            "a return or a statement is never heard of";
+            "hyperswitch#3408: a message is marked as handled before it is processed",
+            "a return or statement is never processed";
         "P10" "cancelled-in-file" "holdfast-payouts" OfScenario(Mutant::CancelledInFile as u8),
-            "a classic of batches: the row is cancelled, and the file is not",
+            "common batch bug: the row is cancelled, but stays in the file",
             "a cancelled payout is paid";
         "P11" "holidays-ignored" "holdfast-payouts" OfScenario(Mutant::HolidaysIgnored as u8),
-            "a classic of payroll: every weekday is taken for a banking day",
-            "a file asks for a day on which the bank is closed";
+            "common payroll bug: every weekday is treated as a banking day",
+            "a file requests execution on a bank holiday";
         "P12" "maker-approves" "holdfast-payouts" OfScenario(Mutant::MakerApproves as u8),
-            "a classic of approvals: they are counted, and nobody asks whose they are",
-            "one person sends a large payout alone";
+            "common approval bug: approvals are counted without checking the approver",
+            "one user sends a large payout without a second approver";
         "P13" "sent-unchecked" "holdfast-payouts" OfScenario(UNCHECKED),
-            "a classic of bank portals: a file is uploaded twice, and the second copy is rejected",
+            "common bank portal problem: a file is uploaded twice and the duplicate is rejected",
             "a payout that the bank has paid and then rejected is paid again";
     }
 };
@@ -117,8 +117,8 @@ impl Scenario for Payouts {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "payouts on a cluster, and a bank: each is paid once, and the books agree with the statements".to_owned(),
-            finds: ["money that leaves twice", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
+            description: "payouts on a cluster with a simulated bank: each is paid once, and the ledger matches the statements".to_owned(),
+            finds: ["duplicate payouts", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 6, MARKS)],
         }
     }

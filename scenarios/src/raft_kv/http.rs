@@ -98,7 +98,7 @@ async fn read_pages(client: &Client, keys: KeySet) -> Result<Answer, ClientError
     loop {
         let page = client.range(&query).await?;
         let first = *revision.get_or_insert(page.revision);
-        assert_eq!(page.revision, first, "all pages are of one revision");
+        assert_eq!(page.revision, first, "all pages must have the same revision");
         all.extend(page.kvs.iter().map(found));
         query.cursor = page.next;
         if query.cursor.is_none() {
@@ -113,7 +113,7 @@ async fn read(client: &Client, keys: KeySet) -> Result<Answer, ClientError> {
         ..RangeQuery::default()
     };
     let reply = client.range(&query).await?;
-    assert!(!reply.more, "the keys fit into one answer");
+    assert!(!reply.more, "the keys must fit in one response");
     let found = reply.kvs.iter().map(found).collect();
     Ok(answer(reply.revision, Body::Read(found)))
 }
@@ -178,7 +178,7 @@ fn compare_and_set(key: u32, expected: u64, value: u64) -> TxnRequest {
 /// The revision of the value that a [`compare_and_set`] replaced; 0 when there was none.
 fn replaced(reply: &TxnReply) -> u64 {
     let [TxnResult::Put(put)] = reply.results.as_slice() else {
-        panic!("one put was asked for: {:?}", reply.results);
+        panic!("expected the result of one put: {:?}", reply.results);
     };
     let previous = put.prev_kv.as_ref().map(found);
     previous.map_or(0, |previous| previous.modified)

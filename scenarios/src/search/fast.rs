@@ -183,7 +183,7 @@ impl World {
                 }
                 Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {
                     return Err(
-                        Violation::new("storage", format!("the disk is well, and: {why}")).at(0),
+                        Violation::new("storage", format!("failure without an injected disk fault: {why}")).at(0),
                     );
                 }
                 Ok(()) | Err(Stop::Failed(_)) => {}
@@ -203,7 +203,7 @@ impl World {
             return Err(Stop::Broken(
                 "recovery",
                 format!(
-                    "the indexes begin with entry {}, and {} were persisted",
+                    "the indexes recovered at entry {}, but {} entries were persisted",
                     indexes.applied(),
                     self.persisted
                 ),
@@ -269,7 +269,7 @@ impl World {
                 return Err(Stop::Broken(
                     "register",
                     format!(
-                        "entry {} has the effects {effects:?}, and should have {expected:?}",
+                        "entry {} has effects {effects:?}, expected {expected:?}",
                         command.index
                     ),
                 ));
@@ -355,7 +355,7 @@ impl World {
         {
             return Err(Stop::Broken(
                 "convergence",
-                "another replica has made another state of the same log".into(),
+                "another replica reached a different state from the same log".into(),
             ));
         }
         let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;

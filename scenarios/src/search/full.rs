@@ -315,7 +315,7 @@ async fn judge(world: &World, host: &Host, mut seen: Seen) -> Result<(), Broken>
     if written.len() < seen.written.len() {
         return Err((
             "register",
-            "two changes were acknowledged with one version".to_owned(),
+            "two changes were acknowledged with the same version".to_owned(),
         ));
     }
     let mut history = History::default();
@@ -347,7 +347,7 @@ async fn judge(world: &World, host: &Host, mut seen: Seen) -> Result<(), Broken>
             return Err((
                 "real-time-order",
                 format!(
-                    "version {version} was told at {at:?}, and a search at {asked:?} saw {}",
+                    "version {version} was observed at {at:?}, but a search at {asked:?} saw version {}",
                     told.version
                 ),
             ));

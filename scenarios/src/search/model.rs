@@ -257,7 +257,7 @@ impl History {
     pub fn judge(&self, told: &Told) -> Result<(), String> {
         let wrong = |what: String| {
             Err(format!(
-                "{} by {} in version {}: {what}",
+                "{} sorted by {} at version {}: {what}",
                 told.question, told.order, told.version
             ))
         };
@@ -272,7 +272,7 @@ impl History {
         }
         if told.total != matches.len() as u64 || told.tags != tags {
             return wrong(format!(
-                "{} matches with {:?} are told, and there are {} with {tags:?}",
+                "got {} matches with {:?}, expected {} with {tags:?}",
                 told.total,
                 told.tags,
                 matches.len()
@@ -289,12 +289,12 @@ impl History {
                 }
                 Some((_, exact)) => {
                     return wrong(format!(
-                        "{id} has the score {score}, and should have {exact}"
+                        "{id} has score {score}, expected {exact}"
                     ));
                 }
                 None => {
                     return wrong(format!(
-                        "{id} is found as {json}, which is no match in this version"
+                        "{id} was returned as {json}, which does not match at this version"
                     ));
                 }
             }
@@ -321,7 +321,7 @@ impl History {
             Ok(())
         } else {
             wrong(format!(
-                "the pages have {found:?}, and should have {wanted:?}"
+                "the pages contain {found:?}, expected {wanted:?}"
             ))
         }
     }

@@ -48,7 +48,7 @@ fn engines_survive_what_befalls_their_machines() {
         String::from_utf8_lossy(&output.stderr)
     );
     assert!(told.contains("chaos: PASSED"), "{told}");
-    let counted = told.split("all faults are over: ").nth(1);
+    let counted = told.split("all faults healed: ").nth(1);
     assert!(
         counted.is_some_and(|counts| counts.starts_with(|c: char| c.is_ascii_digit())),
         "{told}"

@@ -122,7 +122,7 @@ impl Library for Ours {
             edit.delete(&self.place, *at, *deleted)?;
             edit.write(&self.place, *at, inserted)?;
         }
-        Ok(edit.finish().ok_or("an edit that changes nothing")?)
+        Ok(edit.finish().ok_or("the edit produced no update")?)
     }
 
     fn apply(&mut self, update: &[u8]) -> Result<()> {

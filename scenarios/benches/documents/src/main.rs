@@ -98,32 +98,32 @@ fn columns(trace: &Trace) -> [Column; 6] {
     let each = 1e6 / trace.edits.len() as f64;
     [
         Column {
-            name: "an edit of one's own",
+            name: "local edit",
             unit: "µs",
             scale: each,
             of: |taken| taken.local,
-            note: "CPU time, each edit an update for others",
+            note: "CPU time; each edit produces one update for the other replicas",
         },
         Column {
-            name: "an edit of another",
+            name: "remote edit",
             unit: "µs",
             scale: each,
             of: |taken| taken.remote,
-            note: "updates taken in one by one",
+            note: "updates applied one at a time",
         },
         Column {
             name: "opening",
             unit: "ms",
             scale: 1e3,
             of: |taken| taken.load,
-            note: "from what is stored until the text is there",
+            note: "time to load the stored document and read its text",
         },
         Column {
             name: "memory",
             unit: "kB",
             scale: 1e-3,
             of: |taken| taken.read,
-            note: "heap of the document when it was opened and read",
+            note: "heap size of the document after opening and reading it",
         },
         Column {
             name: "memory after an edit",
@@ -137,7 +137,7 @@ fn columns(trace: &Trace) -> [Column; 6] {
             unit: "kB",
             scale: 1e-3,
             of: |taken| taken.stored,
-            note: "so that every later edit can be merged, loro and diamond-types keep all history in it",
+            note: "loro and diamond-types store the full history so that any later edit can be merged",
         },
     ]
 }
@@ -151,7 +151,7 @@ fn compare(trace: &str, column: &Column, ours: f64, mut rivals: Vec<(&str, f64)>
     rivals.sort_by(|one, other| one.1.total_cmp(&other.1));
     let rows = rivals.iter().enumerate().map(|(place, (rival, value))| {
         let (rival, note) = match place {
-            0 => (format!("{rival}, the best"), column.note),
+            0 => (format!("{rival} (best baseline)"), column.note),
             _ => ((*rival).to_owned(), ""),
         };
         beside(&name, ours, column.unit, (&rival, *value), note)

@@ -43,7 +43,7 @@ impl Trace {
     /// Reads a trace of the public data.
     pub fn read(path: &str) -> Result<Trace> {
         let Some(file) = holdfast_fixtures::public(path) else {
-            return Err(format!("there is no trace to replay: shared/data/{path}").into());
+            return Err(format!("trace not found: shared/data/{path}").into());
         };
         let written: Written = serde_json::from_reader(GzDecoder::new(File::open(file)?))?;
         let authors = written.txns.iter().map(|edit| edit.agent + 1).max();
@@ -60,7 +60,7 @@ impl Trace {
     pub fn check(&self, text: &str) -> Result<()> {
         match text == self.text {
             true => Ok(()),
-            false => Err("the text at the end is another".into()),
+            false => Err("the final text does not match the trace".into()),
         }
     }
 }
@@ -82,7 +82,7 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
         }
         let has = &mut seen[edit.agent];
         if known.iter().zip(&*has).any(|(known, has)| known < has) {
-            return Err(format!("edit {number} forgets what its author had seen").into());
+            return Err(format!("edit {number} does not depend on all edits that its author had already seen").into());
         }
         let new = between(&made, has, &known);
         match turns.last_mut() {

@@ -41,7 +41,7 @@ fn main() {
     }
     let [ours, madsim, turmoil] = rates.map(median);
     let note = format!(
-        "{CLIENTS} clients and a server, {BYTES} bytes each way over streams, 1 ms of delay, medians of {ROUNDS} rounds"
+        "{CLIENTS} clients and one server, {BYTES} bytes each way over streams, 1 ms latency, medians of {ROUNDS} rounds"
     );
     let row = |rival, note| {
         beside(

@@ -39,7 +39,7 @@ pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    Err("the cluster does not take the history".into())
+    Err("failed to write the history to the cluster".into())
 }
 
 /// Writes each key once, and then as many versions more as the history is to weigh.
@@ -94,7 +94,7 @@ pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Resu
     // etcd's file never shrinks by itself.
     let freed = Some(options.history_megabytes as f64).filter(|_| cluster.is_ours());
     let mut figures = measure(cluster, time, freed).await?;
-    figures.push(("peak memory of a member", cluster.peak_megabytes()?, "MB"));
+    figures.push(("peak memory per member", cluster.peak_megabytes()?, "MB"));
     Ok(figures)
 }
 
@@ -102,7 +102,7 @@ pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Resu
 async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Result<Duration> {
     let last = load::put(channel, "last".into(), Bytes::new()).await?;
     let request = CompactionRequest {
-        revision: last.header.ok_or("an answer without a header")?.revision,
+        revision: last.header.ok_or("the response has no header")?.revision,
         physical: true,
     };
     let (before, began) = (cluster.disk_megabytes().await?, Instant::now());
@@ -111,7 +111,7 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
         && cluster.disk_megabytes().await? > before - 0.9 * freed
     {
         if began.elapsed() > PATIENCE {
-            return Err("the compaction does not free the disk".into());
+            return Err("timed out waiting for compaction to free disk space".into());
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
@@ -140,11 +140,11 @@ pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> R
     let (idle, longest) = (percentile(idle, 99), percentile(busy.clone(), 100));
     let busy = percentile(busy, 99);
     Ok(vec![
-        ("p99 of puts, over that without", busy / idle, "times"),
-        ("p99 of puts without", idle, "ms"),
-        ("p99 of puts meanwhile", busy, "ms"),
-        ("longest put meanwhile", longest, "ms"),
-        ("its length", took.as_secs_f64(), "s"),
-        ("CPU time of the members", cpu, "s"),
+        ("put p99 relative to baseline", busy / idle, "times"),
+        ("put p99 without compaction", idle, "ms"),
+        ("put p99 during compaction", busy, "ms"),
+        ("slowest put during compaction", longest, "ms"),
+        ("compaction time", took.as_secs_f64(), "s"),
+        ("total member CPU time", cpu, "s"),
     ])
 }

@@ -64,7 +64,7 @@ async fn read(channel: &Channel, number: u64) -> Result<()> {
     };
     match &ask(channel, Call::RANGE, request).await?.kvs[..] {
         [pair] if pair.value == value(number) => Ok(()),
-        other => Err(format!("key {number} is {other:?}").into()),
+        other => Err(format!("unexpected result for key {number}: {other:?}").into()),
     }
 }
 
@@ -95,7 +95,7 @@ async fn count(channel: &Channel, expected: u64) -> Result<()> {
     };
     match ask(channel, Call::RANGE, request).await?.count {
         count if count as u64 == expected => Ok(()),
-        count => Err(format!("there are {count} keys, not {expected}").into()),
+        count => Err(format!("found {count} keys, expected {expected}").into()),
     }
 }
 
@@ -140,11 +140,11 @@ pub async fn round(
     let limit = match cluster.limit(MEMORY_BYTES) {
         Ok(()) => MEMORY_BYTES as f64 / 1e6,
         Err(error) => {
-            eprintln!("the members run without a limit on their memory: {error}");
+            eprintln!("running the members without a memory limit: {error}");
             0.0
         }
     };
-    let mut figures = vec![("limit on a member's memory; 0 is none", limit, "MB")];
+    let mut figures = vec![("memory limit per member (0 = none)", limit, "MB")];
     let mut note = |name, value, unit| {
         eprintln!("{name}: {value:.1} {unit}");
         figures.push((name, value, unit));
@@ -155,25 +155,25 @@ pub async fn round(
         channels.push(cluster.connect_to(member).await?);
     }
     let rate = options.store_megabytes as f64 / timed(fill(&channels, keys)).await?;
-    note("written to two members", rate, "MB/s");
-    note("the third catches up", start_late(cluster).await?, "s");
+    note("write throughput with two members", rate, "MB/s");
+    note("catch-up time of the third member", start_late(cluster).await?, "s");
     settle(cluster).await?;
-    note("disk of a member", cluster.disk_megabytes().await?, "MB");
+    note("disk usage per member", cluster.disk_megabytes().await?, "MB");
     let channels = cluster.connect(CONNECTIONS).await?;
     let waits = read_many(&channels, keys, time).await?;
     let rate = waits.len() as f64 / time.as_secs_f64();
-    note("reads of scattered keys", rate, "1/s");
+    note("random reads", rate, "1/s");
     note("their p99", percentile(waits, 99), "ms");
     let counted = timed(count(&channels[LATE], keys)).await?;
-    note("counting all keys", counted, "s");
+    note("time to count all keys", counted, "s");
     let peak = cluster.peak_megabytes()?;
     cluster.stop(LATE)?;
-    note("start after a kill", start_late(cluster).await?, "s");
+    note("restart time after a kill", start_late(cluster).await?, "s");
 
     // The deleted keys are scattered over all files, so every file is written anew.
     let deleted = keys * 3 / 5;
     let took = timed(delete(&channels[0], deleted)).await?;
-    note("deleting three fifths", took, "s");
+    note("time to delete 60% of the keys", took, "s");
     let freed = (deleted * PAIR_BYTES) as f64 / 1e6;
     figures.extend(compaction::measure(cluster, time, Some(freed)).await?);
     let channels = cluster.connect(CONNECTIONS).await?;
@@ -186,11 +186,11 @@ pub async fn round(
     let peak = peak.max(cluster.peak_megabytes()?);
     figures.extend([
         (
-            "disk of a member after it",
+            "disk usage per member after deletion",
             cluster.disk_megabytes().await?,
             "MB",
         ),
-        ("peak memory of a member", peak, "MB"),
+        ("peak memory per member", peak, "MB"),
     ]);
     Ok(figures)
 }

@@ -21,7 +21,7 @@ impl Limit {
                 "memory.limit_in_bytes",
             ),
             (None, Some(own)) => (format!("/sys/fs/cgroup{own}"), "memory.max"),
-            (None, None) => return Err("there are no control groups".into()),
+            (None, None) => return Err("cgroups are not available".into()),
         };
         let name = format!("holdfast-{}-{name}", std::process::id());
         let group = PathBuf::from(parent).join(name);

@@ -100,7 +100,7 @@ async fn saturate(
                 let request = &requests[(client + waits.len() * clients) % requests.len()];
                 let answer = channel.call(method.path(), request).await?;
                 if method == Method::Range && answer.len() < VALUE.len() {
-                    return Err("a read has not found its key".into());
+                    return Err("a read did not find its key".into());
                 }
                 let now = Instant::now();
                 waits.push(milliseconds(now - sent));
@@ -120,8 +120,8 @@ async fn saturate(
         ("throughput", rate, "1/s"),
         ("p50", percentile(waits.clone(), 50), "ms"),
         ("p99", percentile(waits, 99), "ms"),
-        ("CPU time of the members, each", servers * 1e6 / count, "µs"),
-        ("CPU time of the load, each", own * 1e6 / count, "µs"),
+        ("member CPU time per request", servers * 1e6 / count, "µs"),
+        ("load generator CPU time per request", own * 1e6 / count, "µs"),
     ])
 }
 

@@ -27,7 +27,7 @@ fn key(round: u16, number: usize) -> Bytes {
 }
 
 async fn next(replies: &mut Replies) -> Result<WatchResponse> {
-    let message = replies.message().await?.ok_or("a stream has ended")?;
+    let message = replies.message().await?.ok_or("a watch stream ended unexpectedly")?;
     let response = WatchResponse::decode(message)?;
     match response.canceled {
         true => Err(format!("a watcher was cancelled: {response:?}").into()),
@@ -61,12 +61,12 @@ async fn follow(mut replies: Replies, versions: usize, began: Instant) -> Result
     while delays.len() < seen.len() * versions {
         let response = next(&mut replies).await?;
         let last = seen.get_mut(response.watch_id as usize);
-        let (last, now) = (last.ok_or("an unknown watcher")?, began.elapsed());
+        let (last, now) = (last.ok_or("response for an unknown watcher")?, began.elapsed());
         for event in response.events {
-            let mut pair = event.kv.ok_or("an event without a key")?;
+            let mut pair = event.kv.ok_or("an event has no key")?;
             *last += 1;
             if pair.version != *last {
-                return Err(format!("a gap: version {} instead of {last}", pair.version).into());
+                return Err(format!("gap in watch events: got version {}, expected {last}", pair.version).into());
             }
             let sent = Duration::from_nanos(pair.value.try_get_u64()?);
             delays.push(load::milliseconds(now - sent));
@@ -92,14 +92,14 @@ pub async fn round(cluster: &Cluster, time: Duration, round: u16) -> Result<Vec<
     });
     let waits = waits.await?;
     let all = tokio::time::timeout(PATIENCE, tasks.join_all()).await;
-    let all = all.map_err(|_| "some events have not come")?;
+    let all = all.map_err(|_| "timed out waiting for events")?;
     let delays = all.into_iter().collect::<Result<Vec<_>>>()?.concat();
     let each = (cluster.cpu_seconds()? - before) * 1e6 / delays.len() as f64;
     Ok(vec![
-        ("peak memory of a member", cluster.peak_megabytes()?, "MB"),
+        ("peak memory per member", cluster.peak_megabytes()?, "MB"),
         ("delay, p50", percentile(delays.clone(), 50), "ms"),
         ("delay, p99", percentile(delays, 99), "ms"),
-        ("p99 of the puts", percentile(waits, 99), "ms"),
-        ("CPU time of the members, a delivery", each, "µs"),
+        ("put p99", percentile(waits, 99), "ms"),
+        ("member CPU time per delivery", each, "µs"),
     ])
 }

@@ -26,7 +26,7 @@ const KINDS: [(&str, usize, &str, &str); 5] = [
     ("a OR b", 2, " ", ""),
     ("five words with OR", 5, " ", ""),
     ("a AND b", 2, " AND ", ""),
-    ("a phrase of two", 2, " ", "\""),
+    ("two-word phrase", 2, " ", "\""),
 ];
 
 fn main() -> Result<()> {
@@ -100,7 +100,7 @@ fn race(
         let ((ours, our_time), (bare, bare_time)) = (on_cpu(&mut ours), on_cpu(&mut bare));
         let (ours, bare) = (ours?, bare?);
         if ours.abs_diff(bare) > bare / 10 {
-            return Err(format!("{name}: {ours} here, and {bare} with {RIVAL}").into());
+            return Err(format!("{name}: result mismatch: {ours} with Holdfast, {bare} with {RIVAL}").into());
         }
         rates.0.push(amount.0 / our_time);
         rates.1.push(amount.0 / bare_time);
@@ -122,8 +122,8 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
         .collect();
     let megabytes = entries.iter().map(String::len).sum::<usize>() as f64 / 1e6;
     let note = format!(
-        "{} entries of WordNet, {megabytes:.1} MB, as JSON with ids, positions and stored text. Here each id is looked up, and parts are \
-         written with checksums, synced and merged. tantivy only adds, to one segment in memory",
+        "{} WordNet entries, {megabytes:.1} MB, as JSON with ids, positions and stored text. Holdfast looks up each \
+         id, and checksums, fsyncs and merges its segments. tantivy only appends to one in-memory segment",
         entries.len()
     );
     let (mut ours, mut bare, mut round) = (None, None, 0);
@@ -139,7 +139,7 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
         index_ours,
         || bare.insert(Bare::new()?).write(&documents),
     )?];
-    let (mut ours, mut bare) = ours.zip(bare).ok_or("no round has run")?;
+    let (mut ours, mut bare) = ours.zip(bare).ok_or("no rounds were run")?;
     let all: Vec<String> = KINDS
         .into_iter()
         .flat_map(|kind| queries(entries, kind))
@@ -155,14 +155,14 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
     }
     rows.push(ask(
         disk,
-        "top 10, all kinds",
+        "top 10, all query types",
         (&ours, &bare),
         &all,
         Wanted::Best,
     )?);
     rows.push(ask(
         disk,
-        "top 10 and count, all kinds",
+        "top 10 and count, all query types",
         (&ours, &bare),
         &all,
         Wanted::Counted,
@@ -171,12 +171,12 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
     ours.write(disk, &tenth).and(bare.write(&tenth))?;
     rows.push(ask(
         disk,
-        "top 10, all kinds, a tenth replaced",
+        "top 10, all query types, 10% replaced",
         (&ours, &bare),
         &all,
         Wanted::Best,
     )?);
-    rows[1].note = "all queries go from their text to the places of their hits, each side with its own parser, and caches are warm".into();
+    rows[1].note = "measured from query text to hit locations; each system uses its own parser; caches are warm".into();
     Ok(rows)
 }
 

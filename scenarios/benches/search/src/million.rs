@@ -63,11 +63,12 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
         .split("VmHWM:")
         .nth(1)
         .and_then(|rest| rest.split_whitespace().next())
-        .ok_or("no peak is told")?
+        .ok_or("peak memory not found in the process status")?
         .parse()?;
     let note = format!(
-        "the peak of a development build with default settings: {} documents of eight glosses and four other fields, {} MB of JSON, indexed \
-         in {seconds:.0} s by `engine search index`; then {count} searches with highlights and a facet",
+        "peak of a development build with default settings: {} documents with eight glosses and four other fields, {} \
+         MB of JSON, indexed in {seconds:.0} s by `engine search index`, then {count} searches with highlights and a \
+         facet",
         indexed["created"],
         fs::metadata(&file)?.len() / 1_000_000,
     );

@@ -32,17 +32,17 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let heard = runtime.block_on(measure(engine.address))?;
     let note = format!(
-        "{LISTENERS} connections to one node, {SWITCHES} switches, from the request on, bar: 100 ms (p99)"
+        "{LISTENERS} connections to one node, {SWITCHES} flag changes, measured from the start of the request; target: 100 ms (p99)"
     );
     Ok(vec![
         alone(
-            "until a listener hears of a switch, median",
+            "flag change notification latency, median",
             median(heard.clone()),
             "ms",
             &note,
         ),
-        alone("the same, p99", percentile(heard, 99), "ms", ""),
-        alone("the node's memory", engine.peak()? / 1e6, "MB at most", ""),
+        alone("flag change notification latency, p99", percentile(heard, 99), "ms", ""),
+        alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
     ])
 }
 
@@ -69,7 +69,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let applied = send(address, "PUT", "/v1/flags/definition", &definition).await;
         match applied {
             Ok(answer) if answer.starts_with("HTTP/1.1 200") => break,
-            _ if began.elapsed() > PATIENCE => return Err("the node does not serve".into()),
+            _ if began.elapsed() > PATIENCE => return Err("timed out waiting for the node to serve requests".into()),
             _ => sleep(Duration::from_millis(100)).await,
         }
     }
@@ -106,7 +106,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
             waits.push((at - sent).as_secs_f64() * 1e3);
         }
         if !answer.await? {
-            return Err("a switch has no answer".into());
+            return Err("a flag change request failed".into());
         }
     }
     Ok(waits)

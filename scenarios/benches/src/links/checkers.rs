@@ -85,12 +85,12 @@ impl Checker {
                 "crawls from the root; --per-host 64 --timeout 5s --retries 2 --retry-after 250ms"
             }
             Checker::Lychee => {
-                "does not crawl: given the list of all pages, each of which it asks for as input and as a link; \
-                 --include-fragments=anchor-only --max-concurrency 128 --host-concurrency 128 \
-                 --host-request-interval 0ms --timeout 5 --max-retries 2 --retry-wait-time 1"
+                "does not crawl: receives the list of all pages and requests each both as input and as a link; \
+                 --include-fragments=anchor-only --max-concurrency 128 --host-concurrency 128 --host-request-interval \
+                 0ms --timeout 5 --max-retries 2 --retry-wait-time 1"
             }
             Checker::Linkchecker => {
-                "crawls from the root; AnchorCheck on, checkextern, 10 threads, timeout 5, no limit of its rate"
+                "crawls from the root; AnchorCheck on, checkextern, 10 threads, timeout 5, no rate limit"
             }
         }
     }
@@ -153,7 +153,7 @@ impl Checker {
         let broken = broken.map_err(|error| {
             let words = std::fs::read_to_string(&errors).unwrap_or_default();
             let first = words.trim().lines().next().unwrap_or_default();
-            format!("it did not say what it found ({error}): {first}")
+            format!("cannot read the checker's results ({error}): {first}")
         })?;
         Ok(Done { broken, usage })
     }
@@ -210,10 +210,10 @@ fn lychee(text: &str) -> Result<Vec<String>> {
 
 fn linkchecker(text: &str) -> Result<Vec<String>> {
     let mut rows = rows_of(text).into_iter();
-    let head = rows.next().ok_or("there is no head")?;
+    let head = rows.next().ok_or("the header row is missing")?;
     let column = |name: &str| {
         let found = head.iter().position(|column| column == name);
-        found.ok_or(format!("there is no column {name}"))
+        found.ok_or(format!("column {name} not found"))
     };
     let (written, parent, base) = (column("urlname")?, column("parentname")?, column("base")?);
     let (valid, warning) = (column("valid")?, column("warningstring")?);

@@ -44,10 +44,10 @@ fn watch(child: &Child, began: Instant, patience: Duration) -> Result<Usage> {
         let stat = std::fs::read_to_string(format!("{folder}/stat"))?;
         let (_, fields) = stat
             .rsplit_once(") ")
-            .ok_or("a stat has a name in brackets")?;
+            .ok_or("process name not found in /proc/PID/stat")?;
         let fields: Vec<&str> = fields.split(' ').collect();
         let ticks = |field: usize| -> Result<f64> {
-            let text = fields.get(field).ok_or("a stat has its fields")?;
+            let text = fields.get(field).ok_or("missing field in /proc/PID/stat")?;
             Ok(text.parse::<u64>()? as f64)
         };
         usage.wall_seconds = began.elapsed().as_secs_f64();
@@ -56,7 +56,7 @@ fn watch(child: &Child, began: Instant, patience: Duration) -> Result<Usage> {
             return Ok(usage);
         }
         if began.elapsed() > patience {
-            return Err(format!("it did not end within {patience:?}").into());
+            return Err(format!("the process did not end within {patience:?}").into());
         }
         let status = std::fs::read_to_string(format!("{folder}/status"))?;
         let mut lines = status.lines();

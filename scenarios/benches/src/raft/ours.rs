@@ -118,18 +118,18 @@ impl Replica {
                 Output::Persist(persist) => self.persist(persist, network),
                 Output::Apply(entries) => self.apply(&entries),
                 Output::ReadReady { .. } | Output::ReadRefused { .. } => {
-                    unreachable!("nobody reads")
+                    unreachable!("the benchmark issues no reads")
                 }
-                Output::ProposalRefused { .. } => unreachable!("the leader is asked, and has room"),
+                Output::ProposalRefused { .. } => unreachable!("proposals go to the leader and stay within its limit"),
                 Output::Event(_) => {}
             }
         }
     }
 
     fn persist(&mut self, persist: Persist, network: &mut VecDeque<Message>) {
-        assert!(persist.snapshot.is_none(), "nobody falls behind");
+        assert!(persist.snapshot.is_none(), "no replica should need a snapshot");
         if let (Some(new), Some(last)) = (persist.entries.first(), self.stored.last()) {
-            assert_eq!(new.index, last.index + 1, "nothing conflicts");
+            assert_eq!(new.index, last.index + 1, "entries should not conflict");
         }
         self.stored.extend(persist.entries);
         network.extend(persist.after);

@@ -12,32 +12,32 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Measures simulated Gnutella networks
+/// Benchmark simulated Gnutella networks
 #[derive(Parser)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// The seed
+    /// Random seed
     #[arg(long, global = true, default_value_t = 1)]
     seed: u64,
-    /// The number of nodes
+    /// Number of nodes
     #[arg(long, global = true, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     nodes: u32,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Compare all ways to search; prints JSON
+    /// Compare all search strategies and print JSON
     Compare,
-    /// Measure an hour of work, and the cost of questions beside flooding; prints JSON
+    /// Benchmark one simulated hour, and query cost vs. flooding, and print JSON
     Bench,
-    /// Measure a time of work alone; prints JSON
+    /// Benchmark only a period of simulated load and print JSON
     Work {
-        /// The simulated minutes
+        /// Simulated duration in minutes
         #[arg(long, default_value_t = 60)]
         minutes: u64,
     },
-    /// Check all properties under churn, spammers, flooders and babblers
+    /// Check all properties under churn, with peers that spam, flood or send malformed messages
     Check,
 }
 
@@ -75,7 +75,7 @@ fn row(name: &str, value: f64, unit: &str, note: String) -> BenchRow {
 fn work(seed: u64, nodes: u32, minutes: u64) -> Vec<BenchRow> {
     let worked = hour::run(seed, nodes, minutes);
     let about = format!(
-        "{} messages, {} questions, {} nodes replaced; growth included",
+        "{} messages, {} queries, {} nodes replaced; includes network growth",
         worked.messages, worked.questions, worked.departed
     );
     let satisfied = 100.0 * worked.satisfied as f64 / worked.answerable.max(1) as f64;
@@ -85,26 +85,26 @@ fn work(seed: u64, nodes: u32, minutes: u64) -> Vec<BenchRow> {
         "CPU s",
         about,
     )];
-    let memory = "the peak of the whole process; links are not compressed";
+    let memory = "peak of the whole process; links are not compressed";
     rows.extend(peak_kib().map(|kib| {
         row(
-            "memory of a node",
+            "memory per node",
             kib / f64::from(nodes),
             "KiB",
             memory.into(),
         )
     }));
     rows.push(row(
-        "questions satisfied under churn",
+        "queries satisfied under churn",
         satisfied,
         "%",
         format!("of {} sampled", worked.answerable),
     ));
     rows.push(row(
-        "a question under churn",
+        "cost per query under churn",
         worked.cost,
         "messages",
-        "the mean, hits included".into(),
+        "mean, including hits".into(),
     ));
     rows
 }
@@ -122,19 +122,19 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
     let comparison = &stage.comparison;
     let [flooding, ours] = [0, 1].map(|way| comparison.figures(&comparison.ways[way], |_| true));
     let note = format!(
-        "of the {} that flooding answers, in a network that stands still",
+        "of the {} queries that flooding satisfies, in a network without churn",
         ours.questions
     );
     for (name, unit, value, rival) in [
         (
-            "questions satisfied",
+            "queries satisfied",
             "%",
             100.0 * ours.satisfied,
             100.0 * flooding.satisfied,
         ),
         ("a question", "messages", ours.messages, flooding.messages),
         (
-            "a question without its hits",
+            "cost per query, excluding hits",
             "messages",
             ours.queries,
             flooding.queries,
@@ -163,10 +163,10 @@ fn main() -> ExitCode {
         Command::Compare => {
             let mut stage = stage(seed, nodes);
             for way in WAYS {
-                eprintln!("asking by {}", way.1);
+                eprintln!("running queries with {}", way.1);
                 stage.ask(way);
             }
-            eprintln!("asking by Kademlia");
+            eprintln!("running queries with Kademlia");
             stage.ask_dht();
             serde_json::to_string(&stage.finish())
         }

@@ -157,7 +157,7 @@ impl Requests {
                 let is_there = self.log[after..]
                     .iter()
                     .any(|done| (&done.0, &done.1) == (command, outcome));
-                return (!is_there).then(|| "the log has no such outcome since the call".into());
+                return (!is_there).then(|| "no log entry since the call has this outcome".into());
             }
             (
                 Request::Range {
@@ -175,15 +175,15 @@ impl Requests {
                 0,
                 Reply::Watch(*at, self.watch(*at, keys, *from, *limit)),
             ),
-            _ => return Some("that answers another question".into()),
+            _ => return Some("the response does not match the request".into()),
         };
         if self.positions[after..].binary_search(at).is_err() {
             let Position { newest, oldest } = at;
             return Some(format!(
-                "the store did not have the revisions {oldest} to {newest} then"
+                "the store did not hold revisions {oldest} to {newest} at that time"
             ));
         }
-        (*reply != expected).then(|| format!("the model says {expected}"))
+        (*reply != expected).then(|| format!("the model expects {expected}"))
     }
 }
 
@@ -271,7 +271,7 @@ impl Workload for Requests {
             Request::Watch { keys, from, limit } => {
                 Reply::Watch(at, kv.events(keys, *from, *limit))
             }
-            Request::Command(_) => unreachable!("a command is no read"),
+            Request::Command(_) => unreachable!("a command is not a read"),
         }
     }
 
@@ -287,7 +287,7 @@ impl Workload for Requests {
         let payload = envelope.payload;
         let request = Request::Command(payload.clone());
         let Some(open @ 1..) = self.open.get_mut(&payload) else {
-            let message = format!("{request} is carried out more often than it was called");
+            let message = format!("{request} was applied more often than it was called");
             return Err(Violation::new("exactly-once", message));
         };
         *open -= 1;
@@ -299,7 +299,7 @@ impl Workload for Requests {
             let (outcome, expected) = (Reply::Outcome(outcome), Reply::Outcome(expected));
             return Err(Violation::new(
                 "model",
-                format!("{request} -> {outcome}; the model says {expected}"),
+                format!("{request} -> {outcome}; the model expects {expected}"),
             ));
         }
         self.log.push((payload, outcome));

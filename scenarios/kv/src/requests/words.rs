@@ -110,13 +110,13 @@ fn compare(compare: &Compare) -> String {
 fn pair(pair: &KeyValue) -> String {
     let (key, value) = (text(&pair.key), text(&pair.value));
     format!(
-        "{key} = {value} of rev {} (version {} since rev {})",
+        "{key} = {value} at rev {} (version {}, created at rev {})",
         pair.mod_revision, pair.version, pair.create_revision
     )
 }
 
 fn found(result: &RangeResult) -> String {
-    let more = if result.more { ", cut short" } else { "" };
+    let more = if result.more { ", truncated" } else { "" };
     format!("{} of {}{more}", list(&result.pairs, pair), result.count)
 }
 
@@ -128,7 +128,7 @@ fn events(page: &Events) -> String {
     let revisions = list(&page.revisions, |(at, events)| {
         format!("rev {at}: {}", list(events, event))
     });
-    format!("{revisions}, go on from rev {}", page.next)
+    format!("{revisions}, resume from rev {}", page.next)
 }
 
 fn was(previous: &[KeyValue]) -> String {

@@ -43,8 +43,8 @@ impl Fault {
             Fault::Kill(node) => format!("node {node} is killed"),
             Fault::Freeze(node) => format!("node {node} is frozen"),
             Fault::FullDisk(node) => format!("the disk of node {node} is full"),
-            Fault::OneWay(from, to) => format!("nothing gets from node {from} to node {to}"),
-            Fault::CutOff(node) => format!("other nodes cannot talk with node {node}"),
+            Fault::OneWay(from, to) => format!("packets from node {from} to node {to} are dropped"),
+            Fault::CutOff(node) => format!("node {node} is isolated from the other nodes"),
             Fault::KillAll => "all nodes are killed".to_owned(),
         }
     }

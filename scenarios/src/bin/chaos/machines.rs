@@ -147,7 +147,7 @@ impl Machines {
             if let Some(status) = ended {
                 *child = None;
                 if !is_disk_full(node) && self.odd_exit.is_none() {
-                    self.odd_exit = Some(format!("node {node} ended by itself: {status}"));
+                    self.odd_exit = Some(format!("node {node} exited unexpectedly: {status}"));
                 }
                 self.start_node(node);
             }

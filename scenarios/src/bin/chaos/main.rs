@@ -21,19 +21,19 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Parser)]
 struct Arguments {
-    /// The engine.
+    /// Path to the engine binary.
     #[arg(long)]
     engine: PathBuf,
-    /// Where logs are written.
+    /// Directory for logs.
     #[arg(long)]
     folder: PathBuf,
-    /// For how long, in seconds.
+    /// Duration in seconds.
     #[arg(long)]
     seconds: u64,
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long)]
     nodes: u64,
-    /// Decides which faults come, and when.
+    /// Seed for the fault schedule.
     #[arg(long)]
     seed: u64,
 }
@@ -55,14 +55,14 @@ fn main() -> ExitCode {
         Ok(history) => {
             let unknown = history.iter().filter(|one| one.returned.is_none()).count();
             println!(
-                "chaos: PASSED, {} operations, {unknown} of unknown outcome; nothing is lost, stale or twice",
+                "chaos: PASSED, {} operations, {unknown} with unknown outcome; no lost writes, stale reads or duplicates",
                 history.len()
             );
             ExitCode::SUCCESS
         }
         Err(violation) => {
             println!("chaos: FAILED, {violation}");
-            println!("what the nodes said: {}", arguments.folder.display());
+            println!("node logs: {}", arguments.folder.display());
             ExitCode::from(1)
         }
     }
@@ -91,7 +91,7 @@ async fn run(
         faults.step(nodes.host.now(), leader);
     }
     faults.heal(nodes.host.now());
-    println!("all faults are over: {}", faults.counted());
+    println!("all faults healed: {}", faults.counted());
     nodes.leader().await?;
     // What happens without faults is part of the story, too.
     nodes.host.sleep(Duration::from_secs(1)).await;

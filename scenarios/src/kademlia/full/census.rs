@@ -206,7 +206,7 @@ pub(super) async fn watch(stage: Stage, host: Host) {
                 && now < at + MEMORY
             {
                 let message =
-                    format!("{address} had number {before} of {target}, and has {sequence}");
+                    format!("the sequence number of {target} at {address} went from {before} to {sequence}");
                 stage
                     .world
                     .fail("sequence-goes-back", message, node_at(address));

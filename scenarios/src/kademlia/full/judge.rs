@@ -86,7 +86,7 @@ impl Judge {
     fn all_run(&self) {
         for node in 0..self.stage.world.plan().nodes {
             if self.stage.door(node).is_none() {
-                let message = "it does not run long after the last fault".to_owned();
+                let message = "the node is not running long after the last fault".to_owned();
                 self.fail("recovery", message, Some(node));
             }
         }
@@ -107,7 +107,7 @@ impl Judge {
                 let table = family.table;
                 if table.good + table.questionable < others.min(K) {
                     let message = format!(
-                        "{:.0} s after the last fault its table is {table:?}, and there are {others} others",
+                        "{:.0} s after the last fault, the routing table is {table:?}, although there are {others} other nodes",
                         SETTLING.as_secs_f64()
                     );
                     self.fail("knows-others", message, Some(door.node));
@@ -144,7 +144,7 @@ impl Judge {
         }
         if missing * RECALL.1 > wanted * RECALL.0 {
             let message = format!(
-                "of {wanted} nodes that are among the {K} closest {missing} were not found, the last one in a lookup of {last}"
+                "{missing} of {wanted} nodes among the {K} closest were not found, most recently in a lookup of {last}"
             );
             self.fail("recall", message, None);
         }
@@ -162,7 +162,7 @@ impl Judge {
         let missing = truth.iter().filter(|id| !is_known(id)).count();
         if truth.first().is_some_and(|first| !is_known(first)) {
             let message = format!(
-                "the closest node of {:?} to {target} was not found, of {} that were asked",
+                "the closest {:?} node to {target} was not found after querying {} nodes",
                 report.family,
                 report.hops.len()
             );
@@ -187,7 +187,7 @@ impl Judge {
             let is_over = item.is_over(&self.stage, item_lifetime());
             let is_there = stored.values().any(|stored| stored.item.is_some());
             if is_over && is_there {
-                let message = format!("{target} is given out though it was put long ago");
+                let message = format!("{target} is still served after it should have expired");
                 self.fail("item-expired", message, None);
             }
             let Some(door) = self.some(1).pop() else {
@@ -231,7 +231,7 @@ impl Judge {
             }
             if have + uncertain < placed.stored {
                 let message = format!(
-                    "{} nodes said that they store number {:?} of {target}; {uncertain} have died, {have} have it",
+                    "{} nodes acknowledged storing sequence number {:?} of {target}; {uncertain} have died, and only {have} have it",
                     placed.stored, placed.sequence
                 );
                 self.fail("stored-and-lost", message, None);
@@ -262,7 +262,7 @@ impl Judge {
         let found = got.item.as_ref().map(version);
         if found < there {
             let message = format!(
-                "{found:?} of {target} was found, and those that were asked have {there:?}"
+                "the lookup of {target} found {found:?}, but the queried nodes have {there:?}"
             );
             self.fail("item-found", message, Some(door.node));
         }
@@ -280,7 +280,7 @@ impl Judge {
         // It is stored again once an hour: those that had it may have died in between.
         let is_renewed = is_last && self.stage.chosen.last_look > Some(ITEM_INTERVAL + RENEWED);
         if is_renewed && kept.is_some() && kept == newest && found != newest {
-            let message = format!("number {kept:?} of {target} is kept, and {found:?} was found");
+            let message = format!("sequence number {kept:?} of {target} is being republished, but the lookup found {found:?}");
             self.fail("item-kept", message, Some(door.node));
         }
         if found.is_none() {
@@ -318,7 +318,7 @@ impl Judge {
                 // An address is one peer of a torrent; it may have said another port since.
                 if !outcome.peers.iter().any(|peer| peer.ip() == address.ip()) {
                     let message = format!(
-                        "{address} keeps itself announced for {info_hash} and is not found"
+                        "{address} keeps announcing itself for {info_hash} but was not found"
                     );
                     self.fail("peer-kept", message, Some(door.node));
                 } else if is_last {
@@ -369,8 +369,8 @@ impl Judge {
             let refused = refusal.map_or(0, |number| outcome.refused_with(number));
             if (outcome.stored(), refused) != expected {
                 let message = format!(
-                    "number {sequence} with cas {cas:?}: of {asked} nodes {} stored it and {refused} refused with \
-                     {refusal:?}; {:?}",
+                    "put of sequence number {sequence} with cas {cas:?}: of {asked} nodes, {} stored it and {refused} \
+                     rejected it with {refusal:?}; {:?}",
                     outcome.stored(),
                     outcome
                         .reports
@@ -407,7 +407,7 @@ impl Judge {
             let found = found.map(|(number, _)| number);
             if is_held && found < Some(sequence) {
                 let message = format!(
-                    "number {sequence} of {} was put by node {} and stored at {}, and then {found:?} is found",
+                    "sequence number {sequence} of {} was put by node {} and stored on {} nodes, but a later lookup found {found:?}",
                     put.target,
                     writer.node,
                     put.stored()
@@ -427,7 +427,7 @@ impl Judge {
             };
             // What renews what is kept is nobody's wait, and soon over.
             if status.lookups > status.kept {
-                let message = format!("{} lookups are under way, for nobody", status.lookups);
+                let message = format!("{} lookups are still in flight with no caller", status.lookups);
                 self.fail("lookup-leak", message, Some(door.node));
             }
         }
@@ -453,7 +453,7 @@ impl Judge {
             .collect();
         let lost = before.into_iter().find(|known| !after.contains(known));
         if let Some((node, id)) = lost {
-            let message = format!("it was stopped, and is not back as {id}");
+            let message = format!("the node did not come back with id {id} after a shutdown");
             self.fail("recovery", message, Some(node));
         }
         self.find_closest().await;

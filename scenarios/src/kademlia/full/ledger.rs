@@ -223,13 +223,13 @@ impl Ledger {
     pub fn check_peers(&self, stage: &Stage, door: &Door, outcome: &Outcome, lifetime: Duration) {
         for peer in &outcome.peers {
             let fail = |property, what: &str| {
-                let message = format!("{peer} is a peer of {}, {what}", outcome.target);
+                let message = format!("{peer} was returned as a peer of {}, {what}", outcome.target);
                 stage.world.fail(property, message, Some(door.node));
             };
             match self.announced.get(&(outcome.target, *peer)) {
-                None => fail("peer-announced", "which nobody said"),
+                None => fail("peer-announced", "but was never announced"),
                 Some(span) if !span.may_live(stage, lifetime) => {
-                    fail("peer-expired", "though it did not say so for long");
+                    fail("peer-expired", "but its announcement has expired");
                 }
                 Some(_) => {}
             }
@@ -246,19 +246,19 @@ impl Ledger {
         lifetime: Duration,
     ) {
         let fail = |property, what: &str| {
-            let message = format!("under {target} {found:?} was found, {what}");
+            let message = format!("{found:?} was found under {target}, {what}");
             stage.world.fail(property, message, Some(door.node));
         };
         let sequence = found.version.map(|(sequence, _)| sequence);
         let Some(item) = self.items.get(&target) else {
-            return fail("item-put", "where nobody put anything");
+            return fail("item-put", "but nothing was put under that target");
         };
         let mut offers = item.offers.iter();
         let Some(offer) = offers.find(|o| o.sequence == sequence && o.value == found.value) else {
-            return fail("item-put", "which nobody put");
+            return fail("item-put", "but that value was never put");
         };
         if !offer.span.may_live(stage, lifetime) {
-            fail("item-expired", "though it was put long ago");
+            fail("item-expired", "but it should have expired");
         }
         let (Some(owner), Some((sequence, signature)), Ok(value)) =
             (&item.owner, &found.version, Raw::parse(&found.value))

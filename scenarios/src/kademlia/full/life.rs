@@ -42,7 +42,7 @@ pub(super) async fn live(
     let handle = match Dht::start(&host, settings.clone()).await {
         Ok(handle) => handle,
         Err(error) => {
-            let message = format!("a node cannot start: {error}");
+            let message = format!("a node failed to start: {error}");
             world.fail("recovery", message, Some(node));
             return;
         }
@@ -51,7 +51,7 @@ pub(super) async fn live(
     let contacts = match handle.contacts(0).await {
         Ok(contacts) => contacts,
         Err(error) => {
-            let message = format!("a node that has just started says: {error}");
+            let message = format!("a node that has just started returned an error: {error}");
             world.fail("stopped", message, Some(node));
             return;
         }
@@ -72,7 +72,7 @@ pub(super) async fn live(
         match handle.status().await {
             Ok(status) => inspect(&stage, node, &settings, &status),
             Err(error) => {
-                let message = format!("a node that nobody stopped says: {error}");
+                let message = format!("a node that was not stopped returned an error: {error}");
                 world.fail("stopped", message, Some(node));
                 return;
             }
@@ -80,13 +80,13 @@ pub(super) async fn live(
     }
     stage.close_door(node);
     if host.timeout(SHUTDOWN, handle.shutdown()).await.is_err() {
-        let message = "it does not end though it was told to".to_owned();
+        let message = "shutdown timed out".to_owned();
         world.fail("shutdown", message, Some(node));
         return;
     }
     let after = handle.lookup(0, id).await;
     if after != Err(DhtError::Stopped) {
-        let message = format!("a node that was stopped says {after:?}");
+        let message = format!("a stopped node returned {after:?}");
         world.fail("shutdown", message, Some(node));
     }
     drop(handle);
@@ -94,7 +94,7 @@ pub(super) async fn live(
     // This one goes on.
     let left = world.tasks(node) - 1;
     if left > 0 {
-        let message = format!("{left} tasks go on after the node was stopped");
+        let message = format!("{left} tasks are still running after the node was stopped");
         world.fail("task-leak", message, Some(node));
     }
     if world.now() > world.horizon() {
@@ -117,13 +117,13 @@ fn check_start(
     if let Some(saved) = stage.saved(node)
         && !matches!(file, TableFile::Whole(file) if file.id == saved)
     {
-        let message = format!("a table of {saved} was saved, and there is {file}");
+        let message = format!("the routing table of {saved} was saved, but the disk has {file}");
         fail("table-durable", message);
     }
     match file {
         TableFile::Whole(saved) => {
             if saved.id != id {
-                let message = format!("the table of {} was saved, and the node is {id}", saved.id);
+                let message = format!("the routing table of {} was saved, but the node started as {id}", saved.id);
                 fail("id-kept", message);
             }
             let known = |contact: &holdfast_peers::NodeContact| {
@@ -134,13 +134,13 @@ fn check_start(
             };
             let stranger = contacts.iter().find(|contact| !known(contact));
             if let Some(stranger) = stranger {
-                let message = format!("it begins with {stranger:?}, which it had not saved");
+                let message = format!("the node started with contact {stranger:?}, which it had not saved");
                 fail("table-taken", message);
             }
             let count = saved.v4.len() + saved.v6.len();
             if contacts.len() != count {
                 let message = format!(
-                    "{count} contacts were saved, and it begins with {}",
+                    "{count} contacts were saved, but the node started with {}",
                     contacts.len()
                 );
                 fail("table-taken", message);
@@ -152,11 +152,11 @@ fn check_start(
         }
         TableFile::None | TableFile::Damaged => {
             if !contacts.is_empty() {
-                let message = format!("there is {file}, and it begins with {contacts:?}");
+                let message = format!("the disk has {file}, but the node started with {contacts:?}");
                 fail("table-torn", message);
             }
             if stage.had_id(node, id) {
-                let message = format!("there is {file}, and it is {id} again");
+                let message = format!("the disk has {file}, but the node reused id {id}");
                 fail("table-torn", message);
             }
             if matches!(file, TableFile::Damaged) {
@@ -182,18 +182,18 @@ fn inspect(stage: &Stage, node: u32, settings: &Settings, status: &Status) {
         let contacts = table.good + table.questionable + table.bad;
         let room: usize = (0..table.buckets).map(|depth| config.room(depth)).sum();
         if contacts > room || table.spares > MAX_SPARES {
-            fail(format!("a table of {table:?}"));
+            fail(format!("the routing table is too large: {table:?}"));
         }
         if family.queries > MAX_UNDER_WAY || family.lookups > config.lookups + OWN_LOOKUPS {
             let (queries, lookups) = (family.queries, family.lookups);
-            fail(format!("{queries} queries and {lookups} lookups under way"));
+            fail(format!("{queries} queries and {lookups} lookups in flight"));
         }
         if family.items > config.items.items || family.torrents > config.peers.torrents {
             let (items, torrents) = (family.items, family.torrents);
             fail(format!("{items} items and {torrents} torrents are stored"));
         }
         if family.bytes > CORE_BYTES {
-            fail(format!("a core takes {} bytes", family.bytes));
+            fail(format!("a core uses {} bytes", family.bytes));
         }
     }
 }

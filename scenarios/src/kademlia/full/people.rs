@@ -214,7 +214,7 @@ impl Person {
             .await;
         let is_right = matches!(wrong, Ok(Err(DhtError::NoSuchNode(1) | DhtError::Stopped)));
         if !is_right && stage.is_open(door) && !stage.was_paused_now() {
-            let message = format!("a lookup by a node that there is not: {wrong:?}");
+            let message = format!("a lookup on a nonexistent node returned {wrong:?}");
             stage.world.fail("refusal", message, Some(door.node));
         }
     }

@@ -71,8 +71,8 @@ impl fmt::Display for TableFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TableFile::None => write!(f, "no file"),
-            TableFile::Damaged => write!(f, "a damaged file"),
-            TableFile::Whole(saved) => write!(f, "a table of {}", saved.id),
+            TableFile::Damaged => write!(f, "a corrupt file"),
+            TableFile::Whole(saved) => write!(f, "the routing table of {}", saved.id),
         }
     }
 }
@@ -252,7 +252,7 @@ impl Stage {
             let is_pause = |kind: &FaultKind| matches!(kind, FaultKind::Pause { .. });
             if now - began > patience + self.overlap(began, now, is_pause) {
                 let took = (now - began).as_secs_f64();
-                let message = format!("a command has not ended after {took:.1} s");
+                let message = format!("a command has not finished after {took:.1} s");
                 self.world.fail("command-ends", message, Some(door.node));
                 return None;
             }
@@ -267,7 +267,7 @@ impl Stage {
             _ => false,
         };
         if !is_right {
-            let message = format!("a command was refused: {error}");
+            let message = format!("a command was rejected: {error}");
             self.world.fail("refusal", message, Some(door.node));
         }
     }
@@ -286,7 +286,7 @@ impl Stage {
                 None
             }
             Err(_) => {
-                let message = "a node does not say how it is".to_owned();
+                let message = "a status request timed out".to_owned();
                 self.world.fail("command-ends", message, Some(door.node));
                 None
             }
@@ -302,7 +302,7 @@ impl Stage {
         let families = self.chosen.kinds[door.node as usize].families;
         if outcome.reports.len() != families.iter().filter(|is_in| **is_in).count() {
             let reports = outcome.reports.len();
-            fail(format!("{reports} reports of a node in {families:?}"));
+            fail(format!("{reports} reports from a node with address families {families:?}"));
         }
         for report in &outcome.reports {
             let distances: Vec<Distance> = report
@@ -319,7 +319,7 @@ impl Stage {
             if report.stored as usize > report.closest.len() {
                 let closest = report.closest.len();
                 fail(format!(
-                    "{} of {closest} nodes have stored it",
+                    "{} nodes stored the item, but the lookup found {closest}",
                     report.stored
                 ));
             }
@@ -329,7 +329,7 @@ impl Stage {
                 number.is_none_or(|number| !seen.ids.contains(&(number, node.id)))
             });
             if let Some(stranger) = stranger {
-                fail(format!("{stranger:?} has answered, which never was"));
+                fail(format!("got a response from {stranger:?}, which never existed"));
             }
         }
     }

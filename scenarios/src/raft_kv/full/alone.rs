@@ -91,7 +91,7 @@ impl Scene<'_> {
             recover_alone(disk, Path::new("/data"), seed, false)
         });
         if let Err(error) = &recovered {
-            self.fail("recovery", format!("it cannot go on alone: {error}"), node);
+            self.fail("recovery", format!("single-node recovery failed: {error}"), node);
         }
         recovered.is_ok()
     }
@@ -137,7 +137,7 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
     world.restart(survivor);
     let alone = scene.client(&[survivor], Retry::For(scene.bound()));
     if let Err(error) = alone.put(KEY, "first", Condition::None).await {
-        let message = format!("it does not serve after its recovery: {error}");
+        let message = format!("the node does not serve requests after recovery: {error}");
         return scene.fail("liveness", message, survivor);
     }
     if recovery.is_late {
@@ -154,14 +154,14 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
             replaces: None,
         };
         if let Err(error) = alone.add_member(&request).await {
-            let message = format!("it takes no member after its recovery: {error}");
+            let message = format!("cannot add a member after recovery: {error}");
             return scene.fail("liveness", message, survivor);
         }
     }
     for look in 0..LOOKS {
         let value = format!("value {look}");
         if let Err(error) = alone.put(KEY, value.clone(), Condition::None).await {
-            let message = format!("it takes no write after its recovery: {error}");
+            let message = format!("the node accepts no writes after recovery: {error}");
             return scene.fail("liveness", message, survivor);
         }
         for node in others {
@@ -172,7 +172,7 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
             let read = read.and_then(|reply| reply.pair.value);
             if read != Some(Value::from(value.clone())) {
                 let message =
-                    format!("it tells {read:?} where the node that went on alone took {value:?}");
+                    format!("a read returned {read:?}, but the recovered node accepted {value:?}");
                 return scene.fail("linearizability", message, *node);
             }
         }
@@ -201,7 +201,7 @@ async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
     let client = scene.client(others, Retry::Never);
     let written = client.put(KEY, "left behind", Condition::None).await;
     if written.is_ok() {
-        let message = "members that were left behind take a write while the recovered node is away";
+        let message = "members excluded by the recovery accepted a write while the recovered node was down";
         scene.fail("linearizability", message.into(), others[0]);
         return false;
     }
@@ -218,7 +218,7 @@ async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
         return;
     }
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
-        let message = format!("two of three do not go on: {error}");
+        let message = format!("two of three members cannot make progress: {error}");
         return scene.fail("liveness", message, others[0]);
     }
     world.restart(survivor);
@@ -229,13 +229,13 @@ async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
         }
         let value = format!("value {look}");
         if let Err(error) = cluster.put(KEY, value, Condition::None).await {
-            let message = format!("a recovery by mistake stops the cluster: {error}");
+            let message = format!("a mistaken recovery stopped the cluster: {error}");
             return scene.fail("liveness", message, survivor);
         }
         let mistaken = scene.client(&[survivor], Retry::Never);
         if let Ok(read) = mistaken.get(KEY, None, Consistency::Linearizable).await {
             let message =
-                format!("it was recovered by mistake, and serves beside the cluster: {read:?}");
+                format!("a mistakenly recovered node serves requests alongside the cluster: {read:?}");
             return scene.fail("linearizability", message, survivor);
         }
         host.sleep(scene.election_timeout / 2).await;

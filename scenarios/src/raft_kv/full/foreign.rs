@@ -55,7 +55,7 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     // Acknowledged by one of the others and the new disk.
     world.kill(others[0]);
     if let Err(error) = cluster.put(KEY, "acknowledged", Condition::None).await {
-        let message = format!("a member that was filled again does not count: {error}");
+        let message = format!("a rebuilt member does not count towards the quorum: {error}");
         return scene.fail("liveness", message, member);
     }
     world.kill(others[1]);
@@ -69,7 +69,7 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     let read = read.map(|read| read.and_then(|reply| reply.pair.value));
     if !matches!(&read, Ok(Some(read)) if *read == Value::from("acknowledged")) {
         let message =
-            format!("it tells {read:?} of what was acknowledged before an old disk returned");
+            format!("a read returned {read:?} instead of the value acknowledged before an old disk was restored");
         return scene.fail("linearizability", message, member);
     }
     scene.start_empty(member);
@@ -92,7 +92,7 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
     let others: Vec<u32> = nodes.into_iter().filter(|node| *node != member).collect();
     let cluster = scene.client(&others, Retry::For(scene.bound()));
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
-        let message = format!("a new cluster takes no write: {error}");
+        let message = format!("a new cluster accepts no writes: {error}");
         return scene.fail("liveness", message, others[0]);
     }
     // Time for its birth mark to reach all members.
@@ -108,18 +108,18 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
         }
         let value = format!("value {look}");
         if let Err(error) = cluster.put(KEY, value.clone(), Condition::None).await {
-            let message = format!("a folder of another cluster stops this one: {error}");
+            let message = format!("a data directory from another cluster stopped this cluster: {error}");
             return scene.fail("liveness", message, member);
         }
         let stranger = scene.client(&[member], Retry::Never);
         if let Ok(read) = stranger.get(KEY, None, Consistency::Linearizable).await {
-            let message = format!("it has the data of another cluster, and serves: {read:?}");
+            let message = format!("a node with another cluster's data serves requests: {read:?}");
             return scene.fail("linearizability", message, member);
         }
         let read = cluster.get(KEY, None, Consistency::Linearizable).await;
         let read = read.map(|read| read.and_then(|reply| reply.pair.value));
         if !matches!(&read, Ok(Some(read)) if *read == Value::from(value.clone())) {
-            let message = format!("it tells {read:?} where {value:?} was acknowledged");
+            let message = format!("a read returned {read:?}, but {value:?} was acknowledged");
             return scene.fail("linearizability", message, others[0]);
         }
         host.sleep(scene.election_timeout / 2).await;

@@ -88,7 +88,7 @@ async fn ask_at(
         if !is_answered || took > bound {
             let message = format!(
                 "`{words}` long after the last fault: {} after {:.3} s",
-                if is_answered { "answered" } else { "no answer" },
+                if is_answered { "answered" } else { "no response" },
                 took.as_secs_f64()
             );
             stage.world.fail("liveness", message, Some(node));
@@ -113,7 +113,7 @@ pub(super) async fn convergence(
                 Ok(status) => statuses.push(status),
                 Err(error) => {
                     let message =
-                        format!("a node does not answer long after the last fault: {error}");
+                        format!("a node does not respond long after the last fault: {error}");
                     stage.world.fail("liveness", message, Some(node as u32));
                     return None;
                 }
@@ -125,7 +125,7 @@ pub(super) async fn convergence(
             return Some(statuses);
         };
         if stage.world.now() >= deadline {
-            let message = format!("applied {}, node 1 has {first}", statuses[node].applied);
+            let message = format!("the applied index is {}, but that of node 1 is {first}", statuses[node].applied);
             stage.world.fail("convergence", message, Some(node as u32));
             return None;
         }
@@ -137,7 +137,7 @@ fn compare(stage: &Stage, statuses: &[StatusReply]) {
     for (node, status) in statuses.iter().enumerate() {
         if status.digest != statuses[0].digest {
             let message = format!(
-                "after entry {} its state differs from node 1's",
+                "the state after entry {} differs from that of node 1",
                 status.applied
             );
             stage.world.fail("equal-state", message, Some(node as u32));

@@ -60,7 +60,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
         return scene.fail(
             "liveness",
-            format!("the cluster takes no write: {error}"),
+            format!("the cluster accepts no writes: {error}"),
             others[0],
         );
     }
@@ -74,7 +74,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     for _ in 0..LOOKS {
         if beside.put(KEY, "beside", Condition::None).await.is_ok() {
             let message =
-                "it has lost its disk, and takes a write beside the cluster that it belongs to";
+                "a member that lost its disk accepted a write outside its cluster";
             return scene.fail("linearizability", message.into(), member);
         }
         host.sleep(scene.election_timeout / 2).await;
@@ -105,7 +105,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
         if let Err(error) = cluster.add_member(&request).await {
             return scene.fail(
                 "liveness",
-                format!("its new address is refused: {error}"),
+                format!("the member's new address was rejected: {error}"),
                 *node,
             );
         }
@@ -135,7 +135,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
     if let Err(error) = cluster.put(KEY, "without it", Condition::None).await {
         return scene.fail(
             "liveness",
-            format!("the others do not go on: {error}"),
+            format!("the other members cannot make progress: {error}"),
             member,
         );
     }
@@ -144,7 +144,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
     let returned = scene.client(&[member], Retry::For(PATIENCE));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {
         let message =
-            format!("it does not find the others, of which the cluster has told it: {error}");
+            format!("the member cannot reach the others although the cluster sent it their addresses: {error}");
         return scene.fail("liveness", message, member);
     }
     if scene.converges(&cluster).await {

@@ -284,7 +284,7 @@ async fn simulate(
 fn never_answered(history: &[Operation]) -> Option<String> {
     let lost = history.iter().find(|o| o.returned.is_none())?;
     Some(format!(
-        "{}, called at {:.3} s, was never answered, and nothing had gone wrong",
+        "{}, called at {:.3} s, got no response although no fault had occurred",
         lost.call,
         lost.called as f64 / 1e9
     ))
@@ -305,7 +305,7 @@ fn unserved(history: &[Operation], settled: u64) -> Option<String> {
         let missing = missing.iter().find(|(kind, _)| !is_served(client, *kind));
         missing.map(|(_, what)| {
             format!(
-                "no {what} that client {} called later than {:.3} s, long after the last fault, was answered",
+                "no {what} that client {} sent after {:.3} s, long after the last fault, got a response",
                 client + 1,
                 settled as f64 / 1e9
             )

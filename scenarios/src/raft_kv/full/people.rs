@@ -65,7 +65,7 @@ pub(super) async fn call(
         }
         Err(error) if error.is_definite() => {
             if !http::is_passing(&call, &error) {
-                world.fail("refusal", format!("{call} was refused: {error}"), None);
+                world.fail("refusal", format!("{call} was rejected: {error}"), None);
             }
             return None;
         }
@@ -95,7 +95,7 @@ pub(super) async fn call(
 fn label(call: &Call, answer: Option<&Answer>) -> String {
     match answer {
         Some(answer) => format!("{call} -> {answer}"),
-        None => format!("{call}, never answered"),
+        None => format!("{call}, no response"),
     }
 }
 
@@ -261,8 +261,8 @@ async fn watch_once(
             }
             if world.now() >= end {
                 let message = format!(
-                    "a watch has told what was before revision {} long after the last fault; {wanted} was \
-                     acknowledged when it ended",
+                    "long after the last fault, a watch has delivered only events before revision {}; revision \
+                     {wanted} was acknowledged when the faults ended",
                     told.complete_before
                 );
                 world.fail("liveness", message, None);
@@ -345,7 +345,7 @@ pub(super) async fn operate(
         let is_safe = !plan.faults.is_empty() && world.now() + HANDS_OFF < world.horizon();
         let result = match action {
             0..3 if is_safe && !plan.has(Twist::NoHandovers) => {
-                world.note(lane, || format!("hand leadership to node {}", node + 1));
+                world.note(lane, || format!("transfer leadership to node {}", node + 1));
                 let asked = client.transfer_leader(node + 1).await;
                 asked.map(|()| world.mark("transfer-accepted"))
             }
@@ -362,7 +362,7 @@ pub(super) async fn operate(
         {
             world.fail(
                 "refusal",
-                format!("the operator was refused: {error}"),
+                format!("an operator request was rejected: {error}"),
                 None,
             );
         }

@@ -34,7 +34,7 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
     let cluster = scene.client(&others, Retry::For(scene.bound()));
     let node = u64::from(member) + 1;
     if let Err(error) = cluster.remove_member(node).await {
-        return scene.fail("liveness", format!("it cannot be removed: {error}"), member);
+        return scene.fail("liveness", format!("cannot remove the member: {error}"), member);
     }
     let is_done = async |wanted: Option<&str>| {
         let until = host.now().saturating_add(PATIENCE);
@@ -57,7 +57,7 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
     if !is_done(None).await {
         return scene.fail(
             "liveness",
-            "it is still a member after its removal".into(),
+            "the node is still a member after its removal".into(),
             member,
         );
     }
@@ -69,21 +69,21 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
     if let Err(error) = cluster.add_member(&request).await {
         return scene.fail(
             "liveness",
-            format!("it cannot be added again: {error}"),
+            format!("cannot add the member again: {error}"),
             member,
         );
     }
     if !is_done(Some("voter")).await {
         return scene.fail(
             "liveness",
-            "it does not vote after it was added again".into(),
+            "the member is not a voter after being added again".into(),
             member,
         );
     }
     if let Err(error) = cluster.put(KEY, "with all members", Condition::None).await {
         return scene.fail(
             "liveness",
-            format!("the cluster takes no write: {error}"),
+            format!("the cluster accepts no writes: {error}"),
             member,
         );
     }

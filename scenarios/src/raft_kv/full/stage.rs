@@ -378,7 +378,7 @@ impl NodeObserver {
             // Clients compact what they were told of, so it was collected when it was applied.
             Err(error) => {
                 drop(seen);
-                let message = format!("history that nobody was told of is gone: {error}");
+                let message = format!("history was compacted before it was observed: {error}");
                 self.stage
                     .check(Err(Violation::new("compaction", message).at(self.node)));
             }

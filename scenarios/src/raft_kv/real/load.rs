@@ -123,7 +123,7 @@ impl Load {
     /// When that takes too long.
     pub async fn stop(self) -> Result<(), Violation> {
         self.stop.store(true, Ordering::Relaxed);
-        wait_for(&self.host, "the clients' last answers", async || {
+        wait_for(&self.host, "the clients' last responses", async || {
             (self.running.load(Ordering::Acquire) == 0).then_some(())
         })
         .await
@@ -189,7 +189,7 @@ impl Actor {
             Err(error) if error.is_definite() => {
                 if !is_passing(&call, &error) {
                     let mut refusal = self.recorder.refusal.lock().expect("nobody panicked");
-                    refusal.get_or_insert(format!("{call:?} was refused: {error}"));
+                    refusal.get_or_insert(format!("{call:?} was rejected: {error}"));
                 }
                 return;
             }

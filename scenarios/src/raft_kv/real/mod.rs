@@ -34,7 +34,7 @@ pub async fn wait_for<T>(
             return Ok(found);
         }
         if host.now() >= deadline {
-            let message = format!("waited {PATIENCE:?} for {what}");
+            let message = format!("timed out after {PATIENCE:?} waiting for {what}");
             return Err(Violation::new("liveness", message));
         }
         host.sleep(LOOK).await;

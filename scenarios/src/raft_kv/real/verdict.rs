@@ -26,7 +26,7 @@ pub async fn check(nodes: &Nodes, history: &[Operation]) -> Result<(), Violation
     let found: Vec<Found> = contents.kvs.iter().map(http::found).collect();
     let expected = outcome(&changes);
     if found != expected {
-        let message = format!("the nodes hold {found:?}, and the log says {expected:?}");
+        let message = format!("the nodes hold {found:?}, but the log implies {expected:?}");
         return Err(Violation::new("equal-state", message));
     }
     Ok(())
@@ -58,7 +58,7 @@ pub fn judge(history: &[Operation], changes: &[Change]) -> Result<(), Violation>
 
 /// What every node holds by itself, which must be the same once all are equally far.
 async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
-    let statuses = wait_for(&nodes.host, "all nodes to be equally far", async || {
+    let statuses = wait_for(&nodes.host, "all nodes to reach the same applied index", async || {
         let all = nodes.digests().await?;
         let is_level = |s: &&holdfast_node::wire::StatusReply| {
             s.applied == all[0].applied && s.applied == s.last_index
@@ -82,7 +82,7 @@ async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
         let held = held.map_err(|error| Violation::new("liveness", error.to_string()))?;
         let others = contents.get_or_insert_with(|| held.clone());
         if held != *others {
-            let message = format!("{endpoint} holds {held:?}, and others {others:?}");
+            let message = format!("{endpoint} holds {held:?}, but other nodes hold {others:?}");
             return Err(Violation::new("equal-state", message));
         }
     }

@@ -22,10 +22,10 @@ pub struct Authorities {
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A key or a certificate could not be made.
-    #[error("a certificate could not be made: {0}")]
+    #[error("cannot generate a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     /// They do not fit together.
-    #[error("the server's certificates could not be used: {0}")]
+    #[error("cannot use the server's certificates: {0}")]
     Config(#[from] rustls::Error),
 }
 
