@@ -74,7 +74,7 @@ impl Done {
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The job does not exist.
-    #[error("there is no job {0}; `engine crawl list` shows those that exist")]
+    #[error("job {0} not found; list jobs with `engine crawl list`")]
     NoJob(String),
     /// The job's status, or the number of running jobs, does not allow it.
     #[error("{0}")]

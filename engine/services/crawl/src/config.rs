@@ -1,15 +1,17 @@
 use holdfast_api::units;
 use serde::Deserialize;
 
-/// `[crawl]`. The crawler's name, certificates, timeouts and permitted addresses are those of `[links]`.
+/// The `[crawl]` section. The crawler's name, CA certificates, timeouts and allowed addresses are configured in
+/// `[links]`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CrawlSection {
-    /// Turns the crawler and its frontier on. All members of the cluster need the same.
+    /// Whether this node stores the crawler's frontier, and crawls when it is the leader. Must be the same on all
+    /// members.
     pub enabled: bool,
-    /// The most requests under way.
+    /// The maximum number of requests in flight. Each may hold one page in memory.
     pub in_flight: usize,
-    /// The memory for pages of the frontier's database.
+    /// The memory for caching pages of the frontier's database.
     #[serde(deserialize_with = "units::bytes")]
     pub cache_bytes: u64,
 }
@@ -28,6 +30,6 @@ impl CrawlSection {
     /// Describes what is wrong with it.
     pub fn fault(&self) -> Option<String> {
         let is_wrong = !(1..=10_000).contains(&self.in_flight);
-        is_wrong.then(|| "crawl.in_flight must be from 1 to 10,000".to_owned())
+        is_wrong.then(|| "crawl.in_flight must be between 1 and 10,000".to_owned())
     }
 }

@@ -30,7 +30,7 @@ impl CrawlHandle {
     }
 
     pub(crate) fn of(parts: &Parts) -> Result<&CrawlHandle, Problem> {
-        let off = "this node has no crawler: its configuration says `crawl.enabled = false`";
+        let off = "the crawler is disabled on this node (`crawl.enabled = false`)";
         parts
             .get()
             .ok_or_else(|| Problem::new(ProblemKind::NotFound, off))

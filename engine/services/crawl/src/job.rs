@@ -17,14 +17,14 @@ use std::{collections::BTreeMap, fmt};
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "CrawlStatus")]
 pub enum Status {
-    /// It fetches pages, or waits for their next visit.
+    /// The job is fetching pages, or waiting to revisit them.
     #[default]
     Running,
-    /// It waits to be resumed.
+    /// The job is paused until it is resumed.
     Paused,
-    /// It has fetched everything, or used up a budget.
+    /// The job has fetched all pages or exhausted a budget.
     Finished,
-    /// It has ended without reading a page.
+    /// The job ended without fetching any page.
     Failed,
 }
 
@@ -34,60 +34,60 @@ impl fmt::Display for Status {
     }
 }
 
-/// One kind of thing that a job has met.
+/// One kind of issue that a job encountered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "CrawlNote")]
 pub struct Noted {
-    /// A description.
+    /// A description of the issue.
     pub what: String,
-    /// The number of times.
+    /// The number of occurrences.
     pub count: u64,
-    /// The first case.
+    /// The first occurrence.
     pub example: String,
 }
 
-/// A crawl of one or many sites.
+/// A crawl of one or more sites.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CrawlJob {
-    /// Its id.
+    /// The job ID.
     pub id: String,
-    /// Its first start URL.
+    /// The first start URL.
     pub url: String,
-    /// Its state.
+    /// The job's state.
     pub status: Status,
-    /// Jobs with a higher number are served first.
+    /// The priority. Jobs with a higher value are scheduled first.
     pub priority: i32,
-    /// The time at which it was started (RFC 3339).
+    /// The start time (RFC 3339).
     pub created_at: String,
-    /// The time of its last result.
+    /// The time of the latest result.
     pub updated_at: Option<String>,
-    /// The time at which it ended.
+    /// The end time.
     pub finished_at: Option<String>,
-    /// Says why it has stopped early, or why a start page could not be read.
+    /// The reason why the job stopped early or a start page could not be fetched.
     pub reason: Option<String>,
-    /// True if it was paused without being asked to, for that reason.
+    /// Whether the job paused itself because of the error in `reason`.
     pub is_stuck: bool,
-    /// Names a host that it has to wait for, and until when.
+    /// The host that the job is waiting for, and the time when the wait ends.
     pub waits: Option<String>,
-    /// The number of URLs that were read.
+    /// The number of URLs fetched.
     pub pages: u64,
     /// The number of URLs that redirect.
     pub redirects: u64,
-    /// The number of URLs that could not be read.
+    /// The number of URLs that could not be fetched.
     pub failed: u64,
-    /// The number of URLs that robots.txt forbids.
+    /// The number of URLs disallowed by robots.txt.
     pub forbidden: u64,
-    /// The number of URLs that wait for their first visit.
+    /// The number of URLs not yet visited.
     pub waiting: u64,
-    /// The number of visits after the first one of a URL.
+    /// The number of repeat visits to URLs.
     pub revisits: u64,
-    /// The number of revisits that found a page changed.
+    /// The number of revisits that found a changed page.
     pub changes: u64,
-    /// The bytes of all bodies that were read.
+    /// The total size of all downloaded bodies, in bytes.
     pub bytes: u64,
-    /// Links that were not followed, and pages that were not read in full, by kind.
+    /// Links that were not followed and pages that were only partly read, grouped by kind.
     pub notes: BTreeMap<String, Noted>,
-    /// Its options. Of the start URLs, they have only the first.
+    /// The job's options. Only the first start URL is included.
     pub options: Options,
 }
 

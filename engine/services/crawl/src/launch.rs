@@ -23,7 +23,7 @@ pub const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Tables,
     files: "tables",
     lazy_since: Some(8),
-    remedy: "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs",
+    remedy: "Restore a backup, or move `groups/crawl` out of the data directory to start with no jobs or URLs",
 };
 
 impl Launcher for CrawlSection {
@@ -57,7 +57,7 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
         if let Some(tables) = started.await {
             match Worker::new(&host, settings) {
                 Ok(worker) => worker.run(tables).await,
-                Err(error) => tracing::error!(%error, "this node cannot crawl"),
+                Err(error) => tracing::error!(%error, "cannot start the crawler on this node"),
             }
         }
     });

@@ -26,7 +26,7 @@ impl Lifecycle for CrawlHandle {
 fn stuck(job: &CrawlJob) -> String {
     let id = &job.id;
     let reason = job.reason.as_deref().unwrap_or_default();
-    format!("a crawl job has paused itself: {reason}. Fix that, and run `engine crawl resume {id}`")
+    format!("a crawl job was paused automatically: {reason}. Fix the cause, then run `engine crawl resume {id}`")
 }
 
 /// Writes the numbers of the crawl jobs that have not ended.
@@ -34,7 +34,7 @@ fn write_crawls(page: &mut Page, jobs: &[CrawlJob]) {
     page.family(
         "holdfast_crawl_urls",
         Kind::Gauge,
-        "URLs of each crawl job that has not ended, by their state.",
+        "URLs of each unfinished crawl job, by state.",
     );
     for job in jobs.iter().filter(|job| job.finished_at.is_none()) {
         let counts = [

@@ -35,7 +35,7 @@ impl Span {
     }
 }
 
-/// A number of bytes, such as `10MiB`.
+/// A size in bytes, such as `10MiB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("format" = "size"))]
@@ -57,19 +57,19 @@ impl From<Size> for String {
     }
 }
 
-/// The links that a job follows.
+/// The scope of the links that a job follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "CrawlScope")]
 pub enum Scope {
-    /// Those in and below the folder of a start URL.
+    /// Links in or under the directory of a start URL.
     Prefix,
-    /// Those on the host of a start URL, with or without `www.`.
+    /// Links on the host of a start URL, with or without `www.`.
     #[default]
     Host,
-    /// Those on its subdomains, too.
+    /// Links on the host of a start URL or its subdomains.
     Domain,
-    /// All.
+    /// All links.
     Any,
 }
 
@@ -78,9 +78,11 @@ pub enum Scope {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CrawlOptions")]
 pub struct Options {
-    /// The pages, sitemaps or feeds to start from; a missing scheme means https://, or http:// for localhost and IP addresses.
+    /// Pages, sitemaps or feeds to start from; the scheme defaults to https://, or to http:// for localhost and IP
+    /// addresses.
     pub urls: Vec<String>,
-    /// The links to follow: below the start URL's folder, on its host, on its subdomains too, or all [default: host].
+    /// Links to follow: those under the start URL's directory, on its host, on its host and subdomains, or all
+    /// [default: host].
     pub scope: Option<Scope>,
     /// Skip URLs that match this regular expression.
     #[serde(default)]
@@ -88,50 +90,51 @@ pub struct Options {
     /// Follow only URLs that match one of these regular expressions.
     #[serde(default)]
     pub include: Vec<String>,
-    /// Remove this query parameter from URLs, as is done with utm_source and session ids.
+    /// Strip this query parameter from URLs, in addition to utm_source, session IDs and the like.
     #[serde(default)]
     pub ignore_parameters: Vec<String>,
-    /// Fetch images, style sheets and scripts too, from any host.
+    /// Also fetch images, style sheets and scripts, from any host.
     #[serde(default)]
     pub assets: bool,
-    /// Stop after so many URLs [default: 1000000].
+    /// Stop after this many URLs [default: 1000000].
     pub max_pages: Option<u32>,
-    /// Fetch at most so many URLs of each host.
+    /// Fetch at most this many URLs per host.
     pub max_pages_per_host: Option<u32>,
-    /// Follow at most so many links from a start page; sitemaps are then not looked for [default: 1000].
+    /// Maximum link depth from a start page; setting it disables sitemap discovery [default: 1000].
     pub max_depth: Option<u32>,
     /// Stop after crawling for this long, such as 30m.
     pub max_time: Option<Span>,
     /// Stop after downloading this much, such as 2GiB.
     pub max_bytes: Option<Size>,
-    /// Read this much of one page [default: 10MiB].
+    /// Maximum size to read per page [default: 10MiB].
     pub max_page_bytes: Option<Size>,
-    /// The pause between an answer and the next request to its host [default: 250ms; none on this machine].
+    /// Delay between a response and the next request to the same host [default: 250ms; none for localhost].
     pub delay: Option<Span>,
-    /// The longest crawl delay of robots.txt that is kept; a longer one is cut to this [default: 60s].
+    /// Maximum crawl delay to honor from robots.txt; longer delays are capped at this value [default: 60s].
     pub max_delay: Option<Span>,
-    /// Ignore robots.txt and nofollow; for your own site.
+    /// Ignore robots.txt and nofollow; use only on your own site.
     #[serde(default)]
     pub ignore_robots: bool,
-    /// Do not look for the site's sitemaps.
+    /// Disable sitemap discovery.
     #[serde(default)]
     pub no_sitemaps: bool,
-    /// Follow URLs that look like a trap, such as an endless calendar.
+    /// Follow URLs that look like a crawler trap, such as an endless calendar.
     #[serde(default)]
     pub follow_traps: bool,
-    /// Keep running, and visit pages again after this time, such as 1h; those that do not change, up to 32 times less often.
+    /// Keep running and revisit pages at this interval, such as 1h; unchanged pages are revisited up to 32 times less
+    /// often.
     pub revisit: Option<Span>,
-    /// Jobs with a higher number are served first [default: 0].
+    /// Job priority; jobs with a higher value are scheduled first [default: 0].
     pub priority: Option<i32>,
-    /// Write a WARC file in the data folder of the node that crawls.
+    /// Write a WARC file to the data directory of the crawling node.
     #[serde(default)]
     pub archive: bool,
-    /// Put the text of the pages into this search index.
+    /// Add the text of the pages to this search index.
     pub index: Option<String>,
-    /// Serve the job's sitemap at /sitemaps/JOB/sitemap.xml, without an API key.
+    /// Serve the job's sitemap at /sitemaps/JOB/sitemap.xml, without requiring an API key.
     #[serde(default)]
     pub publish_sitemap: bool,
-    /// List the latest articles in the sitemap as news of this publication.
+    /// List recent articles in the sitemap as news entries under this publication name.
     pub news: Option<String>,
 }
 

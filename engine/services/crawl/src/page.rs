@@ -9,23 +9,23 @@ use serde::{Deserialize, Serialize};
 /// A page that has not changed for so many milliseconds gets a `changefreq`.
 const STEADY: i64 = 3 * 86_400_000;
 
-/// The result of the last visit of a URL.
+/// The result of the latest visit to a URL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "CrawlOutcome")]
 pub enum Outcome {
-    /// It was read.
+    /// The URL was fetched.
     #[default]
     Read,
-    /// It leads to another URL.
+    /// The URL redirects to another URL.
     Redirected,
-    /// It could not be read.
+    /// The URL could not be fetched.
     Failed,
-    /// robots.txt forbids it.
+    /// The URL is disallowed by robots.txt.
     Forbidden,
-    /// It is a sitemap, and was read.
+    /// The URL was fetched and is a sitemap.
     Sitemap,
-    /// Later options of its job rule it out.
+    /// The URL is excluded by a later change to the job's options.
     Excluded,
 }
 
@@ -88,35 +88,35 @@ impl Page {
 /// A URL that a job has visited.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CrawledPage {
-    /// Rises in the order of first visits.
+    /// A sequence number, in order of first visit.
     pub number: u64,
-    /// Its URL.
+    /// The URL.
     pub url: String,
-    /// The result of its last visit.
+    /// The result of the latest visit.
     pub outcome: Outcome,
-    /// The HTTP status of that visit.
+    /// The HTTP status of the latest visit.
     pub status: Option<u16>,
-    /// The target of its redirect, or the cause of its failure.
+    /// The redirect target, or the cause of the failure.
     pub detail: Option<String>,
-    /// Its media type.
+    /// The media type.
     pub media_type: String,
-    /// The bytes of its body that were read.
+    /// The number of body bytes read.
     pub bytes: u64,
-    /// Its title.
+    /// The page title.
     pub title: Option<String>,
-    /// The number of links on the shortest known way from a start page.
+    /// The number of links on the shortest known path from a start page.
     pub depth: u32,
-    /// An estimate of its PageRank; 1 for a page that nothing links to.
+    /// The estimated PageRank; 1 for a page with no inbound links.
     pub rank: f64,
-    /// An earlier page of its host with nearly the same words.
+    /// An earlier page on the same host of which this one is a near-duplicate.
     pub similar_to: Option<String>,
-    /// The time of its last visit (RFC 3339).
+    /// The time of the latest visit (RFC 3339).
     pub fetched_at: String,
-    /// The time of the last change of its text, if that is known.
+    /// The time when the text last changed, if known.
     pub modified_at: Option<String>,
-    /// The number of its visits.
+    /// The number of visits.
     pub visits: u32,
-    /// The number of visits that found it changed.
+    /// The number of visits that found the page changed.
     pub changes: u32,
 }
 

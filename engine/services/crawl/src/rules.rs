@@ -54,7 +54,7 @@ fn site(url: &Url) -> &str {
 fn patterns(name: &str, texts: &[String]) -> Result<Vec<Regex>, String> {
     let compile = |text: &String| {
         Regex::new(text).map_err(|error| {
-            format!("{name}: `{text}` is no regular expression ({error}); write `.*` for any text")
+            format!("{name}: `{text}` is not a valid regular expression ({error}); use `.*` to match any text")
         })
     };
     texts.iter().map(compile).collect()
@@ -71,10 +71,10 @@ impl Options {
     pub fn checked(mut self) -> Result<Options, String> {
         let given = std::mem::take(&mut self.urls);
         if !(1..=STARTS).contains(&given.len()) {
-            return Err("a job needs from 1 to 10,000 start URLs".to_owned());
+            return Err("a job requires between 1 and 10,000 start URLs".to_owned());
         }
         if serde_json::to_string(&self).map_or(0, |all| all.len()) > OPTION_BYTES {
-            return Err("the options have more than 16 KiB".to_owned());
+            return Err("the options exceed 16 KiB".to_owned());
         }
         if self
             .revisit
@@ -83,13 +83,13 @@ impl Options {
             return Err("revisit must be at least 1s".to_owned());
         }
         if [self.max_pages, self.max_pages_per_host].contains(&Some(0)) {
-            return Err("a budget of pages must be at least 1".to_owned());
+            return Err("a page budget must be at least 1".to_owned());
         }
         if self
             .max_page_bytes
             .is_some_and(|size| size.0 > PAGE_BYTES.1)
         {
-            return Err("at most 128MiB of a page can be read".to_owned());
+            return Err("the page size limit must be at most 128MiB".to_owned());
         }
         let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
         let is_name = |name: &str| {
@@ -101,19 +101,19 @@ impl Options {
         };
         if let Some(name) = self.index.as_ref().filter(|name| !is_name(name)) {
             return Err(format!(
-                "`{name}` cannot name an index: use lower-case letters and digits, and after the first one `.`, `_` or `-`"
+                "invalid index name `{name}`: use lower-case letters, digits, `.`, `_` and `-`, starting with a letter or digit"
             ));
         }
         for text in given {
             let target = urls::parse(&address::whole(text.trim())?, URL_BYTES);
-            let target = target.map_err(|problem| format!("`{text}` is no URL: {problem}"))?;
+            let target = target.map_err(|problem| format!("`{text}` is not a valid URL: {problem}"))?;
             let url = target
                 .url()
-                .ok_or_else(|| format!("`{text}` is no http or https URL"))?;
+                .ok_or_else(|| format!("`{text}` is not an http or https URL"))?;
             if !url.username().is_empty() || url.password().is_some() {
                 let advice =
-                    "send it as a header: --header, or `links.sites` in a node's configuration";
-                return Err(format!("a start URL has a password; {advice}"));
+                    "send them in a header instead, with --header or `links.sites` in the node's configuration";
+                return Err(format!("a start URL contains credentials; {advice}"));
             }
             self.urls.push(canonical(url, &self.ignore_parameters));
         }
@@ -319,9 +319,9 @@ mod tests {
             .urls;
         assert_eq!(urls, ["https://example.org/a?b=1"]);
         for (url, part) in [
-            ("ftp://a.org", "no http"),
-            ("https://u:p@a.org", "password"),
-            ("htp://a.org", "write"),
+            ("ftp://a.org", "not an http"),
+            ("https://u:p@a.org", "contains credentials"),
+            ("htp://a.org", "did you mean"),
         ] {
             assert!(checked(url).expect_err(url).contains(part), "{url}");
         }

@@ -83,7 +83,7 @@ fn make_room(change: &Change<'_>) -> Result<(), Fault<Refusal>> {
     match Job::running(**change)?.len() < RUNNING {
         true => Ok(()),
         false => Err(Fault::Refused(Refusal::NotNow(format!(
-            "{RUNNING} jobs are running: pause or delete one"
+            "the limit of {RUNNING} running jobs is reached: pause or delete one"
         )))),
     }
 }
@@ -141,7 +141,7 @@ impl Crawls {
         if job.is_spent && !is_timed_out && before == job.told.options {
             let why = job.told.reason.unwrap_or_default();
             return Err(Fault::Refused(Refusal::NotNow(format!(
-                "{why}: raise it to go on"
+                "{why}: raise the limit to resume"
             ))));
         }
         if has_ended || before != job.told.options {
@@ -217,7 +217,7 @@ fn pause(change: &Change<'_>, id: &str, reason: Option<String>) -> Applied {
     let mut job = existing(change, id)?;
     if let status @ (Status::Finished | Status::Failed) = job.told.status {
         return Err(Fault::Refused(Refusal::NotNow(format!(
-            "the job has {status} already"
+            "the job has already {status}"
         ))));
     }
     job.told.status = Status::Paused;

@@ -104,7 +104,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     read: impl Fn(Place) -> F,
 ) -> Result<Sitemap, Problem> {
     let base = base.or_else(|| Url::parse(origin(&job.home)).ok());
-    let base = base.ok_or_else(|| Problem::bad_request("the job has no site"))?;
+    let base = base.ok_or_else(|| Problem::bad_request("cannot determine the job's site"))?;
     let start = Place {
         job: job.number,
         origin: origin(base.as_str()).to_owned(),

@@ -198,7 +198,7 @@ class Sitemaps(Case):
         self.engine("crawl", site.url, "--warc", "site.warc")
         for source in site.url, "site.warc":
             self.assertIn("/1 returned status 403, and 3 published URLs", self.engine("sitemap", source, "--gzip", code=1).stderr)
-        self.assertIn("unread URLs", self.engine("sitemap", site.url, "--max-pages", 1, code=1).stderr)
+        self.assertIn("unfetched URLs", self.engine("sitemap", site.url, "--max-pages", 1, code=1).stderr)
         self.assertEqual(files(), before)
         self.assertIn("4 URLs", self.engine("sitemap", site.url, "--force").stdout)
         del site.pages["/2"]
@@ -227,7 +227,7 @@ class Sitemaps(Case):
             (self.folder / "public" / name).write_text(text)
         self.engine("sitemap", "public", "--site", "example.org/shop")
         self.assertEqual(re.findall("org/shop(.*?)</loc><priority>(...)", self.valid()), [("/", "1.0"), ("/%C3%BCber%20uns.html", "0.1"), ("/docs/", "1.0")])
-        self.assertIn("robots.txt forbids: 1", self.engine("sitemap", "public", "--site", "example.org").stderr)
+        self.assertIn("disallowed by robots.txt: 1", self.engine("sitemap", "public", "--site", "example.org").stderr)
         site = Site(tree(5))
         self.engine("crawl", site.url, "--warc", "site.warc")
         self.engine("sitemap", "site.warc")
@@ -259,6 +259,6 @@ class Archives(Case):
     def test_the_samples(self):
         listed = self.engine("warc", DATA / "sample.warc.gz").stdout
         self.assertEqual((len(listed.splitlines()), listed), (7, self.engine("warc", DATA / "sample.warc").stdout))
-        self.assertIn("digest does not fit", self.engine("warc", DATA / "wrong-digest.warc.gz", code=1).stderr)
+        self.assertIn("digest does not match", self.engine("warc", DATA / "wrong-digest.warc.gz", code=1).stderr)
         (self.folder / "torn.warc.gz").write_bytes((DATA / "sample.warc.gz").read_bytes()[:-60])
         self.assertIn("record 7", self.engine("warc", "torn.warc.gz", code=1).stderr)

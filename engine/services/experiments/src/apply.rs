@@ -180,7 +180,7 @@ impl Experiments {
         let running = Record::running(**change)?;
         if running.len() >= MAX_RUNNING {
             return Err(conflict(format!(
-                "{MAX_RUNNING} experiments run, and no more can: stop one"
+                "the limit of {MAX_RUNNING} running experiments is reached: stop one first"
             )));
         }
         if let Some(words) = running.iter().find_map(|other| place.clash(other)) {
@@ -203,7 +203,7 @@ impl Experiments {
                 .collect();
             let layer = place.layer.as_deref().unwrap_or_default();
             return Err(conflict(format!(
-                "the layer `{layer}` has no room in one piece for this `traffic`: {}",
+                "layer `{layer}` has no contiguous free range large enough for this `traffic`: {}",
                 shares.join(", ")
             )));
         }
@@ -256,7 +256,8 @@ impl Service for Experiments {
             (Order::Put { plan, .. }, Some(record)) if record.plan == plan => {}
             (Order::Put { .. } | Order::Delete, _) if is_started => {
                 return Err(conflict(format!(
-                    "the experiment `{id}` was started, so its plan is fixed and kept: give a new plan another `id`"
+                    "experiment `{id}` has been started, so its plan cannot be changed or deleted: use a different \
+                     `id` for a new plan"
                 )));
             }
             (Order::Put { plan, author }, _) => {
@@ -271,13 +272,13 @@ impl Service for Experiments {
             }
             (Order::Start { .. }, Some(record)) if record.stopped.is_some() => {
                 return Err(conflict(format!(
-                    "the experiment `{id}` is over: to run it again, give its plan another `id`"
+                    "experiment `{id}` has ended: to run it again, use a different `id` in its plan"
                 )));
             }
             (Order::Start { .. }, _) if is_started => {}
             (Order::Start { plan, .. }, Some(record)) if record.plan != plan => {
                 return Err(conflict(format!(
-                    "the plan of `{id}` has just changed: look at it, and start it again"
+                    "the plan of `{id}` was modified concurrently: review it and start the experiment again"
                 )));
             }
             (Order::Start { place, flags, .. }, Some(record)) => {

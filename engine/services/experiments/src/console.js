@@ -34,6 +34,6 @@ async function report(id, signal) {
     make("h2", {}, headline),
     make("p", {}, next),
     ...(split.is_healthy ? [table(rows, ["metric", "role", "variant", "result"], {})] : []),
-    make("p", {}, make("a", { href: `${path}.html` }, "The whole report, with plots")),
+    make("p", {}, make("a", { href: `${path}.html` }, "Full report with plots")),
   ];
 }

@@ -164,7 +164,7 @@ async fn stop(lab: &Lab, design: &Design, reason: String) -> Result<(), Problem>
     tracing::warn!(
         experiment = design.plan.id,
         reason,
-        "a guardrail has stopped an experiment"
+        "experiment stopped by a guardrail"
     );
     Ok(())
 }

@@ -98,7 +98,7 @@ pub(crate) fn of_events(
 }
 
 fn experiment_of<'r>(row: &Row<'r>) -> Result<&'r str, String> {
-    row.experiment.ok_or_else(|| "the experiment is missing: give the column `experiment`, or name one for the whole file".to_owned())
+    row.experiment.ok_or_else(|| "the experiment is missing: add an `experiment` column, or specify one experiment for the whole file".to_owned())
 }
 
 /// Returns the experiments that a file of exposures names.
@@ -109,7 +109,7 @@ pub(crate) fn experiments(file: &[u8], options: &FileOptions) -> Result<BTreeSet
         match names.contains(name) {
             true => Ok(()),
             false if names.len() == MAX_EXPERIMENTS => Err(format!(
-                "a file may name at most {MAX_EXPERIMENTS} experiments"
+                "a file may refer to at most {MAX_EXPERIMENTS} experiments"
             )),
             false => {
                 names.insert(name.to_owned());

@@ -11,13 +11,13 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// `[experiments]`
+/// `[experiments]`. Events are stored in the column store, so experiments require `columns.enabled`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExperimentsSection {
-    /// Lets the node watch guardrails when it leads.
+    /// Whether this node evaluates guardrails when it is the leader. Must be the same on all members.
     pub enabled: bool,
-    /// The most bytes of a file of exposures or events.
+    /// The maximum size of an uploaded file of exposures or events.
     #[serde(deserialize_with = "units::bytes")]
     pub upload_bytes: u64,
 }
@@ -92,7 +92,7 @@ impl Reading {
         match self {
             Reading::Exposures(exposed) => exposed
                 .take(&row)
-                .map_err(|why| format!("a row of {EXPOSURES} does not fit: {why}")),
+                .map_err(|why| format!("invalid row in {EXPOSURES}: {why}")),
             Reading::Events(join) => {
                 join.take(&row);
                 Ok(())
@@ -176,7 +176,7 @@ impl Lab {
         let lacking = || {
             Problem::new(
                 P::WrongStatus,
-                "experiments keep their events in the column store, and this node has none: set columns.enabled = true",
+                "experiments require the column store, which is disabled on this node: set columns.enabled = true",
             )
         };
         self.store.as_deref().ok_or_else(lacking)

@@ -12,34 +12,34 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentState")]
 pub enum State {
-    /// Its plan may still change.
+    /// The experiment has not started, and its plan can still change.
     Draft,
-    /// Its flags give the variants out.
+    /// The experiment's flags are assigning variants.
     Running,
-    /// Nothing that happens now counts for it.
+    /// The experiment has ended. Later exposures and events do not count.
     Stopped,
 }
 
 /// An experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Experiment {
-    /// Its name.
+    /// The experiment ID.
     pub id: String,
-    /// Its state.
+    /// The experiment's state.
     pub state: State,
-    /// The API key that wrote its plan.
+    /// The API key that saved the plan.
     pub author: String,
-    /// The time of its start.
+    /// The start time.
     pub started: Option<String>,
-    /// The time of its stop.
+    /// The stop time.
     pub stopped: Option<String>,
-    /// The reason for the stop.
+    /// The reason for stopping.
     pub reason: Option<String>,
-    /// The variant that was given to everybody at the end.
+    /// The variant that was rolled out to the whole audience.
     pub shipped: Option<String>,
-    /// The units and days that it needs.
+    /// The required sample size and duration.
     pub sizing: Sizing,
-    /// Its plan.
+    /// The plan.
     pub plan: Plan,
 }
 
@@ -141,7 +141,7 @@ impl Record {
             Problem::new(
                 P::Unavailable,
                 format!(
-                    "this node cannot read the plan of `{}`; is it the oldest one? {why}",
+                    "this node cannot parse the plan of `{}` and may be running an older version: {why}",
                     self.id
                 ),
             )
@@ -173,12 +173,12 @@ impl Record {
 }
 
 pub(crate) fn unknown(id: &str) -> String {
-    format!("there is no experiment `{id}`: `engine experiments apply PLAN` makes one")
+    format!("experiment `{id}` not found: create it with `engine experiments apply PLAN`")
 }
 
 pub(crate) fn unstarted(id: &str) -> String {
     format!(
-        "the experiment `{id}` is a draft: `engine experiments start {id}` fixes its plan and starts it"
+        "experiment `{id}` is a draft: run `engine experiments start {id}` to freeze its plan and start it"
     )
 }
 
@@ -232,7 +232,7 @@ impl Place {
                 && self.drawn_by != theirs.drawn_by =>
             {
                 Some(format!(
-                    "the running experiment `{id}` has the same layer or holdout, and draws by another attribute: `{}`",
+                    "the running experiment `{id}` uses the same layer or holdout, but randomizes by a different attribute: `{}`",
                     theirs.drawn_by.as_deref().unwrap_or_default()
                 ))
             }

@@ -87,7 +87,7 @@ impl Lab {
         if compiled.is_none() {
             tracing::error!(
                 experiment = id,
-                "this node cannot read the plan, and notes no exposures from its flags"
+                "cannot parse the plan on this node; exposures from its flags are not recorded"
             );
         }
         if pending.compiled.len() >= MAX_COMPILED {
@@ -156,7 +156,7 @@ impl Lab {
             let mut pending = self.pending();
             let told = |why| {
                 format!(
-                    "{why}; {} wait, and {} had no room",
+                    "{why}; {} pending, {} dropped because the buffer was full",
                     pending.waiting, pending.dropped
                 )
             };
@@ -197,7 +197,7 @@ impl Lab {
             if dropped > 0 {
                 tracing::warn!(
                     dropped,
-                    "exposures from flags had no room while the cluster did not take any"
+                    "dropped exposures from flags: the buffer filled up while the cluster was not accepting writes"
                 );
             }
         }
@@ -216,7 +216,7 @@ impl Lab {
         {
             tracing::warn!(
                 waiting,
-                "exposures from flags are lost, since the cluster did not take them in time"
+                "lost exposures from flags: the cluster did not accept them before the timeout"
             );
         }
         self.pending().is_over = true;

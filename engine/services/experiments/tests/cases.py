@@ -99,14 +99,14 @@ class Given(Case):
                 for method, adjusted in given["adjusted_p"].items():
                     self.agree(found[f"{method}_p"], adjusted[f"{variant} {name}"])
         self.assertEqual(report["decision"], "distrust")
-        self.assertRegex(self.say("analyse", "search"), "^search\nThe split is broken: `c` has 30.1 % of the units, and should have 33.3 %")
+        self.assertRegex(self.say("analyse", "search"), "^search\nThe split is broken: `c` has 30.1 % of the units, but should have 33.3 %")
 
 
 class Life(Case):
     def test_the_manual_is_followed(self):
         self.follow(HERE.parent / "README.md")
         self.assertEqual(self.evaluate("checkout", "bob"), "new")
-        self.assertIn("It is too early to say", (self.folder / "report.html").read_text())
+        self.assertIn("It is too early to decide", (self.folder / "report.html").read_text())
 
     def test_a_flag_gives_the_variants_out_and_is_held(self):
         self.serve()
@@ -129,16 +129,16 @@ class Life(Case):
         self.engine("flags", "off", "f"), self.assertFalse(self.evaluate("f", "y", country="NL"))
         self.assertIn("The flag `f` is switched off", self.say("report", "e")), self.engine("flags", "on", "f")
         self.assertEqual(got, {user: self.evaluate("f", user, country="NL") for user in got})
-        self.refuses("fixed and kept", "apply", self.write("plan.json", {"id": "e", "variants": ["a", "b"], "metrics": [BUY]}))
-        self.refuses("fixed and kept", "delete", "e")
+        self.refuses("cannot be changed or deleted", "apply", self.write("plan.json", {"id": "e", "variants": ["a", "b"], "metrics": [BUY]}))
+        self.refuses("cannot be changed or deleted", "delete", "e")
         self.ask("POST", "", {"plan": {"id": "second", "metrics": [BUY], **plan}})
-        self.refuses("belongs to the running experiment `e`", "start", "second")
+        self.refuses("is in use by the running experiment `e`", "start", "second")
 
         self.node.terminate(), self.node.wait(), self.serve()
         units = [one["units"] for one in self.report("e")["split"]["variants"]]
         self.assertEqual(units, [list(got.values()).count(variant) for variant in ("old", "new")])
         self.say("stop", "e")
-        self.assertIn("`e`, which is over", self.engine("flags", "rollback", 2, code=1).stderr)
+        self.assertIn("`e`, which has ended", self.engine("flags", "rollback", 2, code=1).stderr)
         self.assertEqual({self.evaluate("f", user, country="NL") for user in got}, {"none"})
         self.say("ship", "e", "new")
         for user, variant in got.items():
@@ -171,7 +171,7 @@ class Life(Case):
         exposures = "Zeit;User ID;Variante\n24.03.2026 10:00;ann;OLD\nZeit;User ID;Variante\n24.03.2026 10:00;bob;new\n"
         events = 'timestamp;user;event;amount\n2026-03-24T09:00:00Z;ann;buy;"1.234,50"\n2026-03-24T08:59:59Z;bob;buy;7,25\n'
         self.refuses("line 4, column user", "events", self.write("bad.csv", events + "2026-03-24T10:00:00Z;;buy;1\n"))
-        self.refuses("line 5: the experiment `e` has no variant `third`", "exposures", "--experiment=e", self.write("bad.csv", exposures + "24.03.2026 10:00;cy;third\n"))
+        self.refuses("line 5: experiment `e` has no variant `third`", "exposures", "--experiment=e", self.write("bad.csv", exposures + "24.03.2026 10:00;cy;third\n"))
         self.assertEqual(self.report("e")["exposure_rows"] + self.report("e")["event_rows"], 0)
         self.say("exposures", "--experiment=e", "--time-zone=Europe/Berlin", self.write("d/exposures.csv", exposures))
         self.say("events", self.write("events.csv", events))

@@ -14,7 +14,7 @@ const box = (selector) => page.locator(selector).first().boundingBox();
 
 await page.goto(`http://${address}/#experiments`);
 await page.getByRole("link", { name: "good", exact: true }).click();
-await page.getByRole("link", { name: "The whole report" }).click();
+await page.getByRole("link", { name: "Full report" }).click();
 await page.getByText("<b>Shorter</b> sells more").waitFor();
 assert.match(await page.locator("#split").innerText(), /The split is healthy/);
 assert.match(await page.locator("#advice").innerText(), /new is better: buyers is \d+\.?\d* % higher.\s+Next: Ship new/);

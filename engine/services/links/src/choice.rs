@@ -23,7 +23,7 @@ pub struct Choice {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum InvalidChoice {
     /// The pattern is no regular expression.
-    #[error("`{pattern}` is no regular expression: {reason}")]
+    #[error("`{pattern}` is not a valid regular expression: {reason}")]
     Pattern {
         /// The pattern.
         pattern: String,
@@ -31,7 +31,7 @@ pub enum InvalidChoice {
         reason: String,
     },
     /// The text is neither a status nor a range of statuses.
-    #[error("`{0}` is no status of HTTP, such as 403, and no range of them, such as 500-599")]
+    #[error("invalid status `{0}`: expected an HTTP status such as 403, or a range such as 500-599")]
     Status(String),
 }
 

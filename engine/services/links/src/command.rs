@@ -74,13 +74,13 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// There is no such job.
-    #[error("there is no job {0}")]
+    #[error("job {0} not found")]
     NotFound(JobId),
     /// The job has changed since.
-    #[error("the job is in version {0} by now")]
+    #[error("the job has changed and is now at version {0}")]
     Changed(u64),
     /// Not in this status.
-    #[error("a job that is {} cannot be changed so", .0.name())]
+    #[error("this operation is not allowed on a job that is {}", .0.name())]
     WrongStatus(Status),
     /// What was said of a new job cannot be.
     #[error("{field}: {reason}")]
@@ -91,7 +91,7 @@ pub enum Refusal {
         reason: String,
     },
     /// There are too many jobs; old ones must be deleted first.
-    #[error("there are {0} jobs, and no more are kept")]
+    #[error("the limit of {0} jobs is reached; delete old jobs first")]
     TooMany(u64),
 }
 

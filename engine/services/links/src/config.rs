@@ -9,54 +9,55 @@ use serde::Deserialize;
 use std::{collections::BTreeMap, fmt, path::PathBuf, str::FromStr, time::Duration};
 use url::Url;
 
-/// `[links]`
+/// The `[links]` section.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LinksSection {
-    /// Whether this node checks links when it leads; jobs are kept either way.
+    /// Whether this node checks links when it is the leader. Jobs are stored either way.
     pub enabled: bool,
-    /// How robots.txt calls the crawler: letters, `-` and `_`.
+    /// The crawler's name in robots.txt: letters, `-` and `_`.
     pub product: String,
-    /// The `User-Agent` header; empty: made of the product and the version.
+    /// The `User-Agent` header. If empty, it is built from `product` and the version.
     pub user_agent: String,
-    /// Requests under way to one host.
+    /// The maximum number of requests in flight to one host.
     pub per_host: usize,
-    /// Requests under way in all.
+    /// The maximum total number of requests in flight.
     pub in_flight: usize,
-    /// Time that one link may take, redirects included.
+    /// Timeout for one link, including redirects.
     #[serde(deserialize_with = "units::duration")]
     pub timeout: Duration,
-    /// Time that a connection may take to be made.
+    /// Timeout for establishing a connection.
     #[serde(deserialize_with = "units::duration")]
     pub connect_timeout: Duration,
-    /// Ask only addresses that the whole internet can reach, so that nobody looks into this network through the node.
+    /// Whether to request only public addresses, so that clients cannot probe the internal network through this node.
+    /// Set it if untrusted clients can start checks.
     pub public_addresses_only: bool,
-    /// A file of certificates in PEM that are trusted instead of the bundled ones.
+    /// A PEM file with the certificates to trust instead of the bundled ones.
     pub roots: Option<PathBuf>,
-    /// How long after the last sign of life of the node that checks another takes over.
+    /// Time after the checking node's last heartbeat at which another node takes over.
     #[serde(deserialize_with = "units::duration")]
     pub lease: Duration,
-    /// Regular expressions of URLs that are skipped.
+    /// Regular expressions for URLs to skip.
     pub exclude: Vec<String>,
-    /// Regular expressions of URLs that are checked although `exclude` matches. If `exclude` is empty, only these are
-    /// checked.
+    /// Regular expressions for URLs to check even if `exclude` matches. If `exclude` is empty, only these are checked.
     pub include: Vec<String>,
-    /// Further statuses that count as success: `403`, `500-599`.
+    /// Additional status codes that count as success, such as `["403", "500-599"]`.
     pub accept: Vec<String>,
-    /// Settings for single sites, by origin, such as `https://staging.example.org`.
+    /// Per-site settings (`headers` and `ignore_robots`), keyed by origin, such as
+    /// `[links.sites."https://staging.example.org"]`.
     pub sites: BTreeMap<String, SiteSection>,
-    /// Maps URLs to local files, if files are checked.
+    /// The mapping from URLs to local files, when files are being checked.
     #[serde(skip)]
     pub places: Option<Places>,
 }
 
-/// `[links.sites."ORIGIN"]`
+/// A `[links.sites."ORIGIN"]` section.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SiteSection {
     /// Headers that are sent to this origin only, such as `Authorization` or `Cookie`.
     pub headers: BTreeMap<String, String>,
-    /// Ignores the rules and the crawl delay in this site's robots.txt.
+    /// Whether to ignore the rules and the crawl delay in this site's robots.txt.
     pub ignore_robots: bool,
 }
 
@@ -75,7 +76,7 @@ impl SiteSection {
         let mut headers = HeaderMap::new();
         for (name, text) in &self.headers {
             let value = HeaderValue::from_str(text).map_err(|_| {
-                format!("the value of {name} has characters that a header cannot have")
+                format!("the value of {name} contains characters that are not allowed in a header")
             })?;
             if name.eq_ignore_ascii_case("cookie") {
                 headers.append(header::COOKIE, value);
@@ -122,16 +123,16 @@ impl LinksSection {
             return Some(format!("links.product: {error}"));
         }
         if HeaderValue::from_str(&self.user_agent).is_err() {
-            return Some("links.user_agent cannot be sent as a header".into());
+            return Some("links.user_agent is not a valid header value".into());
         }
         for (name, value) in [("per_host", self.per_host), ("in_flight", self.in_flight)] {
             if !(1..=10_000).contains(&value) {
-                return Some(format!("links.{name} must be from 1 to 10,000"));
+                return Some(format!("links.{name} must be between 1 and 10,000"));
             }
         }
         let second = Duration::from_secs(1);
         if self.lease < second / 4 || self.lease > second * 600 {
-            return Some("links.lease must be from 250 ms to 10 min".into());
+            return Some("links.lease must be between 250 ms and 10 min".into());
         }
         let faults = [self.own_headers().err(), self.choice().err()];
         faults.into_iter().flatten().next()
@@ -142,7 +143,7 @@ impl LinksSection {
             let origin = Url::parse(text).ok().and_then(|url| Origin::of(&url).ok());
             let example = "https://staging.example.org";
             origin.map(|origin| (origin, site)).ok_or_else(|| {
-                format!("links.sites: `{text}` is no origin of a site, such as `{example}`")
+                format!("links.sites: `{text}` is not a valid origin, such as `{example}`")
             })
         })
     }

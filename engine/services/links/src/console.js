@@ -41,7 +41,7 @@ function job(main, leaving, id) {
   const path = `/v1/links/jobs/${encodeURIComponent(id)}`;
   main.append(make("p", {}, make("a", { href: "#links" }, "All jobs")), about,
     make("h2", {}, "Results"), make("p", {}, make("label", { for: "filter" }, "Show "), filter, " ",
-      make("button", { type: "button", click: () => results() }, "Read again")), found);
+      make("button", { type: "button", click: () => results() }, "Refresh")), found);
   const results = async (cursor) => {
     const asked = filter.value;
     const pairs = { filter: asked, limit: 200, ...(cursor && { cursor }) };

@@ -157,7 +157,7 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
     if let Some(at) = is_there.iter().position(|is_there| !is_there) {
         let name = &paths[at].0;
         let text =
-            format!("there is no file or folder `{name}`, and URLs are checked apart from files");
+            format!("file or directory `{name}` not found (files and URLs cannot be checked in the same run)");
         return fault(io::ErrorKind::NotFound, text);
     }
     let mut folder = Folder {
@@ -174,19 +174,19 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
         } else if media_type(&below, &PAGES).is_some() {
             folder.pages.push(below);
         } else {
-            let text = format!("`{name}` cannot be checked: it is neither HTML nor Markdown");
+            let text = format!("cannot check `{name}`: it is neither HTML nor Markdown");
             return fault(io::ErrorKind::InvalidInput, text);
         }
     }
     if folder.pages.is_empty() {
         let text = format!(
-            "there are no pages in `{}`, neither HTML nor Markdown",
+            "no HTML or Markdown pages found in `{}`",
             paths[0].0
         );
         return fault(io::ErrorKind::NotFound, text);
     }
     if folder.pages.len() > MAX_PAGES {
-        let text = format!("more than {MAX_PAGES} pages: check a folder of it at a time");
+        let text = format!("more than {MAX_PAGES} pages: check one subdirectory at a time");
         return fault(io::ErrorKind::InvalidInput, text);
     }
     match site_of(disk, paths, &folder.pages, working) {

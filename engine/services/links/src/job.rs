@@ -34,7 +34,7 @@ impl std::str::FromStr for JobId {
 
 /// No name of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a job's id is 32 hexadecimal digits")]
+#[error("a job ID must be 32 hexadecimal digits")]
 pub struct InvalidJobId;
 
 impl Serialize for JobId {
@@ -52,7 +52,7 @@ impl JsonSchema for JobId {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let about = "A job's name: 32 hexadecimal digits; later jobs have greater ones.";
+        let about = "A job ID: 32 hexadecimal digits. Later jobs have greater IDs.";
         json_schema!({"type": "string", "pattern": "^[0-9a-f]{32}$", "description": about})
     }
 }
@@ -67,19 +67,19 @@ impl<'de> Deserialize<'de> for JobId {
     }
 }
 
-/// Where a job is.
+/// The status of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// It waits for its time, or for others to end.
+    /// The job is waiting for its start time, or for other jobs to end.
     Queued,
-    /// It is being worked on.
+    /// The job is running.
     Running,
-    /// Every link that was found has its verdict.
+    /// Every link found has a verdict.
     Completed,
-    /// It could not begin: none of its start pages could be read.
+    /// None of the start pages could be fetched.
     Failed,
-    /// Somebody stopped it; it can be resumed.
+    /// The job was cancelled and can be resumed.
     Cancelled,
 }
 
@@ -108,33 +108,33 @@ impl Status {
     }
 }
 
-/// How a job checks. Durations are milliseconds.
+/// The options of a job. Durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct JobOptions {
-    /// Whether pages on subdomains of the start pages' hosts are crawled too.
+    /// Whether to also crawl subdomains of the start pages' hosts.
     pub subdomains: bool,
-    /// Only pages whose path begins so are crawled; others are checked.
+    /// The path prefix of the pages to crawl. Other pages are checked but not crawled.
     pub path_prefix: Option<String>,
-    /// Whether links that lead elsewhere are checked.
+    /// Whether to check external links.
     pub external: bool,
-    /// Whether places in pages are checked.
+    /// Whether to check that URL fragments exist in the target page.
     pub fragments: bool,
-    /// Whether the sitemaps that robots.txt names are read.
+    /// Whether to read the sitemaps listed in robots.txt.
     pub sitemaps: bool,
-    /// Links from a start page to the furthest page that is crawled.
+    /// The maximum link depth to crawl from a start page.
     pub max_depth: u32,
-    /// Pages that are crawled.
+    /// The maximum number of pages to crawl.
     pub max_pages: u64,
-    /// Different targets that are checked; those that only redirects lead to come on top.
+    /// The maximum number of distinct targets to check, not counting those reached only through redirects.
     pub max_targets: u64,
-    /// Targets of one host that are checked.
+    /// The maximum number of targets to check per host.
     pub max_targets_per_host: u64,
-    /// Least time between the beginnings of two requests to one host; robots.txt may ask for more.
+    /// The minimum interval between the starts of two requests to the same host. robots.txt may require a longer one.
     pub gap_ms: u64,
-    /// Further tries after a failure that may pass.
+    /// The number of retries after a transient failure.
     pub retries: u32,
-    /// Time before the first further try; before each next one twice as long.
+    /// The delay before the first retry. It doubles with each retry.
     pub retry_after_ms: u64,
 }
 
@@ -157,55 +157,55 @@ impl Default for JobOptions {
     }
 }
 
-/// A run over a site.
+/// A link check of a site.
 // Times are nanoseconds since the epoch, in JSON texts of RFC 3339.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CheckJob {
-    /// Its name.
+    /// The job ID.
     pub id: JobId,
-    /// Rises with every change of what a client can set; for `ETag` and `If-Match`.
+    /// The version, incremented whenever client-settable state changes. Used for `ETag` and `If-Match`.
     pub version: u64,
-    /// The host that is checked: that of the first start page.
+    /// The host being checked, taken from the first start page.
     pub target_domain: String,
-    /// Where it begins.
+    /// The start URLs.
     pub start_urls: Vec<String>,
-    /// Where it is.
+    /// The job's status.
     pub status: Status,
-    /// When it was asked for.
+    /// The creation time.
     #[serde(with = "time::instant")]
     #[schemars(with = "String", extend("format" = "date-time"))]
     pub created_at: u64,
-    /// When it is to begin, if not at once.
+    /// The scheduled start time, if the job does not start immediately.
     #[serde(with = "time::maybe")]
     #[schemars(with = "Option<String>", extend("format" = "date-time"))]
     pub scheduled_for: Option<u64>,
-    /// Time from the beginning of one run to that of the next, if there is to be one.
+    /// The interval between the starts of consecutive runs, if the job repeats.
     pub every_ms: Option<u64>,
-    /// When it began.
+    /// The start time.
     #[serde(with = "time::maybe")]
     #[schemars(with = "Option<String>", extend("format" = "date-time"))]
     pub started_at: Option<u64>,
-    /// When it ended.
+    /// The end time.
     #[serde(with = "time::maybe")]
     #[schemars(with = "Option<String>", extend("format" = "date-time"))]
     pub completed_at: Option<u64>,
-    /// Links found so far, each place on each page counted.
+    /// The number of links found so far, counting every occurrence on every page.
     pub total_links: u64,
-    /// Links that are certainly broken.
+    /// The number of links confirmed to be broken.
     pub broken_count: u64,
-    /// Pages read.
+    /// The number of pages read.
     pub pages: u64,
-    /// Different targets found, those that only redirects lead to included.
+    /// The number of distinct targets found, including those reached only through redirects.
     pub targets: u64,
-    /// Those of them that have no verdict yet.
+    /// The number of targets that have no verdict yet.
     pub pending: u64,
-    /// What was left out because of a bound of the options or a trap.
+    /// The number of links and pages skipped because of a job limit or a crawler trap.
     pub skipped: u64,
-    /// The last job over the same start pages that had completed before this one.
+    /// The most recent job with the same start pages that completed before this one.
     pub previous: Option<JobId>,
-    /// Why it failed.
+    /// The reason why the job failed.
     pub failure: Option<String>,
-    /// How it checks.
+    /// The job options.
     pub options: JobOptions,
 }
 
@@ -219,69 +219,69 @@ impl CheckJob {
     }
 }
 
-/// A redirect on the way to a target.
+/// One hop in a redirect chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Redirect {
-    /// What answered.
+    /// The URL that returned the redirect.
     pub url: String,
-    /// Its status.
+    /// The HTTP status.
     pub status: u16,
-    /// Where it pointed.
+    /// The redirect target.
     pub to: String,
 }
 
-/// How long a check took, milliseconds; of the last attempt.
+/// The timings of the last attempt of a check, in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Timings {
-    /// Until a turn and a connection were to be had.
+    /// The time spent queueing and connecting.
     pub wait_ms: u32,
-    /// Until the final response began.
+    /// The time until the final response started.
     pub head_ms: u32,
-    /// In all.
+    /// The total time.
     pub total_ms: u32,
 }
 
-/// One link of one page, and its verdict.
+/// One link on one page, and its verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LinkResult {
-    /// Its number; rises in the order in which links were found.
+    /// A sequence number, in the order in which links were found.
     pub id: u64,
-    /// Of which job.
+    /// The job ID.
     pub job: JobId,
-    /// The page that it stands on; the start pages stand on none.
+    /// The page that contains the link. Absent for start pages.
     pub source: Option<String>,
-    /// Which link of that page it is, from 0.
+    /// The zero-based index of the link within its page.
     pub ordinal: u32,
-    /// Line of its tag, from 1; 0 in a header.
+    /// The one-based line of the tag, or 0 for a link in a header.
     pub line: u32,
-    /// Column of its tag, from 1; 0 in a header.
+    /// The one-based column of the tag, or 0 for a link in a header.
     pub column: u32,
-    /// What it is for.
+    /// The kind of link.
     #[schemars(with = "String")]
     pub kind: LinkKind,
-    /// The element that it stands in.
+    /// The element that contains the link.
     pub element: String,
-    /// Its text.
+    /// The link text.
     pub text: String,
-    /// As it is written there.
+    /// The link as written in the page.
     pub raw: String,
-    /// What it points to, fragment included; as written where that is no URL.
+    /// The target URL, including the fragment, or the link as written if it is not a valid URL.
     pub target: String,
-    /// Where redirects led, if they led elsewhere.
+    /// The final URL after redirects, if it differs from the target.
     pub final_url: Option<String>,
-    /// The final status, if there was one.
+    /// The final HTTP status, if a response was received.
     pub status: Option<u16>,
-    /// The redirects on the way.
+    /// The redirect chain.
     pub redirects: Vec<Redirect>,
     /// The verdict, once there is one.
     pub verdict: Option<Verdict>,
-    /// Why, as a name for programs: `status_404`, `timeout_head`, `tls_expired`, `robots`, ...
+    /// A machine-readable reason, such as `status_404`, `timeout_head`, `tls_expired` or `robots`.
     pub reason: String,
-    /// Why, for people.
+    /// A human-readable reason.
     pub detail: String,
-    /// Attempts that were made.
+    /// The number of attempts.
     pub attempts: u32,
-    /// How long it took.
+    /// The timings of the check.
     pub timings: Timings,
     /// The time of the verdict.
     #[serde(with = "time::maybe")]

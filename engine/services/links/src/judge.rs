@@ -41,25 +41,25 @@ impl Judgement {
 pub(crate) fn status(status: u16) -> Judgement {
     let reason = format!("status_{status}");
     let with = |verdict, detail: &str| {
-        let detail = format!("the server answered with {status}: {detail}");
+        let detail = format!("the server returned {status}: {detail}");
         Judgement::new(verdict, reason.clone(), detail)
     };
     match status {
         200..=300 => Judgement::new(Verdict::Alive, "ok", ""),
         304 => with(Verdict::Alive, "not modified"),
-        301..=399 => with(Verdict::Dead, "a redirect that leads nowhere"),
+        301..=399 => with(Verdict::Dead, "redirect without a valid target"),
         // Something is there, such as an endpoint of a program.
-        405 => with(Verdict::Unverifiable, "nobody can look at it with GET"),
-        401 | 407 => with(Verdict::Blocked, "it wants to know who asks"),
-        402 | 403 | 451 => with(Verdict::Blocked, "it turns programs like this one away"),
+        405 => with(Verdict::Unverifiable, "the GET method is not allowed"),
+        401 | 407 => with(Verdict::Blocked, "authentication is required"),
+        402 | 403 | 451 => with(Verdict::Blocked, "access is denied to automated clients"),
         // Not of any standard, and what large sites answer to programs.
-        999 => with(Verdict::Blocked, "it turns programs like this one away"),
-        404 => with(Verdict::Dead, "there is no such page"),
+        999 => with(Verdict::Blocked, "access is denied to automated clients"),
+        404 => with(Verdict::Dead, "page not found"),
         410 => with(Verdict::Dead, "the page is gone"),
         429 => with(Verdict::Throttled, "too many requests").passing(),
         503 => with(Verdict::Dead, "the service is unavailable").passing(),
-        408 | 421 | 425 | 500..=599 => with(Verdict::Dead, "the server failed").passing(),
-        _ => with(Verdict::Dead, "the request was refused"),
+        408 | 421 | 425 | 500..=599 => with(Verdict::Dead, "server error").passing(),
+        _ => with(Verdict::Dead, "the request was rejected"),
     }
 }
 

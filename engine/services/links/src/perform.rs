@@ -109,18 +109,18 @@ impl Checker {
     async fn check(&self, effect: Effect) -> End {
         let Ok(task) = postcard::from_bytes::<Task>(&effect.payload) else {
             return End::Dead {
-                reason: "the task cannot be read".into(),
+                reason: "cannot decode the task".into(),
             };
         };
         let Ok(url) = Url::parse(&task.url) else {
             return End::Dead {
-                reason: "the task's URL cannot be read".into(),
+                reason: "cannot parse the task's URL".into(),
             };
         };
         if let Some(page) = &task.referer
             && self.choice.leaves_out(&userinfo::without(&task.url), page)
         {
-            let checked = Checked::unasked("excluded", "it was excluded from the check");
+            let checked = Checked::unasked("excluded", "excluded from the check");
             return End::Done(encoded(&checked));
         }
         let began = self.host.now();
@@ -146,7 +146,7 @@ impl Checker {
         if is_good && !last.is_empty() && last != PUT_OFF {
             checked.verdict = Verdict::Flaky;
             checked.reason = RECOVERED.into();
-            checked.detail = format!("it works now, and did not at the try before: {last}");
+            checked.detail = format!("succeeded on retry; the previous attempt failed: {last}");
         }
         checked.timings.total_ms = millis(self.host.now().since(began));
         End::Done(encoded(&checked))
@@ -183,7 +183,7 @@ impl Checker {
                 status if self.choice.accepts(status) => Judgement::new(
                     Verdict::Alive,
                     "accepted",
-                    format!("{status} was said to be right"),
+                    format!("status {status} is configured as accepted"),
                 ),
                 status => judge::status(status),
             },
@@ -309,7 +309,7 @@ impl Checker {
             {
                 checked.reason = SLOWED.into();
                 let seconds = delay.as_secs_f64();
-                checked.detail = format!("robots.txt asks for {seconds} s between two requests");
+                checked.detail = format!("robots.txt requires {seconds} s between requests");
             }
         }
         if fetched.hops.is_empty() || is_same(url, &document) {
@@ -377,7 +377,7 @@ impl Checker {
             {
                 checked.verdict = Verdict::Soft404;
                 checked.reason = "soft_404".into();
-                checked.detail = "it says what the host says of pages that are not there".into();
+                checked.detail = "the content matches the host's response for nonexistent pages".into();
                 return;
             }
             if !response.is_truncated {

@@ -240,12 +240,12 @@ impl Gate for RobotsGate<'_> {
                 Ok(Rules::Known(robots)) if robots.allows(urls::path_and_query(hop)) => Ok(()),
                 Ok(Rules::Known(_)) => Err(Refusal {
                     name: FORBIDDEN,
-                    detail: "robots.txt forbids it".into(),
+                    detail: "disallowed by robots.txt".into(),
                 }),
                 Ok(Rules::Unavailable(status)) => Err(Refusal {
                     name: UNAVAILABLE,
                     detail: format!(
-                        "robots.txt was answered with {status}, so nothing may be fetched"
+                        "robots.txt returned status {status}, which disallows all URLs"
                     ),
                 }),
                 Ok(Rules::Failed(error)) | Err(error) => {

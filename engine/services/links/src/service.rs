@@ -149,7 +149,7 @@ fn invalid(field: &str, reason: impl Into<String>) -> Fault<Refusal> {
 /// The start pages as they are fetched, or what is wrong with them.
 fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<Refusal>> {
     if new.start_urls.is_empty() || new.start_urls.len() > MAX_STARTS {
-        let reason = format!("there must be 1 to {MAX_STARTS} of them");
+        let reason = format!("must contain between 1 and {MAX_STARTS} URLs");
         return Err(invalid("start_urls", reason));
     }
     let mut starts = Vec::new();
@@ -160,7 +160,7 @@ fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<Refusal>> {
                     starts.push(target.url);
                 }
             }
-            Ok(_) => return Err(invalid("start_urls", format!("{start} is not on the web"))),
+            Ok(_) => return Err(invalid("start_urls", format!("{start} is not an http or https URL"))),
             Err(problem) => return Err(invalid("start_urls", format!("{start}: {problem}"))),
         }
     }
@@ -190,13 +190,13 @@ fn check_options(new: &NewJob) -> Result<(), Fault<Refusal>> {
         ),
     ] {
         if value < least || value > most {
-            return Err(invalid(field, format!("must be from {least} to {most}")));
+            return Err(invalid(field, format!("must be between {least} and {most}")));
         }
     }
     match &options.path_prefix {
         Some(prefix) if !prefix.starts_with('/') || prefix.len() > MAX_URL_BYTES => Err(invalid(
             "path_prefix",
-            "must begin with / and be no longer than a URL",
+            "must start with / and not exceed the maximum URL length",
         )),
         _ => Ok(()),
     }
@@ -306,7 +306,7 @@ fn begin(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlE
     let mut intake = Intake::new(change, number, &job, links.mutant)?;
     intake.add_starts()?;
     let has_ended = intake.finish()?;
-    debug_assert!(!has_ended, "start pages are to be checked");
+    debug_assert!(!has_ended, "a new job has start pages pending");
     Ok(())
 }
 

@@ -9,27 +9,27 @@ use std::fmt;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// It leads where it should.
+    /// The link works.
     Alive,
-    /// It leads there, by a permanent redirect: write the new address.
+    /// The link works through a permanent redirect and should be updated.
     Moved,
-    /// It leads nowhere, and did so at every try.
+    /// The link failed on every attempt.
     Dead,
-    /// The site turns programs away; people may get in.
+    /// The site blocks automated clients; the link may work in a browser.
     Blocked,
-    /// The site had too many requests for as long as it was asked.
+    /// The site rate-limited every attempt.
     Throttled,
-    /// Spaced tries disagreed.
+    /// Some attempts succeeded and others failed.
     Flaky,
-    /// The page is there, the place in it is not.
+    /// The page exists, but the fragment does not.
     FragmentMissing,
-    /// The page says that it is not there, with a status that says that it is.
+    /// The server returned a success status for a page that does not exist.
     Soft404,
-    /// It leads round in a circle, or further than anybody follows.
+    /// The redirects form a loop or exceed the redirect limit.
     RedirectLoop,
-    /// No secure connection can be had: the certificate is wrong, say.
+    /// The TLS connection failed, for example because of an invalid certificate.
     TlsProblem,
-    /// It cannot be checked: a mail address, a script, or forbidden to programs by robots.txt.
+    /// The link cannot be checked: it is an email address, a script, or disallowed by robots.txt.
     Unverifiable,
 }
 

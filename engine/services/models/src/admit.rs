@@ -62,7 +62,7 @@ impl Upload {
             kept.push("sample");
         }
         let (number, kept) = (version.number, kept.join(" and the "));
-        (!kept.is_empty()).then(|| format!("it has the {kept} of version {number}"))
+        (!kept.is_empty()).then(|| format!("inherited the {kept} of version {number}"))
     }
 }
 
@@ -84,7 +84,8 @@ impl Runtimes {
         let found = self.0.iter().find(|runtime| runtime.name() == name);
         found.map(|runtime| &**runtime).ok_or_else(|| {
             let known = Vec::from_iter(self.0.iter().map(|runtime| runtime.name())).join(", ");
-            format!("this node has no runtime `{name:.100}`, only {known}; `models.onnxruntime` names the library of ONNX Runtime")
+            format!("this node has no runtime `{name:.100}` (available: {known}); to use ONNX Runtime, set \
+             `models.onnxruntime` to its library")
         })
     }
 
@@ -110,7 +111,7 @@ impl Runtimes {
         }
         if upload.runtime.is_none() && self.named("onnxruntime").is_err() {
             reasons.push(
-                "ONNX Runtime may have what is missing: start all nodes with `models.onnxruntime`"
+                "ONNX Runtime may support it: set `models.onnxruntime` on all nodes"
                     .to_owned(),
             );
         }
@@ -160,10 +161,10 @@ impl Runtimes {
             match pack_sample(&*model, &inputs) {
                 Ok(packed) => sample = Some(packed),
                 Err(why) if has_sample => return Err(why),
-                Err(why) => notes.push(format!("but it cannot keep that sample: {why}")),
+                Err(why) => notes.push(format!("but that sample cannot be used: {why}")),
             }
             notes.extend(
-                has_sample.then(|| format!("{} rows are kept as its sample", inputs[0].rows())),
+                has_sample.then(|| format!("{} rows are kept as the sample", inputs[0].rows())),
             );
             tried = Some(inputs)
                 .filter(|inputs| rows_of(inputs) > Some(1))
@@ -173,19 +174,19 @@ impl Runtimes {
         let batched = match &tried {
             Ok(inputs) => check_rows(&*model, inputs, runtime.is_exact()),
             Err(why) => Err(format!(
-                "made-up inputs fail ({why}); golden inputs of two rows would settle that"
+                "the model fails on synthetic inputs ({why}); provide golden inputs with two rows to test batching"
             )),
         };
         notes.extend(
             batched
                 .as_ref()
                 .err()
-                .map(|why| format!("requests are not joined into batches: {why}")),
+                .map(|why| format!("requests will not be batched: {why}")),
         );
         let columns = upload.columns;
         if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
             return Err(format!(
-                "the names of the columns have more than {MAX_COLUMN_BYTES} bytes"
+                "the column names exceed {MAX_COLUMN_BYTES} bytes"
             ));
         }
         let version = Version {
@@ -218,9 +219,9 @@ fn check_golden(
     golden: &[Named],
     tolerance: f64,
 ) -> Result<String, String> {
-    let outputs = run(model, inputs).map_err(|why| format!("the golden inputs fail: {why}"))?;
+    let outputs = run(model, inputs).map_err(|why| format!("the model fails on the golden inputs: {why}"))?;
     if golden.is_empty() {
-        return Err("the golden file has no `outputs`, so nothing could be compared".to_owned());
+        return Err("the golden file has no `outputs` to compare with".to_owned());
     }
     for (name, wanted) in golden {
         let at = model
@@ -232,7 +233,7 @@ fn check_golden(
         });
         if form(got) != form(wanted) {
             return Err(format!(
-                "the output `{name}` is {}, but the golden one is {}",
+                "output `{name}` is {}, but the golden output is {}",
                 form(got),
                 form(wanted)
             ));
@@ -244,16 +245,16 @@ fn check_golden(
                 wanted.data().show(at),
             );
             return Err(format!(
-                "the output `{name}` has {got} in row {row}, but the golden one has {wanted} (tolerance {tolerance:e})"
+                "output `{name}` has {got} in row {row}, but the golden output has {wanted} (tolerance {tolerance:e})"
             ));
         }
     }
-    Ok(format!("the golden outputs are met within {tolerance:e}"))
+    Ok(format!("the golden outputs match within {tolerance:e}"))
 }
 
 fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
     if rows_of(inputs).is_none_or(|rows| rows == 0) {
-        return Err("sample: all inputs need the same number of rows, and at least one".to_owned());
+        return Err("sample: all inputs must have the same number of rows, and at least one".to_owned());
     }
     if inputs
         .iter()
@@ -262,10 +263,10 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
         > MAX_SAMPLE_BYTES
     {
         return Err(format!(
-            "sample: it has more than {MAX_SAMPLE_BYTES} bytes; a thousand rows are enough"
+            "sample: exceeds {MAX_SAMPLE_BYTES} bytes; 1,000 rows are enough"
         ));
     }
-    let outputs = run(model, inputs).map_err(|why| format!("the sample fails: {why}"))?;
+    let outputs = run(model, inputs).map_err(|why| format!("the model fails on the sample: {why}"))?;
     let (inputs, outputs, mut bytes) = (Packed::of(inputs), Packed::of(&outputs), Vec::new());
     Entry {
         inputs,
@@ -284,9 +285,9 @@ fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<()
         .iter()
         .find(|spec| !spec.has_rows())
     {
-        return Err(format!("the first dimension of {fixed} is not open"));
+        return Err(format!("the first dimension of {fixed} is not dynamic"));
     }
-    let rows = rows_of(inputs).ok_or("its inputs have no rows")?.min(4);
+    let rows = rows_of(inputs).ok_or("the inputs have no rows")?.min(4);
     let cut = |from, to| Vec::from_iter(inputs.iter().map(|input| input.slice(from..to)));
     let alone: Vec<_> = (0..rows)
         .map(|row| run(model, &cut(row, row + 1)))
@@ -299,6 +300,6 @@ fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<()
         && pairs.all(|(alone, together)| alone.difference(together, tolerance).is_none())
     {
         true => Ok(()),
-        false => Err("its outputs for a row depend on the other rows".to_owned()),
+        false => Err("the outputs for a row depend on the other rows".to_owned()),
     }
 }

@@ -102,9 +102,9 @@ impl From<Refusal> for Problem {
             Refusal::Conflict(detail) => Problem::new(ProblemKind::WrongStatus, detail),
             Refusal::Full(detail) => Problem::new(ProblemKind::QuotaReached, detail),
             Refusal::Incomplete => {
-                unavailable("the file was deleted while it was stored; add it again")
+                unavailable("the file was deleted while it was being stored; add it again")
             }
-            Refusal::Unknown => unavailable("a member runs a program that lacks this command"),
+            Refusal::Unknown => unavailable("a cluster member runs a version that does not support this command"),
         }
     }
 }
@@ -286,11 +286,11 @@ impl Edit<'_, '_> {
         let sql = "SELECT count(DISTINCT name) FROM model_versions";
         if self.model.is_deleted() && change.one(sql, [], |row| row.get::<_, i64>(0))? >= MAX_MODELS
         {
-            return full(format!("there are {MAX_MODELS} models, which is the most"));
+            return full(format!("the limit of {MAX_MODELS} models is reached"));
         }
         if self.model.versions.len() >= MAX_VERSIONS {
             return full(format!(
-                "`{name}` has {MAX_VERSIONS} versions; delete old ones"
+                "`{name}` has reached the limit of {MAX_VERSIONS} versions; delete old ones"
             ));
         }
         self.check_stored(&version.file)?;
@@ -334,22 +334,22 @@ impl Edit<'_, '_> {
             }
             (Role::Live, Some(why)) if !place.is_forced => {
                 return conflict(format!(
-                    "the clients of the live version could not use this one: {why}. --force makes it live all the same"
+                    "this version is incompatible with clients of the live version: {why}. Use --force to make it live anyway"
                 ));
             }
             (Role::Live, _) => return self.go_live(version),
             (_, Some(why)) => {
                 return conflict(format!(
-                    "this version cannot take the live one's requests: {why}"
+                    "this version cannot serve the live version's requests: {why}"
                 ));
             }
             (Role::Canary, None) => ("canary", &mut self.model.canary),
             (Role::Shadow, None) => ("shadow", &mut self.model.shadow),
         };
         match live {
-            None => conflict(format!("a {role} needs a live version beside it")),
+            None => conflict(format!("a {role} requires a live version")),
             Some(live) if live.number == number => conflict(format!(
-                "version {number} is live, and cannot be its own {role}"
+                "version {number} is live and cannot also be the {role}"
             )),
             Some(_) if percent == 0.0 => {
                 share.take_if(|share| share.version == number);
@@ -408,7 +408,7 @@ impl Edit<'_, '_> {
             }
         }
         conflict(format!(
-            "`{}` has no canary, and no version that was live before",
+            "`{}` has no canary and no previous live version",
             self.model.name
         ))
     }
@@ -422,7 +422,7 @@ impl Edit<'_, '_> {
         let number = self.version(&version)?.number;
         self.model.aliases.insert(alias.clone(), number);
         match self.model.aliases.len() > MAX_ALIASES {
-            true => full(format!("a model has at most {MAX_ALIASES} aliases")),
+            true => full(format!("a model can have at most {MAX_ALIASES} aliases")),
             false => Ok(format!("`{alias}` stands for version {number}")),
         }
     }
@@ -455,7 +455,7 @@ impl Edit<'_, '_> {
             let roles = self.model.roles(*number).join(", ");
             if version.is_some() && !roles.is_empty() {
                 return conflict(format!(
-                    "version {number} is in use ({roles}), and cannot be deleted"
+                    "version {number} is in use ({roles}) and cannot be deleted"
                 ));
             }
             self.model.versions.remove(number);

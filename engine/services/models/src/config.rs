@@ -2,29 +2,29 @@ use holdfast_api::units;
 use serde::Deserialize;
 use std::{path::PathBuf, time::Duration};
 
-/// `[models]`.
+/// The `[models]` section.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ModelsSection {
-    /// Turns model serving on. All members of the cluster need the same.
+    /// Whether this node stores and serves models. Must be the same on all members.
     pub enabled: bool,
-    /// The largest file of a model.
+    /// The maximum size of an ONNX file that a client may add.
     #[serde(deserialize_with = "units::bytes")]
     pub file_bytes: u64,
-    /// The largest request for a prediction.
+    /// The maximum size of a prediction request.
     #[serde(deserialize_with = "units::bytes")]
     pub request_bytes: u64,
-    /// The longest time that a request waits for its prediction, unless it names one itself.
+    /// Timeout for a prediction, unless the request specifies its own.
     #[serde(deserialize_with = "units::duration")]
     pub timeout: Duration,
-    /// The threads that one run of a neural network may use.
+    /// The number of threads for one run in rten or ONNX Runtime.
     pub threads: usize,
-    /// The library of ONNX Runtime, or the folder that has it.
+    /// The ONNX Runtime library (1.17 or later), or the directory that contains it. Its telemetry is disabled.
     pub onnxruntime: Option<PathBuf>,
-    /// The bytes of a file in one entry of the log. Only simulations set it.
+    /// The number of file bytes per log entry. Set only in simulations.
     #[serde(skip)]
     pub part_bytes: usize,
-    /// A pause for each load. Only simulations set it, since their computations take no time.
+    /// An artificial delay for each load. Set only in simulations, where computation takes no time.
     #[serde(skip)]
     pub load_time: Duration,
 }
@@ -49,11 +49,11 @@ impl ModelsSection {
     pub fn fault(&self) -> Option<String> {
         let sizes = [self.file_bytes, self.request_bytes];
         let fault = if !(1..=256).contains(&self.threads) {
-            "models.threads must be from 1 to 256"
+            "models.threads must be between 1 and 256"
         } else if !sizes.iter().all(|size| (1024..=2 << 30).contains(size)) {
-            "models.file_bytes and models.request_bytes must be from 1KiB to 2GiB"
+            "models.file_bytes and models.request_bytes must be between 1KiB and 2GiB"
         } else if self.timeout.is_zero() {
-            "models.timeout must be above zero"
+            "models.timeout must be greater than zero"
         } else {
             return None;
         };

@@ -67,7 +67,8 @@ impl FromStr for Id {
         id.ok_or_else(|| {
             Problem::new(
                 ProblemKind::NotFound,
-                format!("`{text:.100}` is not the id of a prediction. A reply has it in `parameters.prediction`, and `engine models log NAME --request ID` finds it by the request's id"),
+                format!("`{text:.100}` is not a valid prediction ID. Use `parameters.prediction` from the response, or look it \
+                 up by request ID with `engine models log NAME --request ID`"),
             )
         })
     }
@@ -171,7 +172,7 @@ impl Journal {
             while lock(&self.gathered).bytes > 0 {
                 store.backend.host.sleep(GATHERING).await;
                 if let Err(problem) = self.flush(store).await {
-                    tracing::debug!(%problem, "predictions wait for the log");
+                    tracing::debug!(%problem, "cannot flush the prediction log; will retry");
                 }
             }
         }
@@ -199,7 +200,8 @@ impl Store {
         Err(Problem::new(
             ProblemKind::NotFound,
             format!(
-                "the log of `{name}` has no prediction {id}: it is of another model, it has made room for newer ones, or its node could not store it"
+                "prediction {id} not found in the log of `{name}`: it belongs to another model, was evicted by newer \
+                 predictions, or could not be stored by its node"
             ),
         ))
     }

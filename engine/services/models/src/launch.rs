@@ -18,11 +18,11 @@ pub const MANIFEST: Manifest = Manifest {
 
 const GROUP: GroupSpec = GroupSpec {
     name: "models",
-    title: "the store of models",
+    title: "the model store",
     kind: StateKind::Tables,
     files: "tables",
     lazy_since: Some(12),
-    remedy: "Restore a backup, or move `groups/models` out of the data folder and add the models again",
+    remedy: "Restore a backup, or move `groups/models` out of the data directory and add the models again",
 };
 
 const CACHE_BYTES: u64 = 8 << 20;

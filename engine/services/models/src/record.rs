@@ -12,61 +12,61 @@ pub(crate) const BUCKETS: u32 = 10_000;
 /// The words that stand for a version by its role.
 const ROLES: [&str; 4] = ["live", "canary", "shadow", "latest"];
 
-/// A model: its versions, and which of them get requests.
+/// A model: its versions and the routing of requests to them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "ServedModel")]
 pub struct Model {
-    /// Its name.
+    /// The model name.
     pub name: String,
-    /// The place of its last change in the log. A request may ask for at least this one.
+    /// The log index of the model's last change. A request can require at least this revision.
     pub revision: u64,
-    /// The version for requests that name none.
+    /// The version that serves requests that do not specify one.
     pub live: Option<u64>,
-    /// The version that answers a share of those instead.
+    /// The version that serves a percentage of those requests instead of the live version.
     pub canary: Option<Share>,
-    /// The version that also runs a share of those, for comparison. Its outputs go only into the log.
+    /// The version that also runs on a percentage of those requests, for comparison. Its outputs are only logged.
     pub shadow: Option<Share>,
-    /// Names that stand for versions.
+    /// The version aliases.
     pub aliases: BTreeMap<String, u64>,
-    /// The versions that were live before, the latest last.
+    /// The previous live versions, most recent last.
     pub earlier: Vec<u64>,
     /// All versions.
     pub versions: BTreeSet<u64>,
-    /// The highest number that a version has had.
+    /// The highest version number ever assigned.
     pub last_number: u64,
-    /// True if it answers no requests and takes no memory.
+    /// Whether the model is unloaded, so that it serves no requests and uses no memory.
     pub is_unloaded: bool,
-    /// Its batches, its queue and its log.
+    /// The batching, queue and log settings.
     pub tuning: Tuning,
 }
 
-/// A version with a share of the requests.
+/// A version that receives a percentage of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelShare")]
 pub struct Share {
     /// The version.
     pub version: u64,
-    /// Its share.
+    /// The percentage of requests.
     pub percent: f64,
 }
 
-/// The batches, the queue and the log of a model.
+/// The batching, queue and log settings of a model.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "ModelTuning")]
 pub struct Tuning {
-    /// The most rows in a batch of several requests.
+    /// The maximum number of rows in a batch of several requests.
     pub batch_rows: usize,
-    /// The longest time that a request waits for others.
+    /// The maximum time that a request waits for a batch to fill.
     pub delay_micros: u64,
-    /// The most requests that wait for one version at a node.
+    /// The maximum number of queued requests per version and node.
     pub queue: usize,
-    /// The most batches of one version that run at a node at once.
+    /// The maximum number of concurrent batches per version and node.
     pub instances: usize,
-    /// The share of predictions that go into the log.
+    /// The percentage of predictions to log.
     pub log_percent: f64,
-    /// The size of the log, beyond which the oldest predictions go.
+    /// The maximum size of the log. The oldest predictions are evicted beyond it.
     pub log_bytes: u64,
 }
 
@@ -98,42 +98,42 @@ pub enum Role {
     None,
 }
 
-/// Bytes that the cluster stores.
+/// A blob stored in the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelBlob")]
 pub struct Blob {
-    /// Their hash.
+    /// The SHA-256 hash.
     pub sha256: String,
-    /// Their number.
+    /// The size in bytes.
     pub bytes: u64,
 }
 
-/// One version of a model. It never changes.
+/// An immutable version of a model.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "ModelVersion")]
 pub struct Version {
-    /// Its number.
+    /// The version number.
     pub number: u64,
-    /// Its ONNX file.
+    /// The ONNX file.
     pub file: Blob,
-    /// The runtime that runs it at all nodes.
+    /// The runtime that runs this version on all nodes.
     pub runtime: String,
-    /// True if a row gives the same bits on every machine and in any batch.
+    /// Whether a row produces bit-identical outputs on every machine and in any batch.
     pub is_exact: bool,
-    /// True if requests may be joined into batches.
+    /// Whether requests can be batched.
     pub is_batched: bool,
-    /// Its inputs and outputs.
+    /// The inputs and outputs.
     pub signature: Signature,
-    /// The names of its features in order, if they are known.
+    /// The feature names in order, if known.
     pub columns: Vec<String>,
-    /// Rows of its training data with their outputs, for drift and explanations.
+    /// A sample of training rows with their outputs, for drift detection and explanations.
     pub sample: Option<Blob>,
-    /// The program that wrote the file.
+    /// The program that produced the file.
     pub producer: String,
-    /// The time at which it was added.
+    /// The time when the version was added.
     pub added: String,
-    /// The key that added it.
+    /// The API key that added the version.
     pub added_by: String,
 }
 
@@ -141,14 +141,14 @@ pub struct Version {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelChanged")]
 pub struct Changed {
-    /// What was done, for people.
+    /// A human-readable description of the change.
     pub done: String,
-    /// The model afterwards.
+    /// The model after the change.
     pub model: Model,
     /// The version that was added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<Version>,
-    /// What the checks of a new version have found, and what this node could not do.
+    /// Results from validating a new version, and errors on this node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }
@@ -159,7 +159,7 @@ pub(crate) fn is_within(bucket: u32, percent: f64) -> bool {
 }
 
 pub(crate) fn no_model(name: &str) -> Problem {
-    let detail = format!("there is no model `{name:.100}`; `engine models list` shows all");
+    let detail = format!("model `{name:.100}` not found; list models with `engine models list`");
     Problem::new(ProblemKind::NotFound, detail)
 }
 
@@ -168,7 +168,8 @@ pub(crate) fn check_name(what: &str, name: &str) -> Result<(), Problem> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.".contains(letter);
     if name.len() > 100 || !name.chars().all(is_plain) || name.is_empty() || name.starts_with('.') {
         return Err(Problem::bad_request(format!(
-            "the name of {what} has up to 100 of the letters a-z, A-Z, 0-9, `_`, `-` and `.`; `{name:.100}` is not one"
+            "the name of {what} must be 1 to 100 characters from a-z, A-Z, 0-9, `_`, `-` and `.`, and must not start \
+             with `.`; got `{name:.100}`"
         )));
     }
     Ok(())
@@ -179,7 +180,7 @@ pub(crate) fn check_alias(alias: &str) -> Result<(), Problem> {
     check_name("an alias", alias)?;
     match number(alias).is_some() || ROLES.contains(&alias) {
         true => Err(Problem::bad_request(format!(
-            "`{alias}` already stands for a version; an alias is a word such as `staging`"
+            "`{alias}` is reserved because it already refers to a version; use an alias such as `staging`"
         ))),
         false => Ok(()),
     }
@@ -264,7 +265,7 @@ impl Model {
                 let known: Vec<String> = newest.chain(self.aliases.keys().cloned()).collect();
                 let version = if version.is_empty() { "live" } else { version };
                 let (name, known) = (&self.name, known.join(", "));
-                format!("`{name}` has no version `{version:.100}`; it has {known}")
+                format!("`{name}` has no version `{version:.100}` (available: {known})")
             })
     }
 }
@@ -307,7 +308,7 @@ impl Version {
         if let Some(lost) = old.outputs.iter().find(|one| !is_kept(one, &new.outputs)) {
             let new = list(&new.outputs);
             return Some(format!(
-                "it gives {new}, which lacks {lost} as version {number} gives it"
+                "it returns {new}, without the output {lost} that version {number} returns"
             ));
         }
         for spec in old.outputs.iter().filter(|spec| !spec.labels.is_empty()) {

@@ -145,7 +145,7 @@ impl Runner {
             Ok(Err(_)) | Err(_) => Err(Problem::new(
                 ProblemKind::ReadTimeout,
                 format!(
-                    "the prediction was not made within its timeout of {}",
+                    "the prediction did not complete within its timeout of {}",
                     format_duration(urgency.timeout)
                 ),
             )),
@@ -176,7 +176,7 @@ impl Runner {
         let mut state = lock(&self.state);
         state.tuning = *tuning;
         for job in state.queue.push(waiting, tuning, is_wanted) {
-            let detail = "the model's queue at this node is full; `engine models set` has --queue and --instances";
+            let detail = "the model's queue on this node is full; raise --queue or --instances with `engine models set`";
             let _ = job
                 .reply
                 .send(Err(Problem::new(ProblemKind::Overloaded, detail)));
@@ -232,7 +232,7 @@ impl Runner {
         let outputs = run(&*self.model, inputs);
         self.tally.ran(self.host.now().since(began));
         outputs.map_err(|why| {
-            Problem::bad_request(format!("the model cannot run these inputs: {why}"))
+            Problem::bad_request(format!("the model failed on these inputs: {why}"))
         })
     }
 

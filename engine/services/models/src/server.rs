@@ -84,30 +84,30 @@ struct Wishes {
 impl Wishes {
     fn of(request: &Request, timeout: Duration) -> Result<Wishes, Problem> {
         let wrong = |name: &str, what: &str| {
-            Problem::bad_request(format!("the parameter `{name}` must be {what}"))
+            Problem::bad_request(format!("parameter `{name}` must be {what}"))
         };
         // As in Triton, 0 stands for the default.
         let number = |name: &str| match request.parameter(name).map(Parameter::as_u64) {
-            Some(None) => Err(wrong(name, "a whole number that is not negative")),
+            Some(None) => Err(wrong(name, "a non-negative integer")),
             number => Ok(number.flatten().filter(|number| *number > 0)),
         };
         for (name, value) in &request.parameters {
             if !PARAMETERS.contains(&name.as_str()) && !is_without_effect(name, value) {
                 return Err(Problem::bad_request(format!(
-                    "the parameter `{name:.100}` is not supported (supported: {})",
+                    "parameter `{name:.100}` is not supported (supported: {})",
                     PARAMETERS.join(", ")
                 )));
             }
         }
         if request.id.len() > MAX_ID_BYTES {
             return Err(Problem::bad_request(format!(
-                "the id may have at most {MAX_ID_BYTES} bytes"
+                "the request ID must not exceed {MAX_ID_BYTES} bytes"
             )));
         }
         let unit = match request.parameter("unit") {
             Some(Parameter::Text(text)) => Some(text.clone()),
             Some(Parameter::Int(number)) => Some(number.to_string()),
-            Some(_) => return Err(wrong("unit", "a text or a whole number")),
+            Some(_) => return Err(wrong("unit", "a string or an integer")),
             None => Some(request.id.clone()).filter(|id| !id.is_empty()),
         };
         let is_logged = request
@@ -172,7 +172,7 @@ fn chosen(
 pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
     if model.is_unloaded {
         let name = &model.name;
-        let detail = format!("`{name}` is unloaded; `engine models load {name}` loads it");
+        let detail = format!("`{name}` is unloaded; load it with `engine models load {name}`");
         return Err(Problem::new(ProblemKind::WrongStatus, detail));
     }
     model
@@ -214,7 +214,7 @@ impl Server {
     }
 
     pub(crate) fn of(parts: &Parts) -> Result<&Arc<Server>, Problem> {
-        let off = "this node serves no models: its configuration says `models.enabled = false`";
+        let off = "model serving is disabled on this node (`models.enabled = false`)";
         parts
             .get()
             .ok_or_else(|| Problem::new(ProblemKind::NotFound, off))
@@ -268,10 +268,10 @@ impl Server {
                 Ok(served) => served
                     .faults
                     .values()
-                    .map(|fault| format!("at this node, {fault}"))
+                    .map(|fault| format!("on this node, {fault}"))
                     .collect(),
                 Err(problem) => vec![format!(
-                    "this node does not serve the change yet: {}",
+                    "this node has not applied the change yet: {}",
                     problem.detail
                 )],
             });
@@ -461,7 +461,7 @@ impl Server {
         let wanted = wanted.collect::<Result<Vec<_>, Problem>>()?;
         if wanted.len() > 2 * signature.outputs.len() {
             return Err(Problem::bad_request(
-                "outputs are asked for more than twice",
+                "the request lists more than twice as many outputs as the model has",
             ));
         }
         if inputs.iter().any(|input| {
@@ -474,7 +474,7 @@ impl Server {
                     > MAX_EMPTY_SIZE
         }) {
             return Err(Problem::bad_request(
-                "an input without elements has too large a shape",
+                "the shape of an empty input is too large",
             ));
         }
         let outputs = runner

@@ -199,14 +199,14 @@ impl Shelf {
             let (began, version) = (host.now(), self.store.version(name, number).await?);
             self.runtimes.named(&version.runtime).map_err(|why| unfit(&why))?;
             let file = self.store.get(&version.file).await?;
-            let file = file.ok_or_else(|| unfit("this node's copy of its file is damaged; add the same file again, with --no-traffic"))?;
+            let file = file.ok_or_else(|| unfit("this node's copy of the file is corrupt; add the same file again with --no-traffic"))?;
             if !self.load_time.is_zero() {
                 host.sleep(self.load_time).await;
             }
             let runtimes = self.runtimes.clone();
             let (model, version) = host.blocking(move |_| (runtimes.warm(&version, &file), version)).await;
             let model = model.map_err(|why| unfit(&why))?;
-            tracing::info!(model = name, version = number, took = ?host.now().since(began), "a version is loaded");
+            tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model))
         });
         loaded.await.cloned()
@@ -238,7 +238,7 @@ impl Shelf {
             && model.versions.contains(&working)
         {
             return Err(unavailable(format!(
-                "{why}. This node goes on with version {working}"
+                "{why}. This node continues to serve version {working}"
             )));
         }
         let salts = [model.canary, model.shadow].map(|share| {
@@ -264,7 +264,7 @@ impl Shelf {
                 model = name,
                 revision = new.model.revision,
                 live = new.model.live,
-                "this node has switched"
+                "switched to a new model revision"
             );
             state.served.insert(name.clone(), new);
         }

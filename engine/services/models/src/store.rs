@@ -121,7 +121,7 @@ impl Store {
         let mut all = Vec::with_capacity(blob.bytes as usize);
         let absent = || {
             let detail = format!(
-                "the file with the SHA-256 {} is not at this node",
+                "the file with SHA-256 {} is not available on this node",
                 blob.sha256
             );
             Problem::new(ProblemKind::Unavailable, detail)

@@ -10,41 +10,42 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{sync::Mutex, time::Duration};
 
-/// The counters of one version at one node, since the node's start.
+/// The counters of one version on one node, since the node started.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelVersionStats")]
 pub struct VersionStats {
-    /// The model.
+    /// The model name.
     pub name: String,
     /// The version.
     pub version: u64,
-    /// Requests that got their prediction.
+    /// The number of successful requests.
     pub answered: u64,
-    /// Requests that the model does not take.
+    /// The number of requests rejected as invalid.
     pub invalid: u64,
-    /// Requests that found the queue full.
+    /// The number of requests rejected because the queue was full.
     pub overloaded: u64,
-    /// Requests whose timeout has passed.
+    /// The number of requests that timed out.
     pub late: u64,
-    /// Requests that came while the node could not load the version.
+    /// The number of requests that failed because the node could not load the version.
     pub unavailable: u64,
-    /// The rows of the answered requests.
+    /// The total number of rows in successful requests.
     pub rows: u64,
-    /// Runs of the model, each with one request or a batch.
+    /// The number of model runs, each for one request or one batch.
     pub runs: u64,
-    /// Predictions that should have gone into the log, but were too large or too many.
+    /// The number of predictions dropped from the log because of their size or volume.
     pub unlogged: u64,
-    /// Requests that wait now.
+    /// The number of requests currently queued.
     pub waiting: u64,
-    /// The time from arrival to answer, of all answered requests together.
+    /// The total latency of all successful requests, from arrival to response.
     pub answer_nanos: u64,
-    /// The time in the queue, of all requests together.
+    /// The total time that requests spent in the queue.
     pub queue_nanos: u64,
-    /// The time of all runs together.
+    /// The total duration of all runs.
     pub run_nanos: u64,
-    /// The time of the last answer, in milliseconds since 1970.
+    /// The time of the last response, in milliseconds since the Unix epoch.
     pub last_millis: u64,
-    /// The features and outputs that had drifted at the last look, which is once a minute. Absent without a sample or enough rows.
+    /// The number of drifted features and outputs at the last check, which runs once a minute. Absent without a sample
+    /// or enough rows.
     pub drifted: Option<u64>,
 }
 
@@ -96,31 +97,31 @@ const METRICS: [Metric; 7] = [
     (
         "holdfast_model_rows_total",
         Kind::Counter,
-        "Rows that were predicted.",
+        "Rows predicted.",
         |one| Some(one.rows as f64),
     ),
     (
         "holdfast_model_runs_total",
         Kind::Counter,
-        "Runs of a model, each with one request or a batch.",
+        "Model runs, each for one request or one batch.",
         |one| Some(one.runs as f64),
     ),
     (
         "holdfast_model_run_seconds_total",
         Kind::Counter,
-        "The time of those runs.",
+        "Total duration of model runs.",
         |one| Some(one.run_nanos as f64 / 1e9),
     ),
     (
         "holdfast_model_queue_seconds_total",
         Kind::Counter,
-        "The time that requests have waited.",
+        "Total time that requests spent in the queue.",
         |one| Some(one.queue_nanos as f64 / 1e9),
     ),
     (
         "holdfast_model_unlogged_total",
         Kind::Counter,
-        "Predictions that were too large or too many for the log.",
+        "Predictions dropped from the log because of their size or volume.",
         |one| Some(one.unlogged as f64),
     ),
     (
@@ -151,7 +152,7 @@ impl Server {
         page.family(
             "holdfast_model_requests_total",
             Kind::Counter,
-            "Requests for predictions, by their result.",
+            "Inference requests, by result.",
         );
         for ([model, version], one, _) in labelled() {
             let results = [
@@ -168,7 +169,7 @@ impl Server {
         page.family(
             "holdfast_model_request_seconds",
             Kind::Histogram,
-            "The time from a request to its prediction.",
+            "Inference request latency.",
         );
         for (labels, _, tally) in labelled() {
             page.histogram_with(&labels, &tally.latencies);
@@ -176,7 +177,7 @@ impl Server {
         page.family(
             "holdfast_model_live_version",
             Kind::Gauge,
-            "The version that this node takes for the live one.",
+            "The live version according to this node.",
         );
         for (name, live) in self.shelf.live_versions() {
             page.sample(&[("model", &name)], live as f64);

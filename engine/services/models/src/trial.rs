@@ -41,8 +41,8 @@ impl Verdict {
             return Ok(());
         };
         Err(Problem::bad_request(format!(
-            "the version fails its trial run, so nothing was changed: {error}. Try another --runtime; or, if it needs particular inputs, \
-             add the file with --golden or --sample"
+            "the version failed its trial run, so nothing was changed: {error}. Try another --runtime or, if the model \
+             requires specific inputs, add the file with --golden or --sample"
         )))
     }
 
@@ -52,7 +52,7 @@ impl Verdict {
             return None;
         };
         Some(format!(
-            "warning: no trial run has succeeded ({error}); check it with --golden or --sample"
+            "warning: no trial run has succeeded ({error}); verify the version with --golden or --sample"
         ))
     }
 }
@@ -73,7 +73,7 @@ impl Version {
 
 /// Runs a model on made-up inputs, and on those that the baseline runs.
 pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Baseline>) -> Verdict {
-    let mut error = "made-up inputs would be too large".to_owned();
+    let mut error = "synthetic inputs would be too large".to_owned();
     let mut has_failed = false;
     for inputs in made_up_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
         match run(model, &inputs) {
@@ -129,7 +129,7 @@ impl Baseline {
                 return Some(Verdict::Passed);
             };
             verdict = Some(Verdict::Failed(format!(
-                "{error}, for inputs that version {} runs",
+                "{error}, on inputs that version {} accepts",
                 version.number
             )));
         }
@@ -234,7 +234,7 @@ fn made_up_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
 
 /// Runs a model with made-up inputs, and returns those that it takes.
 pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
-    let mut failure = "they would be too large".to_owned();
+    let mut failure = "the inputs would be too large".to_owned();
     for inputs in made_up_inputs(model) {
         match run(model, &inputs) {
             Ok(_) => return Ok(inputs),

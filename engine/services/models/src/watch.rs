@@ -39,44 +39,45 @@ const EXPLAINING: (u64, usize, usize) = (2_000_000_000, 4_000, 200_000);
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelPrediction")]
 pub struct Prediction {
-    /// Its id.
+    /// The prediction ID.
     pub id: String,
-    /// The time of the node that made it.
+    /// The time of the prediction, by the clock of the node that made it.
     pub time: String,
-    /// The version that made it.
+    /// The version that made the prediction.
     pub version: u64,
-    /// The id that the client gave its request.
+    /// The request ID supplied by the client.
     pub request: String,
-    /// For the run of a shadow, the version that answered the client.
+    /// For a shadow run, the version that served the client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shadow_of: Option<u64>,
-    /// The number of its rows.
+    /// The number of rows.
     pub rows: usize,
-    /// Its inputs, as tensors of the Open Inference Protocol.
+    /// The inputs, as Open Inference Protocol tensors.
     pub inputs: Vec<Value>,
-    /// Its outputs.
+    /// The outputs.
     pub outputs: Vec<Value>,
 }
 
-/// A prediction that was made again.
+/// The result of rerunning a prediction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelRepetition")]
 pub struct Repeated {
-    /// The version that made it first.
+    /// The version that made the original prediction.
     pub logged_version: u64,
-    /// The version that made it now.
+    /// The version used for the rerun.
     pub version: u64,
-    /// True if all outputs have the same bits.
+    /// Whether all outputs are bit-identical.
     pub is_identical: bool,
-    /// True if the same version gave other outputs: other bits from the exact runtime, or numbers beyond 1e-4 from another.
+    /// Whether the same version returned different outputs: any bit difference with the exact runtime, or a difference
+    /// above 1e-4 with another.
     pub is_wrong: bool,
     /// The comparison of each output.
     pub comparison: Vec<OutputAgreement>,
-    /// The outputs now.
+    /// The outputs of the rerun.
     pub outputs: Vec<Value>,
 }
 
-/// The newest predictions of a version beside its training sample.
+/// A comparison of a version's recent predictions with its training sample.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelDrift")]
 pub struct Drift {
@@ -87,13 +88,13 @@ pub struct Drift {
     pub report: DriftReport,
 }
 
-/// The newest runs of a shadow beside the answers that clients got.
+/// A comparison of a shadow's recent outputs with those served to clients.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelShadowing")]
 pub struct Shadowing {
-    /// The shadow's version.
+    /// The shadow version.
     pub version: u64,
-    /// The version that has answered.
+    /// The version that served the clients.
     pub beside: u64,
     /// The comparison of each output.
     pub outputs: Vec<OutputAgreement>,
@@ -342,7 +343,7 @@ impl Server {
             return Ok(None);
         };
         let damaged =
-            "the sample is damaged at this node; add the model's file with its sample again";
+            "the sample is corrupt on this node; add the model file with its sample again";
         let bytes = self
             .store()
             .get(blob)
@@ -393,11 +394,11 @@ impl Server {
         );
         let rows = rows_of(&inputs).filter(|_| runner.version.is_batched);
         let rows = rows.ok_or_else(|| {
-            not_now("only models that take batches of independent rows can be explained".to_owned())
+            not_now("only models that accept batches of independent rows can be explained".to_owned())
         })?;
         if !(1..=rows).contains(&row) {
             return Err(Problem::bad_request(format!(
-                "row: this prediction has the rows 1 to {rows}"
+                "row: must be between 1 and {rows} for this prediction"
             )));
         }
         let sample = self.sample(&runner.version).await?;
@@ -409,7 +410,7 @@ impl Server {
                 .await?
                 .filter(|rows| rows.inputs[0].rows() >= 10),
         };
-        let background = background.ok_or_else(|| not_now("an explanation compares with other rows: add the model with --sample FILE, or wait for ten rows in its log".to_owned()))?;
+        let background = background.ok_or_else(|| not_now("an explanation requires background rows: add the model with --sample FILE, or wait until its log has ten rows".to_owned()))?;
         let counts = lock(&runner.tally.counts).clone();
         let cost = runner
             .model
@@ -487,7 +488,7 @@ impl Server {
         let found = versions.zip(gathering.joined(0).zip(gathering.joined(1)));
         let ((version, beside), (answered, shadowed)) = found.ok_or_else(|| {
             not_now(format!(
-                "the log has no runs of a shadow: `engine models shadow {name} VERSION` begins them"
+                "the log has no shadow runs: start a shadow with `engine models shadow {name} VERSION`"
             ))
         })?;
         let (first, second) = (

@@ -102,7 +102,7 @@ class Triton(Case):
             self.assertTrue(client.is_server_live() and client.is_server_ready())
             self.assertIn("binary_tensor_data", self.plain(client.get_server_metadata)["extensions"])
             self.assertFalse(client.is_model_ready(name))
-            self.refused("there is no model", client.load_model, name)
+            self.refused(f"model `{name}` not found", client.load_model, name)
             self.load(name, "forest", max_batch_size=8)
             self.load(name, "boosted")
             self.assertTrue(client.is_model_ready(name) and client.is_model_ready(name, "3") and not client.is_model_ready(name, "1"))
@@ -134,8 +134,8 @@ class Triton(Case):
             expects = "expects `X` FP32 [-1, 3]"
             for inputs in {"x": ROWS}, {"X": ROWS.astype(np.float64)}, {"X": ROWS[:, :2]}:
                 self.refused(expects, self.infer, "churn", inputs)
-            self.refused("no output `y`", self.infer, "churn", {"X": ROWS}, outputs=[self.module.InferRequestedOutput("y")])
-            self.refused("no version `9`; it has 3", self.infer, "churn", {"X": ROWS}, model_version="9")
+            self.refused("unknown output `y`", self.infer, "churn", {"X": ROWS}, outputs=[self.module.InferRequestedOutput("y")])
+            self.refused("no version `9` (available: 3", self.infer, "churn", {"X": ROWS}, model_version="9")
             if self.module is tritonclient.http:
                 for coding in "gzip", "deflate":
                     result = self.infer("churn", {"X": ROWS}, request_compression_algorithm=coding, response_compression_algorithm=coding)
@@ -152,7 +152,7 @@ class Triton(Case):
             self.client.async_stream_infer("churn", self.tensors({"x": ROWS}))
             for number in range(16):
                 self.client.async_stream_infer("churn", self.tensors({"X": ROWS[number % 2 :][:1]}), request_id=str(number))
-            self.assertIn("no input `x`", str(replies.get(timeout=60)))
+            self.assertIn("unknown input `x`", str(replies.get(timeout=60)))
             got = [(one.get_response().id, one.as_numpy("output_label")[0]) for one in (replies.get(timeout=60) for _ in range(16))]
             self.assertEqual(got, [(str(number), [b"leaves", b"stays"][number % 2]) for number in range(16)])
             self.client.stop_stream()

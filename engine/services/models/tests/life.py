@@ -75,16 +75,16 @@ class Life(Case):
         self.refuses("operator `ai.onnx.ml.TreeAssemblyClassifier` of node `TreeAssemblyClassifier`", "add", "m", "odd.onnx")
         self.refuses("ONNX", "add", "m", "customers.csv")
         self.refuses("the name of a model", "add", "a b", "forest.onnx")
-        self.refuses("needs a live version", "add", "m", "forest.onnx", "--canary", 5)
-        self.refuses("but the golden one has", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", self.changed_golden())
+        self.refuses("requires a live version", "add", "m", "forest.onnx", "--canary", 5)
+        self.refuses("but the golden output has", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", self.changed_golden())
         (self.folder / "typo.json").write_text((OTHERS / "xgb_binary.json").read_text().replace('"outputs"', '"output"'))
         self.refuses("no `outputs`", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", "typo.json")
         self.assertEqual(self.say("list"), "")
-        self.assertIn("golden outputs are met", self.say("add", "m", OTHERS / "xgb_binary.onnx", "--golden", OTHERS / "xgb_binary.json"))
+        self.assertIn("golden outputs match", self.say("add", "m", OTHERS / "xgb_binary.onnx", "--golden", OTHERS / "xgb_binary.json"))
         self.refuses("--force", "add", "m", "forest.onnx")
-        self.refuses("cannot take the live one's requests", "add", "m", "forest.onnx", "--shadow")
+        self.refuses("cannot serve the live version's requests", "add", "m", "forest.onnx", "--shadow")
         self.assertIn("version 2 is live", self.say("add", "m", "forest.onnx", "--force", *SAMPLE))
-        self.assertIn("has the columns and the sample of version 2", self.say("add", "m", "boosted.onnx"))
+        self.assertIn("inherited the columns and the sample of version 2", self.say("add", "m", "boosted.onnx"))
         self.refuses("the feature `fee` where version 3 has `months`", "add", "m", "boosted.onnx", "--columns", "fee,months,tickets")
         self.assertIn("400 rows are kept", self.say("add", "m", "boosted.onnx", "--sample", "customers.csv"))
         (self.folder / "renamed.onnx").write_bytes((self.folder / "forest.onnx").read_bytes().replace(b"stays", b"waits"))
@@ -97,7 +97,7 @@ class Life(Case):
         for name, side in ("fixed", 2), ("open", "S"):
             (self.folder / f"{name}-good.onnx").write_bytes(network("Relu", side))
             (self.folder / f"{name}-bad.onnx").write_bytes(network("AveragePool", side, kernel))
-        self.refuses("fails its trial run", "add", "churn", "fixed-bad.onnx")
+        self.refuses("failed its trial run", "add", "churn", "fixed-bad.onnx")
         # Nothing shows yet whether made-up sizes are the cause.
         self.assertIn("no trial run has succeeded", self.say("add", "churn", "open-bad.onnx"))
         self.say("add", "churn", "open-good.onnx")
@@ -111,7 +111,7 @@ class Life(Case):
             ["alias", "churn", "stable", 1],
             ["rollback", "churn"],
         ):
-            self.refuses("inputs that version 2 runs", *command)
+            self.refuses("inputs that version 2 accepts", *command)
         self.assertIn("no trial run has succeeded", self.say("add", "churn", "fixed-bad.onnx", "--no-traffic"))
         self.assertEqual(self.infer([[[[1, 2], [3, 4]]]])["model_version"], "2")
 
@@ -145,10 +145,10 @@ class Life(Case):
         self.say("alias", "churn", "staging", "canary")
         self.say("rollback", "churn")
         self.assertEqual((canaries(), self.infer(version="staging")["model_version"]), (set(), "2"))
-        self.refuses("no version that was live before", "rollback", "churn")
+        self.refuses("no previous live version", "rollback", "churn")
         self.refuses("in use (staging)", "delete", "churn", "--version", 2)
         self.say("delete", "churn")
-        self.assertIn("there is no model", self.infer(status=404)["error"])
+        self.assertIn("model `churn` not found", self.infer(status=404)["error"])
         self.assertIn("version 3 is live", self.say("add", "churn", "boosted.onnx"))
 
     def test_the_log_explains_repeats_compares_and_finds_drift(self):
@@ -158,7 +158,7 @@ class Life(Case):
         reply = self.infer(id="order-7")
         prediction, chance = reply["parameters"]["prediction"], reply["outputs"][1]["data"][0]
         self.assertEqual(self.told("log", "churn", "--request", "order-7", "--version", 1)["id"], prediction)
-        self.assertIn("the same bits", self.say("repeat", "churn", prediction))
+        self.assertIn("bit-identical outputs", self.say("repeat", "churn", prediction))
         self.assertFalse(self.told("repeat", "churn", prediction, "--version", 2)["is_identical"])
         explained = self.told("explain", "churn", prediction)
         self.assertAlmostEqual(explained["base"] + sum(one["contribution"] for one in explained["contributions"]), chance, 5)
@@ -189,7 +189,7 @@ class Life(Case):
         for data in "data", "restored":
             self.serve(data=data)
             self.assertEqual(self.infer()["outputs"], before["outputs"])
-            self.assertIn("the same bits", self.say("repeat", "churn", before["parameters"]["prediction"]))
+            self.assertIn("bit-identical outputs", self.say("repeat", "churn", before["parameters"]["prediction"]))
             self.assertIn("version 2 is live", self.say("add", "churn", "boosted.onnx"))
             self.assertEqual(self.infer()["model_version"], "2")
 
@@ -227,5 +227,5 @@ class Runtimes(Case):
         self.say("canary", "churn", 2, "--percent", 100)
         self.assertEqual(self.infer()["model_version"], "3")
         self.get("/v2/health/ready")
-        self.assertIn("goes on with version 3", self.say("deploy", "churn", 2))
+        self.assertIn("continues to serve version 3", self.say("deploy", "churn", 2))
         self.assertEqual(self.infer()["model_version"], "3")

@@ -31,26 +31,27 @@ use std::{
 /// The pages that are read from the tables at once.
 const PAGES: usize = 1000;
 
-/// Crawl sites now, without a server; or manage the jobs of a server.
+/// Crawl sites without a server, or manage the crawl jobs on a server.
 ///
-/// It follows the links on the start URLs' hosts, obeys robots.txt, and lists each URL with its status. With --warc it archives the
-/// pages instead. --timeout limits one request [default: 30s]; --json writes a JSON object for each URL.
+/// Follows links on the hosts of the start URLs, obeys robots.txt, and lists each URL with its status. With --warc,
+/// archives the pages instead. --timeout applies to each request [default: 30s]; --json prints one JSON object per URL.
 #[derive(Debug, Args)]
 #[command(
     subcommand_negates_reqs = true,
-    after_help = "Exit codes: 0 done, 1 no page could be read, 2 bad usage, 130 interrupted"
+    after_help = "Exit codes: 0 success, 1 no page could be fetched, 2 usage error, 130 interrupted"
 )]
 pub struct Crawl {
-    /// The pages, sitemaps or feeds to start from; a missing scheme means https://, or http:// for localhost and IP addresses
+    /// Pages, sitemaps or feeds to start from; the scheme defaults to https://, or to http:// for localhost and IP
+    /// addresses
     #[arg(required_unless_present = "list", value_name = "URL")]
     urls: Vec<String>,
-    /// A file with further start URLs: one in each line, CSV or JSON; `-` reads standard input
+    /// Read additional start URLs from a file (one per line, CSV or JSON); `-` reads standard input
     #[arg(long, value_name = "FILE")]
     list: Option<PathBuf>,
-    /// Write all requests and responses into this web archive; it is compressed unless its name ends in .warc
+    /// Write all requests and responses to this WARC file; it is compressed unless its name ends in .warc
     #[arg(long, value_name = "FILE")]
     warc: Option<PathBuf>,
-    /// List the URLs also with --warc
+    /// List the URLs even when --warc is set
     #[arg(long)]
     pages: bool,
     #[command(flatten)]
@@ -83,7 +84,7 @@ impl Crawl {
             && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))
         {
             return Err(Stopped::Usage(format!(
-                "--warc needs a new file or an earlier archive, and {} is neither",
+                "--warc requires a new file or an existing archive, but {} is neither",
                 warc.display()
             )));
         }

@@ -61,11 +61,12 @@ impl FromArgMatches for JobFlags {
     }
 }
 
-/// The flags of a crawl in this process.
+/// Options for a crawl that runs in this process.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Crawling")]
 pub struct Local {
-    /// Keep the crawl in this folder. The same command then goes on after an interruption, and later fetches only what has changed
+    /// Store the crawl state in this directory. Rerunning the command then resumes an interrupted crawl, or fetches
+    /// only what has changed
     #[arg(long, value_name = "DIR")]
     pub state: Option<PathBuf>,
     #[command(flatten)]
@@ -75,10 +76,11 @@ pub struct Local {
     /// The User-Agent header
     #[arg(long, value_name = "TEXT")]
     user_agent: Option<String>,
-    /// A PEM file of certificates that are trusted instead of the bundled ones [default: SSL_CERT_FILE of the environment]
+    /// PEM file of CA certificates to trust instead of the bundled ones
+    /// [default: the SSL_CERT_FILE environment variable]
     #[arg(long, value_name = "FILE")]
     roots: Option<PathBuf>,
-    /// Show no progress and no report
+    /// Do not print progress or the report
     #[arg(short, long)]
     pub quiet: bool,
 }
@@ -172,7 +174,7 @@ impl Local {
             );
             let First::One(job) = watched.await else {
                 return Err(Stopped::Failed(
-                    "the crawl's own files cannot be written".to_owned(),
+                    "cannot write the crawl's state files".to_owned(),
                 ));
             };
             let job = job?;
@@ -195,10 +197,10 @@ impl Local {
             finished.and(match job.status {
                 Status::Paused if reason != INTERRUPTED => Err(Stopped::Failed(reason)),
                 Status::Paused if self.state.is_some() => Err(Stopped::Interrupted(
-                    "the crawl is not complete; the same command goes on",
+                    "the crawl is incomplete; run the same command again to resume",
                 )),
                 Status::Paused => Err(Stopped::Interrupted(
-                    "the crawl is not complete; with --state DIR one can go on later",
+                    "the crawl is incomplete; use --state DIR to make a crawl resumable",
                 )),
                 _ => Ok(()),
             })
@@ -235,7 +237,7 @@ impl Local {
             },
             Some(job) => {
                 return Err(Stopped::Usage(format!(
-                    "the state folder has the crawl of {}: name another folder",
+                    "the state directory belongs to the crawl of {}: use another directory",
                     job.url
                 )));
             }
@@ -274,7 +276,7 @@ impl Local {
                 progress.tell(waits + &job.totals());
             }
             if host.timeout(LOOK, &mut stop).await.is_ok() {
-                eprintln!("waiting for the requests under way; another signal stops at once");
+                eprintln!("waiting for in-flight requests; send the signal again to stop immediately");
                 let pause = Command::Pause {
                     job: id.to_owned(),
                     reason: Some(INTERRUPTED.to_owned()),

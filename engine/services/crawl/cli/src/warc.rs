@@ -17,15 +17,15 @@ use std::{
 /// The most bytes of a body once it is decoded.
 const BODY_BYTES: usize = 512 << 20;
 
-/// List and check the records of web archives (WARC), or print one page.
+/// List and verify the records of web archives (WARC), or print one page.
 ///
-/// Each line has a record's date, type, HTTP status and URL. Digests are checked.
+/// Prints the date, type, HTTP status and URL of each record, and verifies its digests.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit codes: 0 all records are whole, 1 one is not, or the page is not there"
+    after_help = "Exit codes: 0 all records are intact, 1 a record is corrupt or the page was not found"
 )]
 pub struct Warc {
-    /// Files of any WARC version, compressed or not; `-` reads standard input
+    /// WARC files of any version, optionally compressed; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Print the body of the last response for this URL
@@ -41,7 +41,7 @@ pub fn read(path: &Path, mut each: impl FnMut(Record) -> io::Result<()>) -> Resu
         .and_then(Reader::new)
         .map_err(|error| failed(&error))?
         .peekable();
-    records.peek().ok_or_else(|| failed(&"it is empty"))?;
+    records.peek().ok_or_else(|| failed(&"the file is empty"))?;
     records.try_for_each(|record| Ok(each(record.map_err(|error| failed(&error))?)?))
 }
 
@@ -68,7 +68,7 @@ pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
         .map_err(io::Error::other)?
     {
         ControlFlow::Continue(()) => Ok(body),
-        ControlFlow::Break(()) => Err(io::Error::other("the body has more than 512 MiB")),
+        ControlFlow::Break(()) => Err(io::Error::other("the body exceeds 512 MiB")),
     }
 }
 
@@ -98,10 +98,10 @@ impl Warc {
             })?;
         }
         let record =
-            found.ok_or_else(|| Stopped::Failed(format!("there is no response for {wanted}")))?;
+            found.ok_or_else(|| Stopped::Failed(format!("no response found for {wanted}")))?;
         if let Some(fault) = record.fault() {
             return Err(Stopped::Failed(format!(
-                "the record of {wanted} is damaged: {fault}"
+                "the record for {wanted} is corrupt: {fault}"
             )));
         }
         if let Some(target) = record
@@ -109,13 +109,13 @@ impl Warc {
             .as_ref()
             .and_then(|message| message.header("Location"))
         {
-            eprintln!("it redirects to {target}");
+            eprintln!("the response redirects to {target}");
         }
         let decoded = record.message().map(|message| body(&message)).transpose()?;
         io::stdout().write_all(decoded.as_ref().unwrap_or(&record.block))?;
         match record.field("WARC-Truncated") {
             Some(why) => Err(Stopped::Failed(format!(
-                "the archive has only the beginning of this body: it is truncated ({why})"
+                "the body is truncated in the archive ({why})"
             ))),
             None => Ok(()),
         }
@@ -151,7 +151,7 @@ impl Warc {
         }
         match faults {
             0 => Ok(()),
-            _ => Err(Stopped::Failed(format!("damaged records: {faults}"))),
+            _ => Err(Stopped::Failed(format!("corrupt records: {faults}"))),
         }
     }
 }

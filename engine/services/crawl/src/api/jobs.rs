@@ -35,12 +35,12 @@ impl Position for PagesAfter {
     const LIST: u8 = 21;
 }
 
-/// Names a job.
+/// A request that identifies a job.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CrawlJobRequest")]
 pub struct JobRequest {
-    /// The id of the job.
+    /// The job ID.
     pub job: String,
 }
 
@@ -91,18 +91,18 @@ operations! {
             Method::POST,
             "crawlStart",
             WRITES,
-            "Start a job on a server",
+            "Start a crawl job on a server",
             Reply {
                 status: 201,
                 ..Reply::json::<CrawlJob>("The job.")
             },
         )
-        .with_body::<Self>("Its start URLs, rules and budgets.")
+        .with_body::<Self>("The start URLs, rules and budgets.")
         .refusing(OF_CHANGES)
         .verb("start", &[("urls", ""), ("ignore_parameters", "ignore-parameter")]),
         show: |job| format!("{}\n", job.id);
 
-    /// Describes a job.
+    /// Returns a job.
     Show: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}", by handle_show,
         Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
             .refusing(OF_READS)
@@ -115,7 +115,7 @@ operations! {
             Method::POST,
             "crawlPause",
             WRITES,
-            "Pause a job; requests under way still count",
+            "Pause a job; results of in-flight requests are still recorded",
             Reply::json::<CrawlJob>("The job."),
         )
         .refusing(OF_CHANGES)
@@ -128,7 +128,7 @@ operations! {
             Method::POST,
             "crawlResume",
             WRITES,
-            "Let a paused job go on, or one that has ended visit its pages again",
+            "Resume a paused job, or recrawl the pages of a job that has ended",
             Reply::json::<CrawlJob>("The job."),
         )
         .refusing(OF_CHANGES)
@@ -141,15 +141,15 @@ operations! {
             Method::DELETE,
             "crawlDelete",
             WRITES,
-            "Stop and delete a job; its archive and its index stay",
-            Reply::nothing("It is gone."),
+            "Stop and delete a job; its archive and search index are kept",
+            Reply::nothing("The job was deleted."),
         )
         .refusing(OF_CHANGES)
         .verb("delete", &[]);
 
     /// Lists the jobs.
     List: ListRequest => JobsReply, at "/v1/crawl/jobs", by list,
-        Operation::read::<Self>("crawlList", READS, "List the jobs", "A page of them.")
+        Operation::read::<Self>("crawlList", READS, "List crawl jobs", "A page of jobs.")
             .refusing(OF_READS)
             .verb("list", &[]),
         show: show_list;
@@ -160,7 +160,7 @@ operations! {
             "crawlPages",
             READS,
             "List the URLs that a job has visited",
-            "A page of them.",
+            "A page of visited URLs.",
         )
         .refusing(OF_READS)
         .verb("pages", &[]),
@@ -172,7 +172,7 @@ async fn start(asked: Asked<'_>, request: Options) -> HandlerResult<CrawlJob> {
     if options.index.is_some() {
         if !CrawlHandle::of(asked.parts)?.has_search {
             return Err(Problem::bad_request(
-                "this node has no search, so a job cannot have an index",
+                "`index` is not available: search is not enabled on this node",
             ));
         }
         asked.identity.check(Scope::new("search:write"))?;
@@ -193,20 +193,20 @@ async fn pause(asked: Asked<'_>, request: JobRequest) -> HandlerResult<CrawlJob>
     change(&asked, Command::Pause { job, reason: None }).await
 }
 
-/// Names a job, and the options that are to change.
+/// A request to resume a job, optionally with changed options.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CrawlResumeRequest")]
 pub struct ResumeRequest {
-    /// The id of the job.
+    /// The job ID.
     pub job: String,
-    /// Its new budget of URLs.
+    /// The new maximum number of URLs.
     pub max_pages: Option<u32>,
-    /// Its new budget of URLs for each host.
+    /// The new maximum number of URLs per host.
     pub max_pages_per_host: Option<u32>,
-    /// Its new budget of bytes, such as 2GiB.
+    /// The new download limit, such as 2GiB.
     pub max_bytes: Option<Size>,
-    /// Its new pause between requests to a host, such as 1s.
+    /// The new delay between requests to a host, such as 1s.
     pub delay: Option<Span>,
 }
 
@@ -243,11 +243,11 @@ async fn delete(asked: Asked<'_>, request: JobRequest) -> HandlerResult<()> {
     Ok(Answer::from(()).replayed(proposed.replayed))
 }
 
-/// A page of the list of jobs.
+/// A page of jobs.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "CrawlJobs")]
 pub struct JobsReply {
-    /// The newest first.
+    /// The jobs, newest first.
     pub jobs: Vec<CrawlJob>,
     /// The cursor of the next page, if there is one.
     pub next: Option<String>,
@@ -283,18 +283,18 @@ fn show_list(reply: &JobsReply) -> String {
 }
 
 list_request! {
-    /// Asks for the URLs that a job has visited.
+    /// A request for the URLs that a job has visited.
     pub struct PagesRequest {
-        /// The id of the job.
+        /// The job ID.
         pub job: String,
     }
 }
 
-/// A page of the list of visited URLs.
+/// A page of visited URLs.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "CrawledPages")]
 pub struct PagesReply {
-    /// In the order of their first visits.
+    /// The URLs, in order of first visit.
     pub pages: Vec<CrawledPage>,
     /// The cursor of the next page, if there is one.
     pub next: Option<String>,

@@ -19,7 +19,7 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "crawl",
-    about: "Crawl jobs, their pages and their sitemaps. URLFrontier's clients use the frontier over gRPC.",
+    about: "Crawl jobs, their pages and their sitemaps. URLFrontier clients access the frontier over gRPC.",
     paths: typed_paths!("crawl":
         List, Start;
         Show, Delete;

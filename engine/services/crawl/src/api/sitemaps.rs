@@ -27,23 +27,23 @@ const SERVE: Operation = {
     open
 };
 
-/// Asks for the sitemap of a job.
+/// A request for a job's sitemap.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SitemapRequest {
-    /// The id of the job.
+    /// The job ID.
     pub job: String,
-    /// The URL of the folder in which it will be published; by default the root of the job's first site.
+    /// The URL of the directory where the sitemap will be published. Defaults to the root of the job's first site.
     pub site: Option<String>,
 }
 
-/// A file of a sitemap.
+/// One file of a sitemap.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SitemapFile")]
 pub struct FileReply {
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Its length.
+    /// The size in bytes.
     pub bytes: usize,
 }
 
@@ -51,13 +51,13 @@ pub struct FileReply {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Sitemap")]
 pub struct SitemapReply {
-    /// The folder that it is for.
+    /// The URL of the directory that the sitemap covers.
     pub site: String,
-    /// The number of its pages.
+    /// The number of URLs listed.
     pub urls: u64,
-    /// Its files; `sitemap.xml` is the last. There are none without pages.
+    /// The files, with `sitemap.xml` last. Empty if there are no pages.
     pub files: Vec<FileReply>,
-    /// A line for each kind of thing that was left out.
+    /// A summary of the omitted URLs, one line per reason.
     pub omitted: String,
 }
 
@@ -71,7 +71,7 @@ async fn sitemap(
         let url = Url::parse(site)
             .ok()
             .filter(|url| matches!(url.scheme(), "http" | "https"));
-        url.ok_or_else(|| Problem::bad_request(format!("site: `{site}` is no http or https URL")))
+        url.ok_or_else(|| Problem::bad_request(format!("site: `{site}` is not an http or https URL")))
     });
     let (handle, named, is_public) = (
         CrawlHandle::of(parts)?,
@@ -91,7 +91,7 @@ async fn sitemap(
         _ if is_public => {
             return Err(Problem::new(
                 ProblemKind::NotFound,
-                "no job of this id publishes its sitemap",
+                "job not found, or it does not publish a sitemap",
             ));
         }
         _ => return Err(Refusal::NoJob(id.to_owned()).into()),
@@ -133,16 +133,16 @@ async fn sitemaps(asked: Asked<'_>, request: SitemapRequest) -> HandlerResult<Si
     .into())
 }
 
-/// Asks for a file of a job's sitemap.
+/// A request for one file of a job's sitemap.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SitemapFileRequest")]
 pub struct FileRequest {
-    /// The id of the job.
+    /// The job ID.
     pub job: String,
-    /// The name of the file, such as `sitemap.xml`.
+    /// The file name, such as `sitemap.xml`.
     pub name: String,
-    /// The URL of the folder in which the sitemap will be published; by default the root of the job's first site.
+    /// The URL of the directory where the sitemap will be published. Defaults to the root of the job's first site.
     pub site: Option<String>,
 }
 
@@ -157,18 +157,18 @@ impl Typed for SitemapFile {
         let mut read = Operation::read::<Self>(
             "crawlSitemapFile",
             READS,
-            "Read a file of a job's sitemap",
+            "Download a file of a job's sitemap",
             "",
         );
         read.reply = Reply::text(
             "application/xml",
-            "The file; gzip if its name ends in `.gz`.",
+            "The file, gzip-compressed if its name ends in `.gz`.",
         );
         read.refusing(OF_READS).by(serve)
     };
 
     fn carry_out(_: Asked<'_>, _: FileRequest) -> Carrying<'_, ()> {
-        unreachable!("`serve` answers")
+        unreachable!("`serve` handles this operation")
     }
 }
 
@@ -188,7 +188,7 @@ fn serve(call: Call<'_>) -> Answering<'_> {
         let missing = || {
             Problem::new(
                 ProblemKind::NotFound,
-                format!("the sitemap has no file `{name}`"),
+                format!("sitemap file `{name}` not found"),
             )
         };
         let mut response = Response::new(ReplyBody::full(found.ok_or_else(missing)?.1.clone()));

@@ -186,9 +186,9 @@ impl Frontier {
             "SetDelay" => unary(request, |asked| own.set_delay(asked)).await,
             "SetCrawlLimit" => unary(request, |asked| own.set_limit(asked)).await,
             "SetLogLevel" => {
-                Status::unimplemented("`engine serve --log` sets what a node logs").into_http()
+                Status::unimplemented("set the log level with `engine serve --log`").into_http()
             }
-            _ => Status::unimplemented("there is no such method").into_http(),
+            _ => Status::unimplemented("unknown method").into_http(),
         }
     }
 
@@ -281,7 +281,7 @@ impl Frontier {
     async fn set(&self, crawl: String, key: String, setting: Setting) -> Result<Nothing, Problem> {
         if key.is_empty() || key.len().max(crawl.len()) > BYTES.0 {
             return Err(Problem::bad_request(
-                "a queue's key has from 1 to 255 bytes, and a crawl's id at most 255",
+                "a queue key must be 1 to 255 bytes long, and a crawl ID at most 255 bytes",
             ));
         }
         let crawl = crawl_of(crawl);

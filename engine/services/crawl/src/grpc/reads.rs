@@ -16,7 +16,7 @@ fn length(size: u32) -> Result<usize, Problem> {
         0 => Ok(LISTED.0),
         size if size <= LISTED.1 => Ok(size),
         _ => Err(Problem::bad_request(
-            "a list has at most 10,000 items; ask for the rest with `start`",
+            "at most 10,000 items can be listed per request; use `start` to fetch the rest",
         )),
     }
 }
@@ -177,7 +177,7 @@ impl Frontier {
                 .map(|entry| url_item(&crawl, &key, entry)))
         });
         found.await?.ok_or_else(|| {
-            Problem::new(ProblemKind::NotFound, "the frontier does not know this URL")
+            Problem::new(ProblemKind::NotFound, "URL not found in the frontier")
         })
     }
 

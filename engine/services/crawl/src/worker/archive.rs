@@ -88,7 +88,7 @@ impl Archive {
         match self.write(disk, records) {
             Ok(()) => Ok(self),
             Err(error) => Err(format!(
-                "{} cannot be written: {error}",
+                "cannot write {}: {error}",
                 self.path.display()
             )),
         }

@@ -238,12 +238,12 @@ impl<'a> Reading<'a> {
             .and_then(|target| target.url())
             .filter(|_| !location.is_empty())
         else {
-            return Visit::Failed(format!("{} without a web address to go to", head.status));
+            return Visit::Failed(format!("{} without a valid redirect URL", head.status));
         };
         let target = urls::canonical(url, &self.rules.options.ignore_parameters);
         if target == self.entry.url {
             return Visit::Failed(
-                "it redirects to itself; it may need cookies, which are not kept".to_owned(),
+                "the URL redirects to itself; it may require cookies, which the crawler does not store".to_owned(),
             );
         }
         (self.depth, self.trail.redirects) =
@@ -285,7 +285,7 @@ impl<'a> Reading<'a> {
             Some(Format::List)
                 if !self.list(head, body, content_type.as_deref()) && self.kind().is_list() =>
             {
-                return Visit::Failed("it is no sitemap".to_owned());
+                return Visit::Failed("not a valid sitemap".to_owned());
             }
             None if self.kind() != Kind::Asset => {
                 read.facts =

@@ -96,7 +96,7 @@ pub(super) async fn run(
                     tracing::warn!(
                         job = job.id,
                         why,
-                        "a crawl job is paused; `engine crawl resume` lets it go on"
+                        "crawl job paused; resume it with `engine crawl resume`"
                     );
                     // Its pages stay in their queues. The job may have ended or be gone, which refuses the pause.
                     results.reports.retain(|(of, report)| {
@@ -185,7 +185,7 @@ async fn index(
         .settings
         .index
         .as_ref()
-        .ok_or("the node that crawls has no search")?;
+        .ok_or("search is not enabled on the crawling node")?;
     for _ in 1..INDEXING.0 {
         if index.write(name, documents.clone()).await.is_ok() {
             return Ok(());
@@ -193,5 +193,5 @@ async fn index(
         session.worker.host.sleep(INDEXING.1).await;
     }
     let written = index.write(name, documents).await;
-    written.map_err(|why| format!("the index {name} cannot be written: {why}"))
+    written.map_err(|why| format!("cannot write to index {name}: {why}"))
 }

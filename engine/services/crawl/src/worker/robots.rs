@@ -152,7 +152,7 @@ async fn fetch(
                     (StatusRule::DisallowAll, _)
                         if !planted!(visit.session.worker.settings.mutant, RobotsErrorAllows) =>
                     {
-                        format!("its robots.txt answers {status}, which forbids everything")
+                        format!("robots.txt returned status {status}, which disallows all URLs")
                     }
                     _ => return Some(Ok(Bytes::new())),
                 }

@@ -38,16 +38,17 @@ Exposures have the columns time, unit and variant. Events have time, unit and ev
 
 #[derive(Debug, Subcommand)]
 pub enum Experiments {
-    /// Analyse the files in a folder, without a server
+    /// Analyse the files in a directory, without a server
     #[command(alias = "analyze", after_help = SAMPLE)]
     Analyse {
-        /// A folder with plan.json or plan.yaml, and files or folders whose names begin with `exposures` and `events`
+        /// Directory containing plan.json or plan.yaml, and files or directories whose names start with `exposures` and
+        /// `events`
         #[arg(value_name = "DIR")]
         folder: PathBuf,
-        /// The plan, if it is not in the folder
+        /// Plan file, if it is not in the directory
         #[arg(long, value_name = "FILE")]
         plan: Option<PathBuf>,
-        /// The time at which the files end, if the experiment still runs [default: the files are complete]
+        /// Cutoff time of the files, if the experiment is still running [default: the files are complete]
         #[arg(long, value_name = "TIME")]
         as_of: Option<String>,
         #[command(flatten)]
@@ -55,28 +56,28 @@ pub enum Experiments {
         #[command(flatten)]
         form: Form,
     },
-    /// Check a plan, and tell the units and days that it needs, without a server
+    /// Validate a plan and estimate its sample size and duration, without a server
     #[command(after_help = SAMPLE)]
     Power {
-        /// The plan. Its metrics need `baseline` and `effect`
+        /// Plan file. Its metrics must set `baseline` and `effect`
         plan: PathBuf,
     },
-    /// Tell whether the split is healthy, what changed, how sure that is, and what to do next
+    /// Show the sample ratio check, the effects with their confidence intervals, and a recommendation
     Report {
-        /// The experiment
+        /// Experiment ID
         id: String,
         #[command(flatten)]
         form: Form,
     },
-    /// Store exposures: time, unit and variant. A unit counts from its first one
+    /// Upload exposures (time, unit and variant). A unit counts from its first exposure
     Exposures {
-        /// The experiment, if the files have no such column
+        /// Experiment ID, if the files have no experiment column
         #[arg(long, value_name = "ID")]
         experiment: Option<String>,
         #[command(flatten)]
         files: Files,
     },
-    /// Store events: time, unit, event, and perhaps value and id. An event that comes again counts once
+    /// Upload events (time, unit, event, and optionally value and id). Duplicate events are counted once
     Events(Files),
 }
 
@@ -91,22 +92,22 @@ pub struct Files {
 
 #[derive(Debug, Args)]
 pub struct Choices {
-    /// The zone of times that name none, such as Europe/Paris [default: UTC]
+    /// Time zone for timestamps without one, such as Europe/Paris [default: UTC]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     #[command(flatten)]
     table: holdfast_tabular::Options,
-    /// A faulty row refuses the whole file, or is left out [default: refuse]
+    /// Action on an invalid row: reject the whole file, or skip the row [default: refuse]
     #[arg(long, value_parser = ["refuse", "skip"])]
     on_error: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Form {
-    /// Also write the report as a page with plots; `-` prints only that
+    /// Also write the report as an HTML page with plots; `-` prints only the HTML
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Print only the queries that give the metrics in Spark or Trino
+    /// Print only the Spark or Trino queries that compute the metrics
     #[arg(long)]
     sql: bool,
 }
@@ -241,7 +242,7 @@ impl Files {
                 .for_each(|note| eprintln!("{}: {note}", file.display()));
             writeln!(
                 io::stdout(),
-                "{}: {} rows are stored, {} left out",
+                "{}: {} rows stored, {} skipped",
                 file.display(),
                 taken.rows,
                 taken.skipped
@@ -267,7 +268,7 @@ fn read(
         .for_each(|note| eprintln!("{}: {note}", file.display()));
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     Ok(Vec::from_iter((summary.skipped > 0).then(|| {
-        format!("{} faulty rows of {name} are left out.", summary.skipped)
+        format!("Skipped {} invalid rows in {name}.", summary.skipped)
     })))
 }
 
@@ -280,7 +281,7 @@ fn analyse(
     if !is_folder(folder) {
         return Err(about(
             folder,
-            "is no folder. Give one with a plan, exposures and events: --help has a sample",
+            "is not a directory. Specify a directory with a plan, exposures and events; see --help for an example",
         ));
     }
     let all = files_within(folder).map_err(|error| about(folder, error))?;
@@ -295,7 +296,7 @@ fn analyse(
         let found: Vec<&PathBuf> = all.iter().filter(is_named).collect();
         (!found.is_empty())
             .then_some(found)
-            .ok_or_else(|| about(folder, format!("has no {sample}: --help has a sample")))
+            .ok_or_else(|| about(folder, format!("has no {sample}; see --help for an example")))
     };
     let design = design(plan.map_or_else(
         || named("plan.", "plan.json").map(|found| found[0].as_path()),

@@ -240,16 +240,16 @@ impl Assignment<'_> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Skip {
     /// The context lacks an attribute.
-    #[error("the context does not name the unit, or its cluster")]
+    #[error("the context does not identify the unit or its cluster")]
     Unnamed,
     /// It does not meet the plan's condition.
-    #[error("it is not in the audience")]
+    #[error("the unit is not in the audience")]
     Audience,
     /// It is held out.
-    #[error("it is in the holdout")]
+    #[error("the unit is in the holdout")]
     Holdout,
     /// Its slot is not the experiment's.
-    #[error("it is outside the experiment's share of the traffic")]
+    #[error("the unit is outside the experiment's traffic allocation")]
     Traffic,
 }
 

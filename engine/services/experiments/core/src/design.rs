@@ -69,7 +69,7 @@ fn check_id(id: &str, field: &str) -> Result<(), String> {
     require(
         is_right,
         field,
-        "must begin with a letter or digit, and have at most 100 letters, digits, `-`, `_` and `.`",
+        "must start with a letter or digit, and consist of at most 100 letters, digits, `-`, `_` and `.`",
     )
 }
 
@@ -78,8 +78,8 @@ fn check_names<'a>(names: impl IntoIterator<Item = &'a String>, field: &str) -> 
     names.into_iter().try_for_each(|name| {
         let is_odd = |letter: char| letter.is_control() || letter == '\\';
         let is_right = (1..=200).contains(&name.len()) && name.trim() == name && !name.contains(is_odd);
-        require(is_right, field, "a name has 1 to 200 bytes, without blanks around it, backslashes or control characters")?;
-        require(seen.insert(name.to_lowercase()), field, &format!("`{name}` is there twice"))
+        require(is_right, field, "a name must be 1 to 200 bytes long, with no surrounding whitespace, backslashes or control characters")?;
+        require(seen.insert(name.to_lowercase()), field, &format!("`{name}` appears twice"))
     })
 }
 
@@ -113,12 +113,12 @@ fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
             require(
                 is_alone,
                 "factors",
-                "each factor has its own `variants` and `flag`, and the plan has none",
+                "set `variants` and `flag` on each factor, not on the plan",
             )?;
             require(
                 plan.factors.len() > 1,
                 "factors",
-                "give at least two, or give `variants` instead",
+                "specify at least two, or use `variants` instead",
             )?;
             check_names(plan.factors.iter().map(|factor| &factor.name), "factors")?;
             (plan.factors.clone(), "factors")
@@ -131,20 +131,20 @@ fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
         require(
             variants.len() > 1,
             field,
-            r#"give at least two variants, such as ["control", "treatment"]"#,
+            r#"specify at least two variants, such as ["control", "treatment"]"#,
         )?;
         arms *= variants.len();
         require(
             arms <= MAX_ARMS,
             field,
-            &format!("there may be at most {MAX_ARMS} variants or combinations"),
+            &format!("at most {MAX_ARMS} variants or combinations are allowed"),
         )?;
         check_names(variants.iter().map(|variant| &variant.name), field)?;
         let is_clear = factors.len() == 1 || variants.iter().all(|level| !level.name.contains('+'));
         require(
             is_clear,
             field,
-            "a level's name has no `+`, which joins the levels of a combination",
+            "a level name must not contain `+`, which separates the levels of a combination",
         )?;
         let is_positive = variants
             .iter()
@@ -152,7 +152,7 @@ fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
         require(
             is_positive && !buckets(factor).contains(&0),
             field,
-            "each weight must be above 0, and at least a millionth of all",
+            "each weight must be above 0 and at least one millionth of the total",
         )?;
     }
     Ok(factors)
@@ -193,11 +193,11 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
     match kind {
         Kind::Ratio => check(
             given == [true; 3],
-            "a ratio has `numerator` and `denominator`, and no `event`",
+            "a ratio requires `numerator` and `denominator`, and must not have `event`",
         )?,
         _ => check(
             given == [false; 3],
-            "it needs an `event`; only a ratio has `numerator` and `denominator`",
+            "`event` is required; `numerator` and `denominator` apply only to ratios",
         )?,
     }
     let is_inner = metric
@@ -209,15 +209,15 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
         } else {
             metric.quantile.is_none()
         },
-        "the kind `quantile`, and no other, needs a `quantile` between 0 and 1",
+        "`quantile` must be between 0 and 1; it is required for the kind `quantile` and not allowed for other kinds",
     )?;
     check(
         kind != Kind::Retention || metric.after.is_some(),
-        r#"retention needs `after`, such as "7d", and a `window` that is longer"#,
+        r#"retention requires `after`, such as "7d", and a longer `window`"#,
     )?;
     check(
         metric.after.unwrap_or_default() < window,
-        "its `window` must end later than `after`; both count from the first exposure",
+        "`window` must end later than `after`; both are measured from the first exposure",
     )?;
     let is_plain = !matches!(kind, Kind::Ratio | Kind::Quantile) && plan.cluster.is_none();
     check(
@@ -227,16 +227,16 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
     let may_cap = |cap: f64| cap > 0.0 && matches!(kind, Kind::Mean | Kind::Count);
     check(
         metric.cap.is_none_or(may_cap),
-        "`cap` is a number above 0, for a mean or a count",
+        "`cap` must be above 0, and applies only to a mean or a count",
     )?;
     match metric.role {
         Role::Guardrail => check(
             metric.better.is_some(),
-            r#"a guardrail must say what is `better`: "higher" or "lower""#,
+            r#"a guardrail must set `better` to "higher" or "lower""#,
         ),
         _ => check(
             metric.margin.is_none() && !metric.stops,
-            r#"`margin` and `stops` are for "role": "guardrail""#,
+            r#"`margin` and `stops` require "role": "guardrail""#,
         ),
     }
 }
@@ -266,12 +266,12 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
     require(
         (1e-6..=0.3).contains(&plan.alpha.0),
         "alpha",
-        "is the chance of a false alarm, such as 0.05, and at most 0.3",
+        "must be a false positive rate of at most 0.3, such as 0.05",
     )?;
     require(
         (0.5..1.0).contains(&plan.power.0),
         "power",
-        "must be at least 0.5, and below 1",
+        "must be at least 0.5 and less than 1",
     )?;
     require(
         plan.prior.is_none_or(|prior| prior.0 > 0.0),
@@ -282,7 +282,7 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
         require(
             span.is_none_or(|span| span.0 > 0),
             field,
-            "must be at least a second",
+            "must be at least one second",
         )?;
     }
     for (count, field) in [(plan.units, "units"), (plan.units_per_day, "units_per_day")] {
@@ -291,9 +291,9 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
     require(
         plan.metrics.len() <= MAX_METRICS,
         "metrics",
-        &format!("there may be at most {MAX_METRICS}"),
+        &format!("at most {MAX_METRICS} are allowed"),
     )?;
-    require(!plan.metrics.is_empty(), "metrics", "give at least one")?;
+    require(!plan.metrics.is_empty(), "metrics", "specify at least one")?;
     check_names(plan.metrics.iter().map(|metric| &metric.name), "metrics")?;
     plan.files.check().map_err(|why| format!("files: {why}"))?;
     plan.metrics
@@ -320,7 +320,7 @@ impl Design {
         require(
             text.len() <= MAX_BYTES,
             "the plan",
-            "may have at most 64 KiB",
+            "must not exceed 64 KiB",
         )?;
         let json = holdfast_flags::to_json(text).map_err(|fault| fault.to_string())?;
         let mut reader = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
@@ -363,7 +363,7 @@ impl Design {
         require(
             is_sized || design.plan.method != Method::GroupSequential,
             "method",
-            "a group-sequential test needs `units`, or a primary metric with `baseline` and `effect`",
+            "a group-sequential test requires `units`, or a primary metric with `baseline` and `effect`",
         )?;
         Assignment {
             design: &design,
@@ -434,7 +434,7 @@ impl Design {
         found.ok_or_else(|| {
             let known = names().collect::<Vec<_>>().join(", ");
             format!(
-                "the experiment `{}` has no variant `{variant}`, only {known}",
+                "experiment `{}` has no variant `{variant}` (available: {known})",
                 self.plan.id
             )
         })
@@ -452,7 +452,7 @@ impl Design {
     pub(crate) fn arm_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<usize, String> {
         match self.plan.cluster.is_some() && exposure.cluster.is_none() {
             true => Err(
-                "the plan assigns clusters, and the column `cluster` is missing or empty"
+                "the plan randomizes by cluster, but the `cluster` column is missing or empty"
                     .to_owned(),
             ),
             false => self.arm(exposure.name),

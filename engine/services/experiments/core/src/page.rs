@@ -114,11 +114,11 @@ fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String
     };
     let is_up = metric.better == Direction::Higher;
     let rows = [
-        ("The deciding p, adjusted", one.adjusted_p.map(number)),
-        ("Welch, for one look", one.absolute.map(welch)),
-        ("Relative, for one look", one.relative.map(lift)),
+        ("Adjusted p (used for the decision)", one.adjusted_p.map(number)),
+        ("Welch, single look", one.absolute.map(welch)),
+        ("Relative, single look", one.relative.map(lift)),
         ("Proportion test, p", one.proportion_p.map(number)),
-        ("Welch's p after Holm", one.holm_p.map(number)),
+        ("Welch p, Holm-adjusted", one.holm_p.map(number)),
         (
             "After Benjamini-Hochberg",
             one.benjamini_hochberg_p.map(number),
@@ -127,7 +127,7 @@ fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String
         ("Mixture test, p", one.mixture_p.map(number)),
         ("Group-sequential bound", one.bound.map(number)),
         (
-            "Bayes: chance to be better",
+            "Bayes: probability of being better",
             one.bayes.map(|view| {
                 percent(
                     (1e3 * if is_up {
@@ -178,7 +178,7 @@ fn values(metric: &MetricResult) -> Table {
     if metric.is_waiting() {
         let rows = variants.map(|one| vec![one.variant.clone(), metric.value(one.so_far)]);
         return Table {
-            header: &["Variant", "So far, with open windows"],
+            header: &["Variant", "Interim, including open windows"],
             rows: rows.collect(),
         };
     }
@@ -230,18 +230,18 @@ impl Page<'_> {
 
     fn method(&self) -> &'static str {
         match self.report.method {
-            Method::Sequential => "a confidence sequence, which may be read at any time",
-            Method::GroupSequential => "a group-sequential test, which may be read at every look",
-            Method::Fixed => "Welch's test, which may be read once, at the planned end",
+            Method::Sequential => "a confidence sequence, which is valid at any time",
+            Method::GroupSequential => "a group-sequential test, which is valid at every look",
+            Method::Fixed => "Welch's test, which is valid only once, at the planned end",
         }
     }
 
     fn correction(&self) -> &'static str {
         match self.report.correction {
             Correction::None => "no correction",
-            _ if self.report.method == Method::GroupSequential => "Bonferroni's correction",
-            Correction::Holm => "Holm's correction",
-            Correction::BenjaminiHochberg => "Benjamini and Hochberg's correction",
+            _ if self.report.method == Method::GroupSequential => "the Bonferroni correction",
+            Correction::Holm => "the Holm correction",
+            Correction::BenjaminiHochberg => "the Benjamini-Hochberg correction",
         }
     }
 }

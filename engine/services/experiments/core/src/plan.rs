@@ -5,15 +5,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::Value;
 
-/// The plan of an experiment. It is fixed at the start.
+/// The plan of an experiment. It cannot change once the experiment has started.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentPlan")]
 pub struct Plan {
-    /// Its name.
+    /// The experiment ID.
     #[serde(alias = "name", alias = "key")]
     pub id: String,
-    /// The change, and the effect that is expected of it.
+    /// The change under test and its expected effect.
     #[serde(
         default,
         alias = "description",
@@ -27,75 +27,75 @@ pub struct Plan {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub variants: Vec<Variant>,
-    /// The flag that gives the variants out. It has variants of the same names.
+    /// The feature flag that assigns the variants. It must have variants with the same names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub flag: Option<String>,
-    /// The factors of a factorial design, in place of `variants` and `flag`.
+    /// The factors of a factorial design, used instead of `variants` and `flag`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub factors: Vec<Factor>,
-    /// The set of the flags, if it is not `default`.
+    /// The flag set that contains the flags. Defaults to `default`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub set: Option<String>,
-    /// The attribute of a flag's context that names a unit, if it is not `targetingKey`.
+    /// The evaluation context attribute that identifies a unit. Defaults to `targetingKey`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<String>,
-    /// The attribute that names a unit's cluster, such as its company. Whole clusters are then assigned.
+    /// The attribute that identifies a unit's cluster, such as its company. If set, whole clusters are randomized.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// A condition in JSONLogic that units must meet to take part.
+    /// A JSONLogic condition that units must meet to be eligible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience: Option<Value>,
-    /// The share of all units that take part.
+    /// The fraction of all units that are enrolled.
     #[serde(default = "share::<100>")]
     pub traffic: Share,
-    /// The layer. Experiments that run in one layer have no unit in common.
+    /// The layer. Experiments in the same layer are mutually exclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layer: Option<String>,
-    /// The units that stay out of all experiments that name this holdout.
+    /// The holdout: units excluded from all experiments that reference it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holdout: Option<Holdout>,
-    /// The salt with which variants are drawn, if it is not the id.
+    /// The salt for variant assignment. Defaults to the experiment ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salt: Option<String>,
-    /// The time from which exposures count, if the experiment began elsewhere.
+    /// The time from which exposures count, for an experiment that was started in another system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<String>,
-    /// The time for which new units are taken in.
+    /// The length of the enrollment period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<Span>,
-    /// The planned number of units in all variants.
+    /// The planned number of units across all variants.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub units: Option<u64>,
-    /// The expected number of new units a day, before `traffic` and `holdout` take their shares.
+    /// The expected number of new units per day, before `traffic` and `holdout` are applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub units_per_day: Option<u64>,
-    /// The time after a unit's first exposure in which its events count.
+    /// The period after a unit's first exposure during which its events count.
     #[serde(default = "week")]
     pub window: Span,
-    /// The time between two looks at the results. Without it: a day, or the shortest window.
+    /// The interval between looks (interim analyses). Defaults to one day, or to the shortest window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub look_every: Option<Span>,
-    /// The time that a look waits for late events.
+    /// The time that each look waits for late events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<Span>,
-    /// The test that decides.
+    /// The statistical test used for the decision.
     #[serde(default)]
     pub method: Method,
-    /// The correction for many comparisons.
+    /// The multiple-comparison correction.
     #[serde(default)]
     pub correction: Correction,
-    /// The accepted chance of a false alarm.
+    /// The significance level (false positive rate).
     #[serde(default = "share::<5>")]
     pub alpha: Share,
-    /// The wanted chance to find a true effect.
+    /// The target power: the probability of detecting a true effect.
     #[serde(default = "share::<80>")]
     pub power: Share,
-    /// The standard deviation of the Bayesian prior of relative effects, around 0. Without it the prior is flat.
+    /// The standard deviation of the zero-mean Bayesian prior on relative effects. If omitted, the prior is flat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prior: Option<Share>,
     /// The metrics.
     pub metrics: Vec<Metric>,
-    /// The choices for reading files without a server.
+    /// The options for reading files without a server.
     #[serde(default, skip_serializing_if = "is_default")]
     pub files: holdfast_events::Options,
 }
@@ -116,9 +116,9 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentVariant")]
 pub struct Variant {
-    /// Its name.
+    /// The variant name.
     pub name: String,
-    /// Its weight among the others.
+    /// The weight, relative to the other variants.
     pub weight: f64,
 }
 
@@ -159,7 +159,7 @@ fn variants<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Variant>, D::Error
         .any(|two| two[0].1.is_some() != two[1].1.is_some())
     {
         return Err(D::Error::custom(
-            "give a weight to all variants, or to none",
+            "set a weight on all variants or on none",
         ));
     }
     let variant = |(name, weight): (Value, Option<Value>)| {
@@ -183,59 +183,59 @@ fn variants<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Variant>, D::Error
     Ok(variants)
 }
 
-/// A factor of a factorial design. Units get its levels independently of the other factors.
+/// A factor of a factorial design. Its levels are assigned independently of the other factors.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentFactor")]
 pub struct Factor {
-    /// Its name.
+    /// The factor name.
     pub name: String,
-    /// Its levels.
+    /// The levels.
     #[serde(alias = "levels", deserialize_with = "variants")]
     pub variants: Vec<Variant>,
-    /// The flag that gives them out.
+    /// The feature flag that assigns the levels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub flag: Option<String>,
 }
 
-/// A group of units that no experiment touches.
+/// A group of units excluded from experiments.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentHoldout")]
 pub struct Holdout {
-    /// Its name.
+    /// The holdout name.
     pub name: String,
-    /// Its share of all units.
+    /// The fraction of all units that are held out.
     pub share: Share,
 }
 
-/// A way to test.
+/// A statistical test method.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentMethod")]
 pub enum Method {
-    /// A confidence sequence, which may be looked at any number of times.
+    /// A confidence sequence, which stays valid over any number of looks.
     #[default]
     Sequential,
-    /// A group-sequential test. It needs a planned number of units, and has more power.
+    /// A group-sequential test. It requires a planned number of units and has more power.
     #[serde(alias = "group-sequential")]
     GroupSequential,
-    /// Welch's test, once, at the planned end.
+    /// Welch's test, run once at the planned end.
     Fixed,
 }
 
-/// A correction for many comparisons. It covers the metrics of one role.
+/// A multiple-comparison correction, applied across the metrics that share a role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentCorrection")]
 pub enum Correction {
-    /// Bounds the chance of any false alarm.
+    /// Controls the family-wise error rate.
     #[default]
     Holm,
-    /// Bounds the share of false alarms among all alarms.
+    /// Controls the false discovery rate.
     #[serde(alias = "benjamini-hochberg")]
     BenjaminiHochberg,
-    /// Each comparison stands alone.
+    /// No correction.
     None,
 }
 
@@ -244,12 +244,12 @@ pub enum Correction {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentMetric")]
 pub struct Metric {
-    /// Its name.
+    /// The metric name.
     pub name: String,
-    /// Its kind.
+    /// The kind of metric.
     #[serde(alias = "type")]
     pub kind: Kind,
-    /// The event that it measures. A ratio has `numerator` and `denominator` instead.
+    /// The event to measure. A ratio uses `numerator` and `denominator` instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event: Option<String>,
     /// The numerator of a ratio.
@@ -261,37 +261,37 @@ pub struct Metric {
     /// The quantile, such as 0.95.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quantile: Option<Share>,
-    /// The time after the first exposure from which events count. Retention needs it.
+    /// The offset from the first exposure at which events start to count. Required for retention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Span>,
-    /// The time after the first exposure until which events count, if it is not the plan's.
+    /// The offset from the first exposure at which events stop counting. Defaults to the plan's window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<Span>,
-    /// The time before the first exposure whose events reduce the variance.
+    /// The pre-exposure period whose events are used for variance reduction (CUPED).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cuped: Option<Span>,
-    /// The most that one unit counts in a mean or a count.
+    /// The maximum that one unit can contribute to a mean or a count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cap: Option<f64>,
-    /// Its part in the decision.
+    /// The metric's role in the decision.
     #[serde(default)]
     pub role: Role,
-    /// The good direction. A guardrail must say it; otherwise it is `higher`.
+    /// The direction of improvement. Required for a guardrail; otherwise defaults to `higher`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub better: Option<Direction>,
-    /// The relative harm that a guardrail tolerates.
+    /// The relative degradation that a guardrail tolerates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub margin: Option<Share>,
-    /// True if a guardrail stops the experiment when it breaks.
+    /// Whether the experiment stops automatically when this guardrail is broken.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stops: bool,
-    /// The expected value in the control, for planning.
+    /// The expected value in the control, for sample size planning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<f64>,
-    /// The expected standard deviation among units, for planning. A proportion needs none.
+    /// The expected standard deviation across units, for sample size planning. Not needed for a proportion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deviation: Option<f64>,
-    /// The smallest relative effect that is worth finding, for planning.
+    /// The minimum detectable relative effect, for sample size planning.
     #[serde(default, alias = "mde", skip_serializing_if = "Option::is_none")]
     pub effect: Option<Share>,
 }
@@ -301,19 +301,19 @@ pub struct Metric {
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentMetricKind")]
 pub enum Kind {
-    /// The share of units with the event.
+    /// The fraction of units with the event.
     #[serde(alias = "conversion")]
     Proportion,
-    /// The share of units that have the event again after some time.
+    /// The fraction of units that have the event again after a given time.
     Retention,
     /// The number of events per unit.
     Count,
-    /// The sum of the events' values per unit. A unit without events counts as 0.
+    /// The sum of event values per unit. A unit without events counts as 0.
     #[serde(alias = "sum")]
     Mean,
-    /// One total over another, such as clicks per search.
+    /// The ratio of two totals, such as clicks per search.
     Ratio,
-    /// A quantile of the events' values.
+    /// A quantile of the event values.
     Quantile,
 }
 
@@ -324,14 +324,14 @@ impl Kind {
     }
 }
 
-/// A side of a ratio.
+/// The numerator or denominator of a ratio.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", try_from = "Value")]
 #[schemars(rename = "ExperimentTerm", !try_from)]
 pub enum Term {
     /// The sum of the values of this event.
     Sum(String),
-    /// The number of these events.
+    /// The number of occurrences of this event.
     Count(String),
 }
 
@@ -348,30 +348,30 @@ impl TryFrom<Value> for Term {
     }
 }
 
-/// The part of a metric in the decision.
+/// The role of a metric in the decision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentMetricRole")]
 pub enum Role {
-    /// It decides.
+    /// The metric determines the decision.
     #[default]
     #[serde(alias = "goal")]
     Primary,
-    /// It is only shown.
+    /// The metric is reported for information only.
     Secondary,
-    /// It must not get worse.
+    /// The metric must not get worse.
     Guardrail,
 }
 
-/// The good direction of a metric.
+/// The direction in which a metric improves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentDirection")]
 pub enum Direction {
-    /// More is better.
+    /// Higher values are better.
     #[default]
     Higher,
-    /// Less is better.
+    /// Lower values are better.
     Lower,
 }
 

@@ -37,7 +37,7 @@ impl FromStr for Span {
                 Ok(Span(seconds as i64 * SECOND))
             }
             _ => Err(format!(
-                "`{text}` is no span of time of up to ten years: write a number and one of s, m, h, d and w, such as \"7d\""
+                "invalid duration `{text}`: expected a number and a unit (s, m, h, d or w), such as \"7d\", of at most ten years"
             )),
         }
     }
@@ -74,7 +74,7 @@ impl JsonSchema for Span {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({"type": "string", "description": "A span of time, such as 7d or 90m."})
+        json_schema!({"type": "string", "description": "A duration, such as 7d or 90m."})
     }
 }
 
@@ -92,7 +92,7 @@ impl FromStr for Share {
             (Ok(number), Some(_)) if (0.0..=100.0).contains(&number) => Ok(Share(number / 100.0)),
             (Ok(number), None) if (0.0..=1.0).contains(&number) => Ok(Share(number)),
             _ => Err(format!(
-                "`{text}` is no share: write a number from 0 to 1 such as 0.05, or a text such as \"5%\""
+                "invalid fraction `{text}`: expected a number from 0 to 1 such as 0.05, or a percentage such as \"5%\""
             )),
         }
     }

@@ -12,86 +12,86 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentReport")]
 pub struct Report {
-    /// The experiment.
+    /// The experiment ID.
     pub experiment: String,
-    /// Its hypothesis.
+    /// The hypothesis.
     pub hypothesis: String,
-    /// The check of the split. Read it first.
+    /// The sample ratio check. Review it before the results.
     pub split: Split,
-    /// The advice.
+    /// The recommended decision.
     pub decision: Decision,
-    /// The result in a sentence.
+    /// A one-sentence summary of the result.
     pub headline: String,
-    /// The thing to do next.
+    /// The recommended next step.
     pub next: String,
-    /// Doubts about the data.
+    /// Data quality warnings.
     pub warnings: Vec<String>,
     /// The metrics, in the plan's order.
     pub metrics: Vec<MetricResult>,
-    /// The time until which rows count. Whole files have none.
+    /// The cutoff time of the data. Absent when complete files are analysed.
     pub as_of: Option<String>,
-    /// The test that decides.
+    /// The statistical test used for the decision.
     pub method: Method,
-    /// The correction for many comparisons.
+    /// The multiple-comparison correction.
     pub correction: Correction,
-    /// The accepted chance of a false alarm.
+    /// The significance level (false positive rate).
     pub alpha: f64,
-    /// The planned size.
+    /// The planned sample size.
     pub sizing: Sizing,
-    /// The number of exposures that were read.
+    /// The number of exposures read.
     pub exposure_rows: u64,
-    /// The number of events that were read.
+    /// The number of events read.
     pub event_rows: u64,
-    /// The number of events that came again with the same id, and were counted once.
+    /// The number of duplicate events (same ID), which were counted once.
     pub repeated_events: u64,
 }
 
-/// The advice of a report.
+/// The decision that a report recommends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentDecision")]
 pub enum Decision {
-    /// The split is broken, so no result can be trusted.
+    /// The sample ratio check failed, so the results cannot be trusted.
     Distrust,
     /// A guardrail is broken, or all variants are worse than the control.
     Stop,
     /// A variant is better.
     Ship,
-    /// The experiment is over, and has no winner.
+    /// The experiment ended without a winner.
     Inconclusive,
-    /// It is too early to say.
+    /// There is not enough data to decide yet.
     Wait,
 }
 
-/// The check that the variants have their planned shares of the units.
+/// The sample ratio check, which tests whether units are split among the variants as planned.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentSplit")]
 pub struct Split {
-    /// False if chance cannot explain the shares.
+    /// Whether the observed split is consistent with the plan.
     pub is_healthy: bool,
-    /// The same in words.
+    /// A human-readable summary of the check.
     pub words: String,
-    /// The p-value of the chi-square test. Below 0.001, the split is broken.
+    /// The p-value of the chi-square test. A value below 0.001 indicates a sample ratio mismatch.
     pub p_value: Option<f64>,
     /// The variants.
     pub variants: Vec<VariantShare>,
-    /// The number of units that were left out, because they or their clusters were seen in several variants.
+    /// The number of units excluded because they or their clusters appeared in more than one variant.
     pub units_in_two_variants: u64,
 }
 
-/// The units of a variant.
+/// The units assigned to a variant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentVariantShare")]
 pub struct VariantShare {
     /// The variant.
     pub variant: String,
-    /// The number of its units.
+    /// The number of units.
     pub units: u64,
-    /// The number of its clusters, if those are assigned.
+    /// The number of clusters, if the experiment randomizes by cluster.
     pub clusters: Option<u64>,
-    /// Its share of all that were assigned.
+    /// The observed fraction of all assignments.
     pub share: f64,
-    /// The planned share.
+    /// The planned fraction.
     pub planned: f64,
 }
 
@@ -99,115 +99,116 @@ pub struct VariantShare {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentMetricResult")]
 pub struct MetricResult {
-    /// Its name.
+    /// The metric name.
     pub name: String,
-    /// Its kind.
+    /// The kind of metric.
     pub kind: Kind,
-    /// Its part in the decision.
+    /// The metric's role in the decision.
     pub role: Role,
-    /// Its good direction.
+    /// The direction of improvement.
     pub better: Direction,
-    /// Its definition in words.
+    /// A human-readable definition of the metric.
     pub about: String,
-    /// True if the planned end is reached, so that no later look counts.
+    /// Whether the planned end has been reached, so that later looks do not count.
     pub is_final: bool,
-    /// Its value in each variant.
+    /// The metric's value in each variant.
     pub variants: Vec<VariantValue>,
-    /// CUPED's coefficient.
+    /// The CUPED coefficient.
     pub theta: Option<f64>,
-    /// The share of the variance that CUPED has removed.
+    /// The fraction of the variance removed by CUPED.
     pub variance_reduction: Option<f64>,
     /// The comparisons.
     pub comparisons: Vec<Comparison>,
-    /// A query for Spark or Trino that gives each variant's value and sums from the published tables.
+    /// A Spark or Trino query that computes each variant's value and sums from the published tables.
     pub sql: String,
 }
 
-/// A metric in one variant.
+/// The value of a metric in one variant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentVariantValue")]
 pub struct VariantValue {
     /// The variant.
     pub variant: String,
-    /// The number of units whose window is over.
+    /// The number of units whose window has closed.
     pub units: u64,
-    /// The metric among these.
+    /// The metric's value over those units.
     pub value: Option<f64>,
-    /// Its standard error.
+    /// The standard error of the value.
     pub stderr: Option<f64>,
-    /// The exact interval of a quantile, if each unit has at most one value.
+    /// The exact confidence interval of a quantile, if each unit has at most one value.
     pub exact_ci: Option<[f64; 2]>,
-    /// The metric among all units, also those whose window is open. No test uses it.
+    /// The interim value over all units, including those whose window is still open. Not used in any test.
     pub so_far: Option<f64>,
 }
 
-/// The reading of a comparison.
+/// The outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExperimentStatus")]
 pub enum Status {
-    /// There is too little data, or a test with one look has not reached its end.
+    /// There is not enough data, or a fixed-horizon test has not reached its planned end.
     TooEarly,
-    /// Chance can explain the difference.
+    /// The difference is not statistically significant.
     Unclear,
-    /// The metric has moved in its good direction.
+    /// The metric improved significantly.
     Better,
-    /// It has moved in the other.
+    /// The metric worsened significantly.
     Worse,
     /// The effect of one factor depends on another.
     Interacts,
-    /// A guardrail's harm is within its margin.
+    /// The guardrail's degradation is within its margin.
     Holds,
-    /// A guardrail's harm is beyond its margin.
+    /// The guardrail's degradation exceeds its margin.
     Broken,
 }
 
-/// A variant against the control, a main effect, or an interaction.
+/// A comparison of a variant with the control, a main effect, or an interaction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentComparison")]
 pub struct Comparison {
-    /// The variant, `factor=level` for a main effect, or two of these with ` × ` for an interaction.
+    /// The variant name, `factor=level` for a main effect, or two main effects joined by ` × ` for an interaction.
     pub name: String,
-    /// The reading, by the plan's method and after its correction.
+    /// The outcome under the plan's method and correction.
     pub status: Status,
-    /// The same in words.
+    /// A human-readable summary of the outcome.
     pub words: String,
-    /// The p-value of the plan's method, after its correction. Group-sequential tests and guardrails have none.
+    /// The corrected p-value of the plan's method. Absent for group-sequential tests and guardrails.
     pub adjusted_p: Option<f64>,
-    /// The difference by Welch's test, as if this were the only look.
+    /// The absolute difference by Welch's test, treating this as the only look.
     pub absolute: Option<Test>,
-    /// The same as a share of the control's value, by the delta method.
+    /// The difference relative to the control's value, by the delta method.
     pub relative: Option<Test>,
-    /// Welch's p-value after Holm's correction.
+    /// The Welch p-value with the Holm correction.
     pub holm_p: Option<f64>,
-    /// Welch's p-value after Benjamini and Hochberg's correction.
+    /// The Welch p-value with the Benjamini-Hochberg correction.
     pub benjamini_hochberg_p: Option<f64>,
-    /// The p-value of the score test of two proportions.
+    /// The p-value of the two-proportion score test.
     pub proportion_p: Option<f64>,
-    /// The difference by the confidence sequence at this look.
+    /// The difference according to the confidence sequence at this look.
     pub sequential: Option<Test>,
     /// The lowest p-value of the confidence sequence at any look.
     pub lowest_sequential_p: Option<f64>,
     /// The p-value of the mixture test (mSPRT), if the metric has `baseline` and `effect`.
     pub mixture_p: Option<f64>,
-    /// The bound of the group-sequential test at this look, in standard deviations.
+    /// The boundary of the group-sequential test at this look, in standard deviations.
     pub bound: Option<f64>,
-    /// The Bayesian view of the relative effect.
+    /// The Bayesian posterior of the relative effect.
     pub bayes: Option<Posterior>,
-    /// The difference at each look, with the interval of the plan's method. The last one decides.
+    /// The difference at each look, with the confidence interval of the plan's method. The last look determines the
+    /// outcome.
     pub looks: Vec<Point>,
 }
 
-/// A difference at one look.
+/// The estimated difference at one look.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentLook")]
 pub struct Point {
     /// The time of the look.
     pub time: String,
-    /// The number of units in all variants.
+    /// The number of units across all variants.
     pub units: u64,
     /// The difference.
     pub effect: f64,
-    /// Its interval.
+    /// The confidence interval of the difference.
     pub ci: [f64; 2],
 }

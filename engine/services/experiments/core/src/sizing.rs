@@ -17,35 +17,37 @@ use std::fmt::Write;
 /// The exponent with which a group-sequential test spends its alpha.
 pub(crate) const SPENDING: f64 = 2.0;
 
-/// The size of an experiment.
+/// The sample size of an experiment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentSizing")]
 pub struct Sizing {
-    /// The planned units of all variants: the plan's own number, or else the most that a primary metric needs.
+    /// The planned number of units across all variants: the plan's `units`, or else the largest number that a primary
+    /// metric requires.
     pub units: Option<u64>,
-    /// The units that come within the plan's duration.
+    /// The number of units expected within the plan's duration.
     pub expected_units: Option<u64>,
-    /// The needs of the metrics that have `baseline` and `effect`.
+    /// The sample size requirements of the metrics that have `baseline` and `effect`.
     pub needs: Vec<Need>,
-    /// True if the plan assigns clusters. The needs take units for independent, and are too low then.
+    /// Whether the plan randomizes by cluster. If so, the requirements are too low, because they assume independent
+    /// units.
     pub is_clustered: bool,
 }
 
-/// The size that one metric needs.
+/// The sample size that one metric requires.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentNeed")]
 pub struct Need {
     /// The metric.
     pub metric: String,
-    /// The relative effect that is to be found.
+    /// The relative effect to detect.
     pub effect: f64,
-    /// The units of all variants with the plan's method. Sequential tests often decide sooner.
+    /// The number of units required across all variants with the plan's method. Sequential tests often decide sooner.
     pub units: u64,
-    /// The units that a test with one look would need.
+    /// The number of units that a fixed-horizon test would require.
     pub fixed_units: u64,
-    /// The days until that many have come, and their windows are over.
+    /// The number of days until enough units are enrolled and their windows have closed.
     pub days: Option<u64>,
-    /// The power of a test with one look at the units that are planned or expected.
+    /// The power of a fixed-horizon test at the planned or expected number of units.
     pub fixed_power: Option<f64>,
 }
 
@@ -57,13 +59,13 @@ fn standardised(
     let (baseline, effect) = match (metric.baseline, metric.effect) {
         (None, None) => return Ok(None),
         (Some(baseline), Some(effect)) if baseline != 0.0 && effect.0 > 0.0 => (baseline, effect.0),
-        _ => return Err("planning needs both `baseline` and `effect`, and neither may be 0"),
+        _ => return Err("sample size planning requires both `baseline` and `effect`, and neither may be 0"),
     };
     let change = baseline.abs() * effect;
     let changed = baseline + metric.sign() * change;
     let deviation = match metric.deviation {
         _ if metric.kind == Kind::Quantile => {
-            return Err("the size of a quantile cannot be planned: give the plan `units`");
+            return Err("the sample size of a quantile metric cannot be planned: set `units` in the plan");
         }
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
@@ -73,9 +75,9 @@ fn standardised(
             (most * one.max(two) + (1.0 - most) * one.min(two)).sqrt()
         }
         None if metric.kind.is_binary() => {
-            return Err("a proportion's `baseline` lies between 0 and 1, also with the effect");
+            return Err("the `baseline` of a proportion must be between 0 and 1, both with and without the effect");
         }
-        _ => return Err("planning needs the `deviation` among units, above 0"),
+        _ => return Err("sample size planning requires a `deviation` (standard deviation across units) above 0"),
     };
     Ok(Some(change / deviation))
 }
@@ -145,7 +147,7 @@ impl Sizing {
             };
             let (own, fixed) = own
                 .zip(fixed)
-                .ok_or_else(|| fault("the effect is too small to be found"))?;
+                .ok_or_else(|| fault("the effect is too small to detect"))?;
             let units = (own / control).ceil();
             if metric.role == Role::Primary {
                 most = most.max(Some(units as u64));
@@ -178,7 +180,7 @@ impl Sizing {
         for need in &self.needs {
             let _ = write!(
                 text,
-                "{}: to find a change of {}, it needs {} units",
+                "{}: detecting a change of {} requires {} units",
                 need.metric,
                 percent(need.effect),
                 count(need.units)
@@ -186,14 +188,14 @@ impl Sizing {
             if let Some(days) = need.days {
                 let _ = write!(
                     text,
-                    ", which takes {} days with the last window",
+                    ", which takes {} days including the last window",
                     count(days)
                 );
             }
             if need.units > need.fixed_units {
                 let _ = write!(
                     text,
-                    " (the method `fixed`, with one look, needs {})",
+                    " (the single-look method `fixed` requires {})",
                     count(need.fixed_units)
                 );
             }
@@ -204,7 +206,7 @@ impl Sizing {
             {
                 let _ = writeln!(
                     text,
-                    "warning: only {} units come within the planned duration",
+                    "warning: only {} units are expected within the planned duration",
                     count(expected)
                 );
             }
@@ -214,10 +216,11 @@ impl Sizing {
             let _ = writeln!(text, "warning: the plan has only {} units", count(planned));
         }
         if self.is_clustered && most.is_some() {
-            text.push_str("warning: this takes units for independent; if those of a cluster are alike, it needs many times more\n");
+            text.push_str("warning: this estimate assumes independent units; if units within a cluster are correlated, many times \
+             more are required\n");
         }
         if self.needs.is_empty() {
-            text.push_str("no size is known: give a metric `baseline` and `effect`, and the plan `units_per_day`\n");
+            text.push_str("cannot estimate the sample size: set `baseline` and `effect` on a metric, and `units_per_day` in the plan\n");
         }
         text
     }

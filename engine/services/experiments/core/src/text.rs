@@ -109,12 +109,12 @@ pub(crate) fn about(design: &Design, metric: &Metric) -> String {
     let event = metric.event.as_deref().unwrap_or_default();
     let term = |term: &Option<Term>| match term {
         Some(Term::Sum(event)) => format!("the sum of `{event}`"),
-        Some(Term::Count(event)) => format!("the number of `{event}`"),
+        Some(Term::Count(event)) => format!("the number of `{event}` events"),
         None => String::new(),
     };
     let mut words = match metric.kind {
-        Kind::Proportion | Kind::Retention => format!("The share of units with `{event}`"),
-        Kind::Count => format!("The number of `{event}` per unit"),
+        Kind::Proportion | Kind::Retention => format!("The fraction of units with `{event}`"),
+        Kind::Count => format!("The number of `{event}` events per unit"),
         Kind::Mean => format!("The sum of `{event}` per unit"),
         Kind::Ratio => format!(
             "The ratio of {} to {}",
@@ -134,12 +134,12 @@ pub(crate) fn about(design: &Design, metric: &Metric) -> String {
     words.extend(
         metric
             .cap
-            .map(|cap| format!(", at most {} for a unit", number(cap))),
+            .map(|cap| format!(", capped at {} per unit", number(cap))),
     );
     words.extend(
         metric
             .cuped
-            .map(|before| format!(", adjusted by the {before} before it")),
+            .map(|before| format!(", adjusted using the {before} before exposure")),
     );
     words
         + if metric.better == Some(Direction::Lower) {
@@ -171,23 +171,25 @@ fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Com
             }
             () if result.is_waiting() && !result.is_final => {
                 format!(
-                    "No result yet: a unit counts at the first look after its window of {} is over.",
+                    "No result yet: a unit is counted at the first look after its {} window closes.",
                     Span(join.design.window(metric))
                 )
             }
             () if !one.looks.is_empty() && plan.method == Method::Fixed && !result.is_final => {
-                "No result before the planned end: this test allows one look.".to_owned()
+                "No result before the planned end: this test allows only one look.".to_owned()
             }
             () if is_few || one.absolute.is_some() => {
                 format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
             }
             () if is_all_zero => {
-                "No result: it is 0 in every variant. Check that its events are sent, with the names in the plan.".to_owned()
+                "No result: the metric is 0 in every variant. Check that its events are being sent and that their \
+                 names match the plan.".to_owned()
             }
             () if matches!(metric.kind, Kind::Ratio | Kind::Quantile) || plan.cluster.is_some() => format!(
-                "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to it, with values that vary, and none that dominates."
+                "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to the metric, with \
+                 varying values and no single one dominating."
             ),
-            () => "No result: the values are too few, or vary too little for a test.".to_owned(),
+            () => "No result: too few values, or too little variance, to run a test.".to_owned(),
         }
 }
 
@@ -206,14 +208,14 @@ pub(crate) fn reading(
     let verdict = match one.status {
         Status::Better => "Better".to_owned(),
         Status::Worse => "Worse".to_owned(),
-        Status::Interacts => "The effect of one depends on the other".to_owned(),
+        Status::Interacts => "The factors interact".to_owned(),
         Status::Holds => format!("Holds, within its margin of {margin}"),
         Status::Broken => format!("Broken, beyond its margin of {margin}"),
         _ if metric.role == Role::Guardrail => {
-            format!("Not broken, but harm beyond {margin} is not ruled out")
+            format!("Not broken, but a degradation of more than {margin} is not ruled out")
         }
-        _ if is_apart => "Not clear after the correction for many comparisons".to_owned(),
-        _ => "No clear difference".to_owned(),
+        _ if is_apart => "Not significant after the multiple-comparison correction".to_owned(),
+        _ => "No significant difference".to_owned(),
     };
     let lift = one
         .relative
@@ -240,7 +242,7 @@ impl Report {
         if self.split.units_in_two_variants > 0 {
             let _ = write!(
                 text,
-                "; {} seen in several variants are left out",
+                "; {} excluded for appearing in more than one variant",
                 count(self.split.units_in_two_variants)
             );
         }
@@ -279,7 +281,7 @@ impl Report {
             let doubt = if self.split.is_healthy {
                 ""
             } else {
-                " (not to be trusted)"
+                " (unreliable)"
             };
             text.extend(
                 metric
@@ -290,7 +292,7 @@ impl Report {
         }
         if text.contains("(likely ") {
             let level = percent(1.0 - self.alpha);
-            let _ = writeln!(text, "\n\"Likely\" is the {level} interval.");
+            let _ = writeln!(text, "\n\"Likely\" is the {level} confidence interval.");
         }
         text
     }

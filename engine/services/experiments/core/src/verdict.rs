@@ -94,11 +94,11 @@ impl Join {
         let is_healthy = p_value.is_none_or(|p| p >= BROKEN_SPLIT) && !is_muddled;
         let words = match p_value {
             _ if is_muddled => format!(
-                "The split is broken: {} units were seen in several variants, so the results cannot be trusted.",
+                "The split is broken: {} units appeared in more than one variant, so the results cannot be trusted.",
                 count(mixed)
             ),
             None => format!(
-                "The split cannot be checked yet: there are {} {noun}.",
+                "The split cannot be checked yet: there are only {} {noun}.",
                 count(total)
             ),
             Some(_) if is_healthy => format!(
@@ -106,7 +106,8 @@ impl Join {
                 count(total)
             ),
             Some(_) => format!(
-                "The split is broken: `{}` has {} of the {noun}, and should have {}. Chance does not explain that, so the results cannot be trusted.",
+                "The split is broken: `{}` has {} of the {noun}, but should have {}. This sample ratio mismatch is too \
+                 large to be chance, so the results cannot be trusted.",
                 short.variant,
                 percent(short.share),
                 percent(short.planned)
@@ -125,27 +126,27 @@ impl Join {
         let tally = &self.tally;
         let has_many_mixed = tally.mixed_units as f64 > MANY_MIXED * self.units.len() as f64;
         let other = format!(
-            "exposures belong to other experiments, such as `{}`, and are left out",
+            "exposures belong to other experiments, such as `{}`, and are excluded",
             tally.other.as_deref().unwrap_or_default()
         );
         let start = format!(
-            "exposures are from before the start, {}, and are left out",
+            "exposures predate the start ({}) and are excluded",
             moment(self.origin)
         );
         let doubts = [
             (
                 tally.mixed_units * u64::from(has_many_mixed),
-                "units were seen in several variants, and are left out. So many can bias the results",
+                "units appeared in more than one variant and are excluded. Excluding this many can bias the results",
             ),
             (tally.foreign, &other),
             (tally.early, &start),
             (
                 tally.late,
-                "exposures are from after the planned duration, and are left out",
+                "exposures occurred after the planned duration and are excluded",
             ),
             (
                 tally.misassigned,
-                "exposures name another variant than the flag gives to their unit",
+                "exposures have a different variant than the flag assigns to their unit",
             ),
         ];
         let found = doubts.iter().filter(|(number, _)| *number > 0);
@@ -160,7 +161,8 @@ impl Join {
             .units
             .filter(|planned| has < planned / 10 * 9 && self.is_over(metrics));
         Vec::from_iter(planned.map(|planned| {
-            format!("It has only {} of the {} planned units. If you ended it because of its result, only the method `sequential` holds.", count(has), count(planned))
+            format!("The experiment has only {} of the {} planned units. If it was stopped because of its result, only the \
+             `sequential` method remains valid.", count(has), count(planned))
         }))
     }
 
@@ -173,21 +175,22 @@ impl Join {
             self.design.events.iter().zip(&self.tally.events)
         {
             if *rows == 0 {
-                doubts.push(format!("There is no event `{name}`. Is it spelled as in the data, with the same upper and lower case?"));
+                doubts.push(format!("No `{name}` events found. Check that the name matches the data, including case."));
             } else if *joined == 0 {
-                doubts.push(format!("No event `{name}` belongs to an exposed unit. Do exposures and events use the same ids?"));
+                doubts.push(format!("No `{name}` event belongs to an exposed unit. Check that exposures and events use the same unit IDs."));
             } else if *without_value > 0 {
                 doubts.push(format!(
-                    "{} events `{name}` have no value, and add nothing to sums or quantiles.",
+                    "{} `{name}` events have no value and do not contribute to sums or quantiles.",
                     count(*without_value)
                 ));
             }
         }
-        doubts.extend(self.tally.miscased.iter().map(|name| format!("Events `{name}` do not count: the plan spells the name with other upper and lower case.")));
+        doubts.extend(self.tally.miscased.iter().map(|name| format!("`{name}` events are ignored: the name differs in case from the one in the plan.")));
         for (name, [before, after]) in self.design.events.iter().zip(&self.tally.around) {
             if *before > 2 * after + 50 {
                 doubts.push(format!(
-                    "Most events `{name}` near an exposure lie just before it, and do not count. Do the files have the same time zone, and times of day?"
+                    "Most `{name}` events near an exposure occur just before it and are not counted. Check that the \
+                     files use the same time zone and include times of day."
                 ));
             }
         }
@@ -205,7 +208,7 @@ impl Join {
                 .count();
             if cut * 20 > self.units.len() {
                 doubts.push(format!(
-                    "The windows of {} units reach beyond the last event, {}. If the files end there, give that time as --as-of.",
+                    "The windows of {} units extend past the last event ({}). If the files end there, pass that time as --as-of.",
                     count(cut as u64),
                     moment(last)
                 ));
@@ -221,7 +224,7 @@ impl Join {
             });
             if some >= 100 && most > 0.2 * total {
                 doubts.push(format!(
-                    "One unit has {} of all `{}`. Check its events, or give a mean a `cap`.",
+                    "One unit accounts for {} of all `{}`. Check its events, or set a `cap` if the metric is a mean.",
                     percent(most / total),
                     metric.name
                 ));
@@ -286,8 +289,8 @@ impl Join {
             .filter(|metric| metric.role == Role::Primary)
             .collect();
         if !split.is_healthy {
-            let next = "Find out where units are lost, added or moved, such as a crash or a redirect before the exposure is logged, or other \
-                        weights than the plan's. Then start a new experiment.";
+            let next = "Find out where units are lost, added or reassigned. Typical causes are a crash or a redirect before the \
+             exposure is logged, or weights that differ from the plan. Then start a new experiment.";
             return (
                 Decision::Distrust,
                 "The results cannot be trusted.".to_owned(),
@@ -360,13 +363,14 @@ impl Join {
             .max_by(|a, b| gain(a).total_cmp(&gain(b)))
             .expect("there are variants");
         let headline = format!(
-            "{factors} interact, so each alone says little. `{}` has the best {}: {}.",
+            "{factors} interact, so their main effects can be misleading. `{}` has the best {}: {}.",
             best.variant,
             metric.name,
             metric.value(best.value)
         );
         let next = format!(
-            "Choose among the combinations, not the factors. The best of several may be lucky, so confirm `{}` in a test of its own.",
+            "Choose among the combinations, not the individual factors. The best of several may have won by chance, so \
+             confirm `{}` in a separate experiment.",
             best.variant
         );
         (
@@ -417,7 +421,7 @@ impl Join {
         }
         let doubt = guardrail(Status::Unclear).map(|metric| {
             format!(
-                " The guardrail `{}` is not broken, but harm is not ruled out.",
+                " The guardrail `{}` is not broken, but a degradation is not ruled out.",
                 metric.name
             )
         });
@@ -452,31 +456,32 @@ impl Join {
                 };
                 (
                     decision,
-                    "No unit was exposed.".to_owned(),
-                    "Check that exposures are sent, and that their times are right.".to_owned(),
+                    "No units were exposed.".to_owned(),
+                    "Check that exposures are being sent and that their timestamps are correct.".to_owned(),
                 )
             }
             (_, true) if !has_result => {
                 let why = all.next().map_or("", |one| &one.words);
                 (
                     Decision::Inconclusive,
-                    "No test could be made.".to_owned(),
+                    "No test could be run.".to_owned(),
                     format!("Check the data and the plan. {why}"),
                 )
             }
             (_, true) => {
                 let next = format!(
-                    "Keep `{control}`, or choose by other reasons. The intervals say how large an effect may have been missed."
+                    "Keep `{control}`, or decide on other grounds. The confidence intervals show how large an \
+                     undetected effect could be."
                 );
                 (
                     Decision::Inconclusive,
-                    "No variant is clearly better.".to_owned(),
+                    "No variant is significantly better.".to_owned(),
                     next,
                 )
             }
             (_, false) => (
                 Decision::Wait,
-                "It is too early to say.".to_owned(),
+                "It is too early to decide.".to_owned(),
                 self.outlook(sizing),
             ),
         }
@@ -484,7 +489,7 @@ impl Join {
 
     fn outlook(&self, sizing: &Sizing) -> String {
         let plan = &self.design.plan;
-        let mut next = "Let it run.".to_owned();
+        let mut next = "Keep the experiment running.".to_owned();
         if let Some(units) = sizing.units {
             next += &format!(
                 " It has {} of the {} planned units.",
@@ -500,7 +505,7 @@ impl Join {
             );
         }
         if plan.method != Method::Fixed {
-            next += " You may look as often as you like.";
+            next += " You can check the results as often as you like.";
         }
         next
     }

@@ -70,7 +70,7 @@ pub fn text(cell: &str) -> Result<&str, String> {
         return Err(format!("{} is longer than {MAX_TEXT} bytes", quote(cell)));
     }
     if cell.contains(char::is_control) {
-        return Err(format!("{} has a control character", quote(cell)));
+        return Err(format!("{} contains a control character", quote(cell)));
     }
     Ok(cell)
 }
@@ -94,7 +94,7 @@ pub fn id(cell: &str) -> Result<Option<&str>, String> {
     }
     if is_scientific(unsigned) {
         return Err(format!(
-            "{} is an id that a spreadsheet has damaged by rounding: export the column as text",
+            "{} is an ID that was rounded by a spreadsheet: export the column as text",
             quote(cell)
         ));
     }

@@ -260,7 +260,7 @@ impl Layout {
                 self.chosen.push(field);
             } else {
                 self.notes.push(format!(
-                    "Some or all rows have no column {}, which `columns.{word}` names.",
+                    "Column {}, set in `columns.{word}`, is missing from some or all rows.",
                     quote(wanted)
                 ));
             }
@@ -311,7 +311,7 @@ impl Layout {
                 format!(", not from {}", rivals.join(" or "))
             };
             self.notes.push(format!(
-                "The {word} is read from {name}{rivals}: `columns.{word}` chooses another column."
+                "The {word} is read from {name}{rivals}: set `columns.{word}` to use another column."
             ));
         }
     }
@@ -373,7 +373,7 @@ impl Layout {
             self.kind == Kind::Events && self.column(Field::Value).is_none() && !unread.is_empty();
         lacks_values.then(|| {
             format!(
-                "No column is read as the value: set `columns.value` if it is {}.",
+                "No value column was detected: set `columns.value` if it is {}.",
                 unread.join(" or ")
             )
         })

@@ -15,7 +15,7 @@ use holdfast_tabular::{
 use std::io::BufRead;
 
 const OPEN_QUOTE: &str =
-    "a quote is not closed: double each quote within a cell, and put quotes around the cell";
+    "unterminated quote: enclose the cell in quotes, and double each quote inside it";
 
 /// Scans the rows below a header.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ impl<'a> Csv<'a> {
             .as_ref()
             .is_none_or(|start| start.length == input.text().len());
         if reaches_end && input.ending() == Ending::Open {
-            return Err(Fault::of_file("the first 4 MiB of the file have no header"));
+            return Err(Fault::of_file("no header found in the first 4 MiB of the file"));
         }
         Ok(start.map(|start| {
             input.consume(start.length);
@@ -67,7 +67,7 @@ impl<'a> Csv<'a> {
         }
         if let Some(title) = self.titles.first() {
             sink.note(&format!(
-                "The text above the header is passed over: {}.",
+                "Ignored the text above the header: {}.",
                 quote(title)
             ));
         }
@@ -127,7 +127,7 @@ impl<'a> Csv<'a> {
         let (found, named) = (cells.len(), self.header.named);
         if may_be_cut && (is_filled(named) || extra > self.padding.unwrap_or(0)) {
             let reason = format!(
-                "the row has {found} cells and the header {named}: put quotes around a number with a comma in it"
+                "the row has {found} cells but the header has {named}: quote numbers that contain a comma"
             );
             return Err(Fault {
                 column: layout.name(Field::Value),
@@ -137,7 +137,7 @@ impl<'a> Csv<'a> {
         if is_filled(width) {
             let separator = char::from(separator);
             let reason = format!(
-                "the row has {found} cells and the header {named}: put quotes around a cell with {separator:?} in it"
+                "the row has {found} cells but the header has {named}: quote cells that contain {separator:?}"
             );
             return Err(Fault::of_line(self.line, reason));
         }
@@ -173,7 +173,7 @@ impl<'a> Csv<'a> {
             .and_then(|rest| rest.strip_suffix(" rows)").or(rest.strip_suffix(" row)")));
         let is_comment = line.starts_with('#') && !line.contains(char::from(self.header.separator));
         if is_comment || count.is_some_and(is_digits) {
-            sink.note("Lines with a comment or with the number of rows are passed over.");
+            sink.note("Comment lines and row count lines are ignored.");
             return Ok(());
         }
         match Header::best(self.header.layout.kind, self.options, text, self.separators) {
@@ -188,7 +188,7 @@ impl<'a> Csv<'a> {
             {
                 Err(Fault::of_line(
                     self.line,
-                    format!("the further header {} lacks a column", quote(line)),
+                    format!("the additional header {} is missing a column", quote(line)),
                 ))
             }
             _ => sink.refuse(fault),
@@ -235,7 +235,7 @@ impl Scanner for Csv<'_> {
                 _ => {
                     return Err(Fault::of_line(
                         self.line,
-                        "the row is longer than 1 MiB, or a quote in it is not closed",
+                        "the row exceeds 1 MiB or has an unterminated quote",
                     ));
                 }
             };
@@ -245,7 +245,7 @@ impl Scanner for Csv<'_> {
                         && extent.length == rest.len()
                         && !rest.ends_with(['\n', '\r']) =>
                 {
-                    sink.note(&format!("The last line, {}, has fewer cells than the header: the file may be cut off.", self.line));
+                    sink.note(&format!("The last line ({}) has fewer cells than the header: the file may be truncated.", self.line));
                 }
                 Ok(()) => {}
                 Err(fault) if self.has_time(&cells) => sink.refuse(fault)?,

@@ -30,7 +30,7 @@ impl<T: Copy + PartialEq> Evidence<T> {
             (Some(_), Some(first)) => {
                 self.is_disputed = true;
                 Err(format!(
-                    "line {first}: write all rows alike, or set `{option}`"
+                    "line {first}: use the same format in all rows, or set `{option}`"
                 ))
             }
         }

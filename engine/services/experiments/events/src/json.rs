@@ -18,7 +18,7 @@ const MAX_REMEMBERED: usize = 256 << 10;
 /// The largest size of the keys of a row, each with the key of the object around it.
 const MAX_KEYS: usize = 2 * MAX_ROW;
 
-const CUT_OFF: &str = "the JSON ends too early: the file is cut off";
+const CUT_OFF: &str = "unexpected end of JSON: the file is truncated";
 
 /// Returns true if a text begins with an object, or with an array of them.
 pub fn is_json(text: &str) -> bool {
@@ -128,7 +128,7 @@ impl<'a> Json<'a> {
             {
                 return Err(Fault::of_line(
                     self.line,
-                    "the row's keys are too long, or have control characters",
+                    "the row's keys are too long or contain control characters",
                 ));
             }
         }
@@ -152,7 +152,7 @@ impl<'a> Json<'a> {
             if member.of_type == Type::Nested {
                 return Err(record.fault(
                     field,
-                    "this is an object or an array: name a plain member with `columns`",
+                    "the value is an object or an array: use `columns` to select a scalar field",
                 ));
             }
             if !is_chosen
@@ -193,7 +193,7 @@ impl<'a> Json<'a> {
             self.unit_keys.insert(key(&name));
             if self.unit_keys.len() == 2 {
                 sink.note(&format!(
-                    "The rows have different keys for the unit, such as `{name}` on line {}.",
+                    "The rows use different keys for the unit, such as `{name}` on line {}.",
                     self.line
                 ));
             }
@@ -239,12 +239,12 @@ impl<'a> Json<'a> {
         if is_line {
             sink.refuse(Fault::of_line(
                 self.line,
-                format!("{} is no JSON object", quote(&text[..length])),
+                format!("{} is not a JSON object", quote(&text[..length])),
             ))?;
             return Ok(length);
         }
         let reason = match text[at..].lines().next() {
-            Some(rest) => format!("the JSON is broken at {}", quote(rest)),
+            Some(rest) => format!("invalid JSON at {}", quote(rest)),
             None => CUT_OFF.to_owned(),
         };
         Err(Fault::of_line(self.line + further_lines, reason))
@@ -276,12 +276,12 @@ impl Scanner for Json<'_> {
                     .take(&members, sink)
                     .or_else(|fault| sink.refuse(fault))?,
                 Ok(Step::NoObject) => {
-                    sink.refuse(Fault::of_line(self.line, "the row is no JSON object"))?
+                    sink.refuse(Fault::of_line(self.line, "the row is not a JSON object"))?
                 }
                 Ok(Step::SecondList) => {
                     return Err(Fault::of_line(
                         self.line,
-                        "the object has a second list of rows: give each its own file",
+                        "the object contains a second list of rows: put each list in its own file",
                     ));
                 }
                 Ok(Step::To(state)) => self.state = state,
@@ -291,7 +291,7 @@ impl Scanner for Json<'_> {
                         && is_clipped
                         && (stop == Stop::More || self.state == State::Top)
                     {
-                        return Err(Fault::of_line(self.line, "the row is longer than 1 MiB"));
+                        return Err(Fault::of_line(self.line, "the row exceeds 1 MiB"));
                     }
                     if is_incomplete && !is_clipped && ending == Ending::Open {
                         return Ok(start);

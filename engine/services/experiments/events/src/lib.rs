@@ -132,7 +132,7 @@ impl fmt::Display for Fault {
 impl std::error::Error for Fault {}
 
 fn unreadable(error: impl fmt::Display) -> Fault {
-    Fault::of_file(format!("the file cannot be read: {error}"))
+    Fault::of_file(format!("cannot read the file: {error}"))
 }
 
 /// Reads a file and hands its rows to `each`, in order. An error of `each` is a fault of that row.
@@ -186,7 +186,7 @@ fn scan<S: Scanner>(
     loop {
         let used = scanner.scan(input.text(), input.ending(), &mut rows)?;
         if input.ending() == Ending::Final {
-            let note = "Bytes that are not UTF-8 are read as Windows-1252.";
+            let note = "Bytes that are not valid UTF-8 are decoded as Windows-1252.";
             return Ok(rows.finish(input.has_windows_1252().then_some(note)));
         }
         input.consume(used);

@@ -99,7 +99,8 @@ impl Numbers {
             return Ok(Mark::Point);
         }
         Err(format!(
-            "{} may have a decimal mark or a separator of thousands: set `decimal` to `point` or `comma`",
+            "{} is ambiguous, because its separator could be a decimal mark or a thousands separator: set `decimal` to \
+             `point` or `comma`",
             quote(cell)
         ))
     }
@@ -117,7 +118,7 @@ impl Numbers {
             None => named,
             Some((before, last)) => before.and(&named).ok_or_else(|| {
                 format!(
-                    "the file has two currencies, {} and {}: convert all values to one",
+                    "the file contains two currencies, {} and {}: convert all values to one currency",
                     quote(last),
                     quote(sign)
                 )
@@ -131,10 +132,11 @@ impl Numbers {
     pub fn note(&self) -> Option<String> {
         match (self.mark.proof(), self.assumed) {
             (Some((Mark::Comma, line)), _) => Some(format!(
-                "Values are read with a decimal comma, as line {line} shows."
+                "Values are read with a decimal comma, as inferred from line {line}."
             )),
             (None, Some(line)) => Some(format!(
-                "The point in the value on line {line} is read as a decimal point: set `decimal` to `comma` if it separates thousands."
+                "The point in the value on line {line} is read as a decimal point: set `decimal` to `comma` if it is a \
+                 thousands separator."
             )),
             _ => None,
         }
@@ -151,12 +153,12 @@ fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
     match value.abs() <= MAX_VALUE {
         // The sum turns -0 into 0.
         true => Ok(value + 0.0),
-        false => Err(format!("{} is beyond ±{MAX_VALUE:e}", quote(cell))),
+        false => Err(format!("{} is out of range (±{MAX_VALUE:e})", quote(cell))),
     }
 }
 
 fn no_number(cell: &str) -> String {
-    format!("{} is no number such as 1234.50 or 1.234,50", quote(cell))
+    format!("{} is not a valid number: expected a format such as 1234.50 or 1.234,50", quote(cell))
 }
 
 fn currencies(sign: &str) -> Option<Currencies> {

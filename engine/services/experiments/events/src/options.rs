@@ -6,21 +6,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Settings for the things that a file does not tell by itself.
+/// Parsing options for properties that cannot be inferred from a file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 #[schemars(rename = "EventFileOptions")]
 pub struct Options {
-    /// The zone of times that name none: an IANA name such as `Europe/Paris`, or an offset such as `+01:00`. The default is UTC.
+    /// The time zone for timestamps without one: an IANA name such as `Europe/Paris`, or an offset such as `+01:00`.
+    /// Defaults to UTC.
     pub time_zone: Option<String>,
-    /// The order of day and month in dates such as 03/02/2026. By default the file's other dates decide.
+    /// The order of day and month in dates such as 03/02/2026. By default it is inferred from the other dates in the
+    /// file.
     pub dates: Option<Dates>,
-    /// The decimal mark in numbers such as 1,234. By default the file's other numbers decide.
+    /// The decimal mark in numbers such as 1,234. By default it is inferred from the other numbers in the file.
     pub decimal: Option<Decimal>,
-    /// The file's names for `time`, `unit`, `variant`, `experiment`, `cluster`, `event`, `value` and `id`. A column is guessed if the
-    /// file lacks the name.
+    /// The file's column names for `time`, `unit`, `variant`, `experiment`, `cluster`, `event`, `value` and `id`. If
+    /// the file lacks the named column, the column is inferred.
     pub columns: BTreeMap<String, String>,
-    /// The treatment of rows that cannot be read.
+    /// The action to take on invalid rows.
     pub on_error: OnError,
 }
 
@@ -50,24 +52,24 @@ impl Options {
         for (field, name) in &self.columns {
             if !SETTABLE.contains(&field.as_str()) {
                 let known = SETTABLE.join(", ");
-                return Err(format!("`columns` has no field `{field}`: use {known}"));
+                return Err(format!("unknown field `{field}` in `columns`: expected one of {known}"));
             }
             if name.trim().is_empty() {
-                return Err(format!("`columns.{field}` is empty: name a column"));
+                return Err(format!("`columns.{field}` is empty: specify a column name"));
             }
         }
         Ok(())
     }
 }
 
-/// The order of the parts of a date that ends with its year.
+/// The order of day and month in a date that ends with the year.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "EventFileDates")]
 pub enum Dates {
-    /// The day is first, as in 31/01/2026.
+    /// Day first, as in 31/01/2026.
     Dmy,
-    /// The month is first, as in 01/31/2026.
+    /// Month first, as in 01/31/2026.
     Mdy,
 }
 
@@ -76,20 +78,20 @@ pub enum Dates {
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "EventFileDecimal")]
 pub enum Decimal {
-    /// As in 1,234.50.
+    /// A decimal point, as in 1,234.50.
     Point,
-    /// As in 1.234,50.
+    /// A decimal comma, as in 1.234,50.
     Comma,
 }
 
-/// The treatment of rows that cannot be read.
+/// The action to take on invalid rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "EventFileOnError")]
 pub enum OnError {
-    /// The first such row ends the reading with a fault.
+    /// Stops with an error at the first invalid row.
     #[default]
     Refuse,
-    /// Such rows are left out and counted.
+    /// Skips and counts invalid rows.
     Skip,
 }

@@ -62,7 +62,7 @@ impl<'a> Record<'a> {
         {
             Some((field, _)) => Err(self.fault(
                 *field,
-                "two columns have this name, and they differ: rename one",
+                "two columns have this name but different values: rename one",
             )),
             None => Ok(()),
         }
@@ -193,12 +193,12 @@ impl<'a> Rows<'a> {
     fn missing(&self, record: &Record<'_>, field: Field) -> Fault {
         let word = field.word(record.layout.kind);
         let remedy = match self.on_error {
-            OnError::Refuse => ": set `on_error` to `skip` to leave out such rows",
+            OnError::Refuse => ": set `on_error` to `skip` to skip such rows",
             OnError::Skip => "",
         };
         let advice = match record.layout.column(field) {
             Some(_) => String::new(),
-            None => format!(" (`columns.{word}` names its key)"),
+            None => format!(" (set `columns.{word}` to its key)"),
         };
         record.fault(field, format!("the {word} is missing{advice}{remedy}"))
     }

@@ -41,13 +41,13 @@ enum Guess {
 
 /// The notes on the guesses, in their order.
 const NOTES: [&str; 7] = [
-    "Times without a zone are read as UTC: set `time_zone` if they are local",
-    "The header's zone is read as a region with summer time: set `time_zone` if its offset is fixed",
+    "Timestamps without a time zone are read as UTC: set `time_zone` if they are local",
+    "The time zone in the header is assumed to observe daylight saving time: set `time_zone` if its offset is fixed",
     "Dates without a time are read as midnight",
-    "Numbers of five digits are read as the days of a spreadsheet",
-    "Years of two digits are read as the last part of the date, from 1969 to 2068",
-    "Local times that the clocks skip for summer time are read with the offset before the change",
-    "Local times that occur twice at the end of summer time are read as the earlier one",
+    "Five-digit numbers are read as spreadsheet serial dates",
+    "Two-digit years are read as the last part of the date, in the range 1969 to 2068",
+    "Local times skipped at the start of daylight saving time are read with the offset before the transition",
+    "Local times that occur twice at the end of daylight saving time are read as the first occurrence",
 ];
 
 /// Reads the times of one file.
@@ -98,7 +98,7 @@ impl Times {
         match time {
             Ok(time) if YEARS.contains(&time) => Ok(time),
             Ok(_) => Err(format!(
-                "{} is not within the years 1990 to 2200",
+                "{} is outside the supported years, 1990 to 2200",
                 quote(cell)
             )),
             Err(cause) => Err(format!("{} {cause}", quote(cell))),
@@ -119,7 +119,7 @@ impl Times {
         }
         if cell.len() <= 6 && is_digits(cell) {
             return Err(format!(
-                "{} is no time of day such as 14:05:06",
+                "{} is not a valid time of day, such as 14:05:06",
                 quote(cell)
             ));
         }
@@ -139,7 +139,7 @@ impl Times {
             }
             None => {}
         }
-        let unreadable = || "is no time such as 2026-03-02T14:05:06Z".to_owned();
+        let unreadable = || "is not a valid timestamp, such as 2026-03-02T14:05:06Z".to_owned();
         let Spelling { date, clock, zone } = spelled::split(cell).ok_or_else(unreadable)?;
         let written = self.written_day(&date).ok_or_else(unreadable)?;
         let day = self.day_number(written)?;
@@ -167,14 +167,14 @@ impl Times {
         let day = written.day;
         if written.has_short_year {
             if written.separator == Some('-') && self.dates.is_none() {
-                return Err("may begin or end with its year: write four digits, or set `dates` to `dmy` or `mdy`".into());
+                return Err("is ambiguous, because the year could be first or last: use a four-digit year, or set `dates` to `dmy` or `mdy`".into());
             }
             self.guess(Guess::ShortYear);
         }
         let order = if written.separator == Some('.') && self.dates.is_none() {
             if day.order() == Some(DateOrder::MonthFirst) {
                 return Err(
-                    "has points but does not begin with the day: set `dates` to `mdy`".into(),
+                    "is separated by dots but does not start with the day: set `dates` to `mdy`".into(),
                 );
             }
             Some(DateOrder::DayFirst)
@@ -182,14 +182,14 @@ impl Times {
             if let Day::Ordered(_, order) = day {
                 let proved = self.order.prove(order, self.line, "dates");
                 proved.map_err(|source| {
-                    format!("has an order of day and month that contradicts {source}")
+                    format!("has a day/month order that contradicts {source}")
                 })?;
             }
             self.order.choice()
         };
         let date = day
             .date(order)
-            .ok_or("may begin with the day or the month: set `dates` to `dmy` or `mdy`")?;
+            .ok_or("is ambiguous, because the day or the month could be first: set `dates` to `dmy` or `mdy`")?;
         Ok(date.number())
     }
 
@@ -217,7 +217,8 @@ impl Times {
         match zones::named(name) {
             Some(named) => self.place_in(local, offsets(&named, local)),
             None => Err(format!(
-                "ends in {}, which is no zone or an ambiguous one: write an offset, or set `time_zone` to the zone that it abbreviates",
+                "ends in {}, which is an unknown or ambiguous time zone: use an offset, or set `time_zone` to the zone \
+                 that it abbreviates",
                 quote(zone)
             )),
         }
@@ -232,7 +233,7 @@ impl Times {
             }
             (HeaderZone::Unclear(name), None) => {
                 return Err(format!(
-                    "has no zone, and the header's {} is ambiguous: set `time_zone`",
+                    "has no time zone, and {} in the header is ambiguous: set `time_zone`",
                     quote(name)
                 ));
             }
@@ -245,7 +246,7 @@ impl Times {
     }
 
     fn place_in(&mut self, local: i64, offsets: Option<AmbiguousOffset>) -> Result<i64, String> {
-        let offset = match offsets.ok_or("is not within the years 1990 to 2200")? {
+        let offset = match offsets.ok_or("is outside the supported years, 1990 to 2200")? {
             AmbiguousOffset::Unambiguous { offset } => offset,
             AmbiguousOffset::Gap { before, .. } => {
                 self.guess(Guess::Gap);
@@ -267,10 +268,10 @@ impl Times {
     pub fn notes(&self) -> impl Iterator<Item = String> {
         let order = self.order.proof().map(|(order, line)| match order {
             DateOrder::DayFirst => {
-                format!("Dates are read with the day first, as line {line} shows.")
+                format!("Dates are read with the day first, as inferred from line {line}.")
             }
             DateOrder::MonthFirst => {
-                format!("Dates are read with the month first, as line {line} shows.")
+                format!("Dates are read with the month first, as inferred from line {line}.")
             }
         });
         let guesses = NOTES.iter().zip(self.guesses);

@@ -105,7 +105,7 @@ pub fn of_options(options: &Options) -> Result<Option<TimeZone>, String> {
     let zone = offset(text).and_then(fixed).or_else(|| named(text));
     let unknown = || {
         format!(
-            "`time_zone` is {}: use an IANA name such as Europe/Paris, or an offset such as +01:00",
+            "invalid `time_zone` {}: expected an IANA name such as Europe/Paris, or an offset such as +01:00",
             quote(text)
         )
     };

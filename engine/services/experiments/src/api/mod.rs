@@ -24,7 +24,7 @@ holdfast_api::export_service!(DEFINITION);
 /// The node adds its tables, since it gives them the flags.
 const DEFINITION: Service = Service {
     name: "experiments",
-    about: "A/B tests and factorial experiments: their plans, their exposures and events, and their reports.",
+    about: "A/B tests and factorial experiments: plans, exposures, events and reports.",
     paths: &joined::<{ uploads::PATHS.len() + TYPED.len() }>(uploads::PATHS, TYPED),
     page: Some(include_str!("../console.js")),
     ..Service::BARE

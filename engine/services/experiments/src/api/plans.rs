@@ -23,12 +23,12 @@ const FLAGS: Scope = Scope::new("flags:write");
 const PAGE: usize = 100;
 const MAX_REASON_BYTES: usize = 1_000;
 
-/// Names an experiment.
+/// A request that identifies an experiment.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentName")]
 pub struct Named {
-    /// The experiment.
+    /// The experiment ID.
     pub id: String,
 }
 
@@ -45,7 +45,7 @@ impl<'de> Deserialize<'de> for PlanText {
     }
 }
 
-/// A plan to keep.
+/// A request to save a plan.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentApplyRequest")]
@@ -55,24 +55,24 @@ pub struct ApplyRequest {
     pub plan: PlanText,
 }
 
-/// An experiment to stop.
+/// A request to stop an experiment.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentStopRequest")]
 pub struct StopRequest {
-    /// The experiment.
+    /// The experiment ID.
     pub id: String,
-    /// The reason, which is kept.
+    /// The reason, which is stored with the experiment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// A variant for everybody.
+/// A request to roll out one variant to the whole audience.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentShipRequest")]
 pub struct ShipRequest {
-    /// The experiment.
+    /// The experiment ID.
     pub id: String,
     /// The variant.
     pub variant: String,
@@ -82,18 +82,18 @@ fn text(one: &Experiment) -> String {
     let id = &one.id;
     match one.state {
         State::Draft => format!(
-            "`{id}` is a draft; `engine experiments start {id}` fixes its plan and starts it\n{}",
+            "`{id}` is a draft; run `engine experiments start {id}` to freeze its plan and start it\n{}",
             one.sizing.text()
         ),
         State::Running => format!(
-            "`{id}` runs since {}\n",
+            "`{id}` has been running since {}\n",
             one.started.as_deref().unwrap_or_default()
         ),
         State::Stopped => {
             let shipped = one
                 .shipped
                 .as_ref()
-                .map(|variant| format!("its variant for everybody is `{variant}`\n"));
+                .map(|variant| format!("the shipped variant is `{variant}`\n"));
             let (time, reason) = (
                 one.stopped.as_deref().unwrap_or_default(),
                 one.reason.as_deref().unwrap_or_default(),
@@ -142,12 +142,12 @@ async fn apply(asked: Asked<'_>, request: ApplyRequest) -> Result<Answer<Experim
     let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
     if ["events", "exposures"].contains(&design.plan.id.as_str()) {
         return Err(Problem::bad_request(
-            "id: `events` and `exposures` are words of the paths",
+            "id: `events` and `exposures` are reserved, because they are used in API paths",
         ));
     }
     if design.has_flags() && design.start.is_some() {
         return Err(Problem::bad_request(
-            "start: an experiment with a flag begins when it is started, so leave `start` out",
+            "start: must be omitted for an experiment with a flag, which begins when it is started",
         ));
     }
     let plan = serde_json::to_string(&design.plan).expect("a plan encodes");
@@ -203,10 +203,10 @@ async fn stop(
             .design(None)?,
         asked.identity.actor.to_string(),
     );
-    let reason = reason.unwrap_or_else(|| "by hand".to_owned());
+    let reason = reason.unwrap_or_else(|| "manual stop".to_owned());
     if reason.len() > MAX_REASON_BYTES {
         return Err(Problem::bad_request(format!(
-            "reason: may have at most {MAX_REASON_BYTES} bytes"
+            "reason: must not exceed {MAX_REASON_BYTES} bytes"
         )));
     }
     let flags = FlagChange::of(&design, &actor, "is stopped");
@@ -257,26 +257,26 @@ const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static 
 
 operations! {
     Apply: ApplyRequest => Experiment, at "/v1/experiments", by apply,
-        changing::<Self>(Method::POST, "experimentsApply", "Check a plan and keep it as a draft")
+        changing::<Self>(Method::POST, "experimentsApply", "Validate a plan and save it as a draft")
             .with_body::<Self>("The plan.").verb("apply", &[("plan", "")]), show: text;
 
     Delete: Named => Experiment, at "/v1/experiments/{id}", by delete,
         changing::<Self>(Method::DELETE, "experimentsDelete", "Delete a draft").verb("delete", &[]),
-        show: |one| format!("the draft `{}` is deleted\n", one.id);
+        show: |one| format!("deleted draft `{}`\n", one.id);
 
     Start: Named => Experiment, at "/v1/experiments/{id}/start", by start,
-        changing::<Self>(Method::POST, "experimentsStart", "Fix the plan, and let its flags give the variants out").verb("start", &[]),
+        changing::<Self>(Method::POST, "experimentsStart", "Freeze the plan and start assigning variants through its flags").verb("start", &[]),
         show: text;
 
     Stop: StopRequest => Experiment, at "/v1/experiments/{id}/stop", by stop,
-        changing::<Self>(Method::POST, "experimentsStop", "Stop an experiment, and give its flags their earlier rules back")
+        changing::<Self>(Method::POST, "experimentsStop", "Stop an experiment and restore the previous rules of its flags")
             .with_body::<Self>("The reason.").verb("stop", &[]), show: text;
 
     Ship: ShipRequest => Experiment, at "/v1/experiments/{id}/ship", by ship,
-        changing::<Self>(Method::POST, "experimentsShip", "Stop an experiment, and give one variant to its whole audience")
+        changing::<Self>(Method::POST, "experimentsShip", "Stop an experiment and roll out one variant to its whole audience")
             .with_body::<Self>("The variant.").verb("ship", &[("variant", "")]), show: text;
 
-    /// Reads an experiment.
+    /// Returns an experiment.
     Get: Named => Experiment, at "/v1/experiments/{id}", by get,
         Operation::read::<Self>(
             "experimentsGet",
@@ -293,8 +293,8 @@ operations! {
         Operation::read::<Self>(
             "experimentsList",
             READS,
-            "List the experiments",
-            "A page of them, by name.",
+            "List experiments",
+            "A page of experiments, ordered by ID.",
         )
         .refusing(OF_READS)
         .verb("list", &[]),

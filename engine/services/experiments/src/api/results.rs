@@ -12,19 +12,19 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// Asks for a unit's variant.
+/// A request for a unit's variant.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ExperimentAssignRequest")]
 pub struct AssignRequest {
-    /// The experiment.
+    /// The experiment ID.
     pub id: String,
-    /// The unit.
+    /// The unit ID.
     pub unit: String,
-    /// Its cluster, if the plan assigns clusters.
+    /// The unit's cluster, if the plan randomizes by cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// Its further attributes as a JSON object, if the plan has an audience.
+    /// Additional attributes of the unit as a JSON object, if the plan has an audience.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
 }
@@ -33,9 +33,9 @@ pub struct AssignRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentAssigned")]
 pub struct Assigned {
-    /// The variant, if the unit takes part.
+    /// The variant, if the unit is enrolled.
     pub variant: Option<String>,
-    /// The reason why it takes no part.
+    /// The reason why the unit is not enrolled.
     pub reason: Option<String>,
 }
 
@@ -51,12 +51,12 @@ fn set(context: &mut Value, attribute: &str, text: String) {
 }
 
 operations! {
-    /// Tells a unit's variant. That is no exposure.
+    /// Returns a unit's variant without recording an exposure.
     Assign: AssignRequest => Assigned, at "/v1/experiments/{id}/assignment", by assign,
         Operation::read::<Self>(
             "experimentsAssign",
             READS,
-            "Tell a unit's variant, without noting an exposure",
+            "Show a unit's variant without recording an exposure",
             "The variant.",
         )
         .refusing(OF_READS)
@@ -121,7 +121,8 @@ async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {
             let mut off = Vec::new();
             for flag in design.flags() {
                 if flags.is_off(tables, design.set(), flag)? {
-                    off.push(format!("The flag `{flag}` is switched off, so nobody gets a variant. Units that had one have lost it."));
+                    off.push(format!("The flag `{flag}` is switched off, so no variants are assigned. Units that were already assigned \
+                     no longer receive their variant."));
                 }
             }
             Ok(off)
@@ -138,7 +139,7 @@ async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {
         );
         if let Some(variant) = &record.shipped {
             report.next = format!(
-                "`{variant}` was given to everybody. The advice was: {}",
+                "`{variant}` was rolled out to the whole audience. The recommendation was: {}",
                 report.next
             );
         }

@@ -31,11 +31,11 @@ pub const EVENTS_PATH: &str = "/v1/experiments/events";
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentRowsTaken")]
 pub struct Taken {
-    /// The number of rows that are stored.
+    /// The number of rows stored.
     pub rows: u64,
-    /// The number of rows that were left out.
+    /// The number of rows skipped.
     pub skipped: u64,
-    /// The first rows that were left out, and the guesses that were made.
+    /// Notes on the first skipped rows and on the formats and columns that were inferred.
     pub notes: Vec<String>,
 }
 
@@ -43,12 +43,12 @@ const PARAMETERS: &[Parameter] = &[
     Parameter::query(
         "experiment",
         Kind::Text,
-        "The experiment of all rows, if the file has no such column.",
+        "The experiment ID for all rows, if the file has no experiment column.",
     ),
     Parameter::query(
         "time_zone",
         Kind::Text,
-        "The zone of times that name none, such as Europe/Paris. Without it, UTC.",
+        "The time zone for timestamps without one, such as Europe/Paris. Defaults to UTC.",
     ),
     Parameter::query("encoding", Kind::Text, help::ENCODING),
     Parameter::query("delimiter", Kind::Text, help::DELIMITER),
@@ -58,12 +58,12 @@ const PARAMETERS: &[Parameter] = &[
     Parameter::query(
         "columns",
         Kind::Text,
-        "The file's names of columns that are not guessed, such as `unit=customer,value=total`.",
+        "Explicit column names, such as `unit=customer,value=total`. Other columns are inferred.",
     ),
     Parameter::query(
         "on_error",
         Kind::Choice(&["refuse", "skip"]),
-        "A faulty row refuses the whole file (the default), or is left out.",
+        "The action on an invalid row: reject the whole file (the default), or skip the row.",
     ),
 ];
 
@@ -71,7 +71,7 @@ const EXPOSURES: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "experimentsExposures",
-    summary: "Store exposures; a unit counts from its first one",
+    summary: "Upload exposures; a unit counts from its first exposure",
     access: Access::Scope(SENDS),
     effect: Effect::Change,
     parameters: PARAMETERS,
@@ -79,9 +79,9 @@ const EXPOSURES: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Stream("experiments.upload_bytes"),
-        about: "CSV, xlsx, JSON lines or a JSON array; text also in gzip or zip.",
+        about: "CSV, xlsx, JSON lines or a JSON array. Text formats may be compressed with gzip or zip.",
     }),
-    reply: Reply::json::<Taken>("The rows are stored."),
+    reply: Reply::json::<Taken>("The rows were stored."),
     refusals: OF_CHANGES,
     run: |call| Box::pin(exposures(call)),
 };
@@ -89,7 +89,7 @@ const EXPOSURES: Operation = Operation {
 const EVENTS: Operation = Operation {
     method: Method::POST,
     id: "experimentsEvents",
-    summary: "Store events for the metrics of all experiments; an event that comes again counts once",
+    summary: "Upload events for the metrics of all experiments; duplicate events are counted once",
     parameters: PARAMETERS.split_at(1).1,
     run: |call| Box::pin(events(call)),
     ..EXPOSURES
@@ -99,7 +99,7 @@ const PAGE: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "experimentsReportPage",
-    summary: "Analyse an experiment, for a browser",
+    summary: "Show an experiment's report as an HTML page",
     access: Access::Scope(READS),
     effect: Effect::Read,
     parameters: &[],
@@ -130,7 +130,7 @@ pub(super) const PATHS: &[Path] = &[
             name: "id",
             place: Place::Path,
             kind: Kind::Text,
-            about: "The experiment.",
+            about: "The experiment ID.",
         }],
         operations: &[PAGE],
     },
@@ -174,7 +174,7 @@ async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send
         .await;
     read.map_err(|mut problem| {
         if problem.kind == P::TooLarge {
-            problem.detail += " (experiments.upload_bytes): send it in parts";
+            problem.detail += " (experiments.upload_bytes): split it into smaller uploads";
         }
         problem
     })
@@ -194,7 +194,7 @@ async fn keep(
                 _ => Problem::new(
                     P::OutcomeUnknown,
                     format!(
-                        "only a part is stored; send all of it again: {}",
+                        "the upload was only partly stored; send the whole file again: {}",
                         problem.detail
                     ),
                 ),

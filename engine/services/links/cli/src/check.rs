@@ -36,51 +36,51 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// How long the node may take to begin.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Check a site's links now, without a server.
+/// Check a site for broken links, without a server.
 ///
-/// For a URL, it crawls the pages of that host and checks all their links. For a folder, it checks every page in it as
-/// if it were published. For an HTML or Markdown file, it checks the links in that file. --timeout limits one link,
-/// redirects included [default: 30s]; --json is short for --format json.
+/// For a URL, crawls the pages of that host and checks all their links. For a directory, checks every page in it as if
+/// it were published. For an HTML or Markdown file, checks the links in that file. --timeout applies to each link,
+/// including redirects [default: 30s]; --json is short for --format json.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit codes: 0 nothing is broken, 1 something is, 2 the site could not be checked, 130 interrupted"
+    after_help = "Exit codes: 0 no broken links, 1 broken links found, 2 the site could not be checked, 130 interrupted"
 )]
 pub struct Check {
-    /// URLs, a folder, or files; a missing scheme means https://, or http:// for localhost and IP addresses
+    /// URLs, a directory, or files; the scheme defaults to https://, or to http:// for localhost and IP addresses
     #[arg(required_unless_present = "config", value_name = "SITE")]
     sites: Vec<String>,
-    /// The URL where the folder will be published; links to that URL are looked up in the folder, and its sitemaps are
+    /// URL where the directory will be published; links to that URL are resolved in the directory, and its sitemaps are
     /// read
     #[arg(long, value_name = "URL")]
     site: Option<Url>,
-    /// A TOML file with more of these options, such as `exclude = ["/archive/"]`; its key `sites` lists what to check
+    /// TOML file with additional options, such as `exclude = ["/archive/"]`; the `sites` key lists the sites to check
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The report's format: text, json, jsonl, csv, junit, sarif or html [default: by the ending of --output, else
-    /// text]
+    /// Report format: text, json, jsonl, csv, junit, sarif or html
+    /// [default: inferred from the extension of --output, else text]
     #[arg(long, value_name = "FORMAT", conflicts_with = "json")]
     format: Option<Format>,
-    /// Write the report into a file instead of standard output
+    /// Write the report to a file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
     how: How,
     #[command(flatten)]
     wishes: Wishes,
-    /// Requests under way to one host [default: 6]
+    /// Maximum in-flight requests per host [default: 6]
     #[arg(long, value_name = "REQUESTS")]
     per_host: Option<usize>,
-    /// Requests under way in all [default: 256]
+    /// Maximum in-flight requests in total [default: 256]
     #[arg(long, value_name = "REQUESTS")]
     in_flight: Option<usize>,
     /// The User-Agent header
     #[arg(long, value_name = "TEXT")]
     user_agent: Option<String>,
-    /// A PEM file of certificates that are trusted instead of the bundled ones; without it, SSL_CERT_FILE of the
-    /// environment is taken
+    /// PEM file of CA certificates to trust instead of the bundled ones; defaults to the SSL_CERT_FILE environment
+    /// variable
     #[arg(long, value_name = "FILE")]
     roots: Option<PathBuf>,
-    /// Show no progress
+    /// Do not show progress
     #[arg(short, long)]
     quiet: bool,
 }
@@ -139,7 +139,7 @@ impl Check {
         let scratch = match os::scratch_folder() {
             Ok(scratch) => scratch,
             Err(error) => {
-                eprintln!("error: no temporary folder: {error}");
+                eprintln!("error: cannot create a temporary directory: {error}");
                 return ExitCode::from(UNCHECKED);
             }
         };
@@ -148,7 +148,7 @@ impl Check {
             .check_on(&host, data, &connection, &mut stop, start_checker)
             .await;
         if let Err(error) = scratch.close() {
-            eprintln!("warning: the temporary folder stays: {error}");
+            eprintln!("warning: cannot remove the temporary directory: {error}");
         }
         match result {
             Ok(code) => ExitCode::from(code),
@@ -196,12 +196,12 @@ impl Check {
         let working = os::working_directory()?;
         let folder = Folder::find(host, &paths, &working).await?;
         if folder.is_some() && paths.len() < self.sites.len() {
-            let fault = "files are checked apart from URLs".to_owned();
+            let fault = "files and URLs cannot be checked in the same run".to_owned();
             return Err(Failure::Other(fault));
         }
         let Some(folder) = folder else {
             if self.site.is_some() {
-                let fault = "--site is for folders and files, and there are none".to_owned();
+                let fault = "--site applies only to directories and files, but none were given".to_owned();
                 return Err(Failure::Other(fault));
             }
             let urls = self.sites.iter().map(|site| whole(site));
@@ -313,7 +313,7 @@ impl Check {
         }
         if let (Some(file), false) = (&self.output, self.quiet) {
             eprintln!(
-                "{} broken links; the report is in {}",
+                "{} broken links; report written to {}",
                 job.broken_count,
                 file.display()
             );
@@ -324,7 +324,7 @@ impl Check {
                 let failure = job.failure.as_deref().unwrap_or("the job failed");
                 eprintln!("error: {failure}{}", reasons(tables, &job).await?);
                 for word in self.sites.iter().filter(|site| !site.contains(['.', ':'])) {
-                    eprintln!("  `{word}`: there is no such file or folder here, either");
+                    eprintln!("  `{word}`: no local file or directory has this name either");
                 }
                 UNCHECKED
             }
@@ -442,7 +442,7 @@ async fn propose(
         return match proposed.outcome? {
             Outcome::Job(job) => Ok(*job),
             other => Err(Failure::Other(format!(
-                "an outcome of something else: {other:?}"
+                "unexpected command outcome: {other:?}"
             ))),
         };
     }

@@ -5,17 +5,17 @@ use clap::Args;
 use holdfast_links::{LinksSection, SiteSection};
 use url::Url;
 
-/// Headers that are sent only to the sites that were named.
+/// Headers that are sent only to the specified sites.
 #[derive(Debug, Args)]
 #[group(id = "site-credentials")]
 pub struct Credentials {
-    /// Send this header to the named site only, such as 'Accept-Language: de'
+    /// Send this header to the specified site only, such as 'Accept-Language: de'
     #[arg(long, value_name = "NAME: VALUE")]
     header: Vec<String>,
-    /// Send this cookie to the named site only
+    /// Send this cookie to the specified site only
     #[arg(long, value_name = "NAME=VALUE")]
     cookie: Vec<String>,
-    /// Log in to the named site with HTTP basic authentication
+    /// Log in to the specified site with HTTP basic authentication
     #[arg(long, value_name = "NAME:PASSWORD")]
     user: Option<String>,
 }
@@ -39,7 +39,7 @@ impl Credentials {
         };
         for header in &self.header {
             let Some((name, value)) = header.split_once(':') else {
-                return Err(format!("--header `{header}`: write NAME: VALUE"));
+                return Err(format!("invalid --header `{header}`: expected NAME: VALUE"));
             };
             add(name, value, ", ");
         }
@@ -48,7 +48,7 @@ impl Credentials {
         }
         if let Some(user) = &self.user {
             if !user.contains(':') {
-                return Err(format!("--user `{user}`: write NAME:PASSWORD"));
+                return Err(format!("invalid --user `{user}`: expected NAME:PASSWORD"));
             }
             add(
                 "authorization",

@@ -25,37 +25,38 @@ pub enum Links {
     Talk(talk::Talk),
 }
 
-/// How a job checks.
+/// Options for a link check job.
 #[derive(Clone, Debug, Args)]
 pub struct How {
-    /// Links from a URL to the furthest page that is crawled [default: 50]
+    /// Maximum link depth to crawl from a start URL [default: 50]
     #[arg(long, value_name = "LINKS")]
     depth: Option<u32>,
-    /// Pages that are crawled [default: 100000]
+    /// Maximum number of pages to crawl [default: 100000]
     #[arg(long, value_name = "PAGES")]
     max_pages: Option<u64>,
-    /// Check no links that lead elsewhere
+    /// Do not check external links
     #[arg(long)]
     no_external: bool,
-    /// Do not check whether the places in pages are there that links lead to
+    /// Do not check that URL fragments (#anchors) exist in the target page
     #[arg(long)]
     no_fragments: bool,
-    /// Do not read the sitemaps that robots.txt names
+    /// Do not read the sitemaps listed in robots.txt
     #[arg(long)]
     no_sitemaps: bool,
-    /// Crawl subdomains of the URLs' hosts too
+    /// Also crawl subdomains of the start URLs' hosts
     #[arg(long)]
     subdomains: bool,
-    /// Crawl only pages whose path begins so
+    /// Crawl only pages whose path starts with this prefix
     #[arg(long, value_name = "PATH")]
     path_prefix: Option<String>,
-    /// Least time between the beginnings of two requests to one host, such as 200ms; robots.txt may ask for more
+    /// Minimum interval between the starts of two requests to the same host, such as 200ms; robots.txt may require a
+    /// longer one
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     gap: Option<Duration>,
-    /// Further tries after a failure that may pass [default: 2]
+    /// Number of retries after a transient failure [default: 2]
     #[arg(long, value_name = "TRIES")]
     retries: Option<u32>,
-    /// Time before the first further try; before each next one twice as long [default: 1s]
+    /// Delay before the first retry; it doubles with each retry [default: 1s]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     retry_after: Option<Duration>,
 }
@@ -99,7 +100,7 @@ impl Links {
     /// What of `connection` does not go with this, for people.
     pub fn conflict(&self, connection: &Connection) -> Option<&'static str> {
         (self.is_scratch() && connection.names_nodes()).then_some(
-            "--endpoint, --api-key-file and --ca-file are for talking to a node, and `links check` asks none",
+            "--endpoint, --api-key-file and --ca-file do not apply to `links check`, which does not connect to a node",
         )
     }
 }

@@ -72,7 +72,7 @@ fn in_file(text: &str, known: &Command, given: &ArgMatches) -> Result<Vec<OsStri
                 Value::Float(number) => Some(number.to_string()),
                 _ => {
                     return Err(format!(
-                        "`{key}` must be a text, a number, true or false, or a list of them"
+                        "`{key}` must be a string, a number, a boolean, or a list of these"
                     ));
                 }
             };

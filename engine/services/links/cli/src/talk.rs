@@ -19,24 +19,24 @@ use std::{
     process::ExitCode,
 };
 
-/// What is asked of a node.
+/// Subcommands that are sent to a node.
 #[derive(Debug, Subcommand)]
 pub enum Talk {
-    /// Have a node check a site
+    /// Start a link check job on a node
     Start(Start),
-    /// List jobs, the newest first
+    /// List jobs, newest first
     List,
-    /// Show a job, and count what it has found
+    /// Show a job and its result counts
     Show(Which),
-    /// List what a job has found
+    /// List a job's results
     Results(Results),
-    /// Write everything that a job has found as one document
+    /// Export a job's results as a report
     Report(Report),
-    /// Stop a job; what it has found stays
+    /// Cancel a job; its results are kept
     Cancel(Change),
-    /// Go on with a job that was stopped or has failed
+    /// Resume a cancelled or failed job
     Resume(Change),
-    /// Forget a job that is over, and what it found
+    /// Delete a job that has ended, and its results
     Delete(Change),
     /// Show a job's progress until it ends
     Watch(Which),
@@ -44,54 +44,54 @@ pub enum Talk {
 
 #[derive(Debug, Args)]
 pub struct Start {
-    /// URLs to start at; a missing scheme means https://, or http:// for localhost and IP addresses
+    /// Start URLs; the scheme defaults to https://, or to http:// for localhost and IP addresses
     #[arg(required = true, value_name = "URL")]
     urls: Vec<String>,
     #[command(flatten)]
     how: How,
-    /// When to begin, such as 2027-01-31T12:00:00Z, instead of at once
+    /// Start at this time instead of immediately, such as 2027-01-31T12:00:00Z
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
-    /// How long after its beginning to begin the next one like it, such as 24h
+    /// Repeat the job at this interval, measured from start to start, such as 24h
     #[arg(long, value_name = "DURATION")]
     every: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Which {
-    /// The job's id
+    /// Job ID
     job: JobId,
 }
 
 #[derive(Debug, Args)]
 pub struct Results {
-    /// The job's id
+    /// Job ID
     job: JobId,
-    /// Only these: all, broken, newly_broken (broken, and not in the run before), or those with a verdict such as dead
+    /// Result filter: all, broken, newly_broken (not broken in the previous run), or a verdict such as dead
     #[arg(long, value_name = "WHICH", default_value = "all")]
     filter: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Report {
-    /// The job's id
+    /// Job ID
     job: JobId,
-    /// How it is written: text, json, jsonl, csv, junit, sarif or html
+    /// Report format: text, json, jsonl, csv, junit, sarif or html
     #[arg(long, value_name = "FORMAT", conflicts_with = "json")]
     format: Option<Format>,
-    /// Only these: all, broken, newly_broken, or those with a verdict
+    /// Result filter: all, broken, newly_broken, or a verdict
     #[arg(long, value_name = "WHICH", default_value = "all")]
     filter: String,
-    /// Write it into a file instead of standard output
+    /// Write the report to a file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub struct Change {
-    /// The job's id
+    /// Job ID
     job: JobId,
-    /// Only when the job is in this version
+    /// Apply the change only if the job is at this version
     #[arg(long, value_name = "VERSION")]
     if_version: Option<u64>,
 }
@@ -114,8 +114,8 @@ impl Talk {
             Talk::Start(start) => {
                 if let Some(path) = start.urls.iter().find(|url| is_here(url)) {
                     let fault = format!(
-                        "`{path}` is a file or folder of this machine, and a server checks URLs: `engine links check {path}` \
-                         checks it"
+                        "`{path}` is a local file or directory, but a server can only check URLs: run `engine links \
+                         check {path}` instead"
                     );
                     return Err(Failure::Invalid(fault));
                 }
@@ -253,7 +253,7 @@ fn write_details(out: &mut impl Write, job: &CheckJob) -> io::Result<()> {
         ("id", job.id.to_string()),
         ("version", job.version.to_string()),
         ("status", job.status.name().to_owned()),
-        ("begins at", job.start_urls.join(" ")),
+        ("start URLs", job.start_urls.join(" ")),
         ("created", at(Some(job.created_at))),
         ("scheduled for", at(job.scheduled_for)),
         ("started", at(job.started_at)),

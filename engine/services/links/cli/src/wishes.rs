@@ -2,7 +2,7 @@ use crate::credentials::Credentials;
 use clap::Args;
 use holdfast_links::{LinksSection, SiteSection};
 
-/// Options that filter links and that authenticate at the checked site.
+/// Options for filtering links and authenticating to the checked site.
 #[derive(Debug, Args)]
 pub struct Wishes {
     /// Skip links to URLs that match this regular expression; may be repeated
@@ -16,7 +16,7 @@ pub struct Wishes {
     accept: Vec<String>,
     #[command(flatten)]
     credentials: Credentials,
-    /// Ignore the checked site's robots.txt and its crawl delay; for your own site
+    /// Ignore the checked site's robots.txt and its crawl delay; use only on your own site
     #[arg(long)]
     ignore_robots: bool,
 }

@@ -133,7 +133,7 @@ impl Follower {
             Ok(None) => Seen::Deleted,
             Err(CallError::Request(RequestError::Rejected(_))) => Seen::Nothing,
             Err(error) => {
-                tracing::debug!(%error, "a stream of events ends");
+                tracing::debug!(%error, "event stream closed");
                 Seen::Stopped
             }
         }

@@ -194,7 +194,7 @@ async fn change_job(
     let caller = call.caller(b"")?;
     let conditions = Conditions::of(&call.head.headers)?;
     if conditions.if_none_match.is_some() {
-        return Err(Problem::bad_request("If-None-Match is for reads"));
+        return Err(Problem::bad_request("If-None-Match is only supported on reads"));
     }
     let version = match conditions.if_match {
         None | Some(Tags::Any) => None,
@@ -239,7 +239,7 @@ fn new_job(request: NewJobRequest) -> Result<NewJob, Problem> {
             vec![format!("https://{domain}/")]
         }
         (None, None) => {
-            let detail = "which site? Give `start_urls` or `target_domain`";
+            let detail = "either `start_urls` or `target_domain` is required";
             return Err(Problem::bad_request(detail).with("field", "start_urls"));
         }
         (Some(_), Some(_)) => {
@@ -254,7 +254,7 @@ fn new_job(request: NewJobRequest) -> Result<NewJob, Problem> {
             let every = parse_duration(&every).map_err(|error| invalid("every", &error))?;
             Some(u64::try_from(every.as_millis()).unwrap_or(u64::MAX))
         }
-        (Some(_), Some(_)) => return Err(invalid("every", "give it or `every_ms`, not both")),
+        (Some(_), Some(_)) => return Err(invalid("every", "cannot be combined with `every_ms`")),
     };
     Ok(NewJob {
         start_urls,
@@ -319,7 +319,7 @@ fn changed(carried: Carried<Links>) -> Result<(CheckJob, bool), Problem> {
         // The key was used for a command with another outcome, and its fingerprint would have told.
         Ok(other) => Err(Problem::new(
             ProblemKind::IdempotencyKeyReused,
-            format!("the outcome of another command: {other:?}"),
+            format!("the stored outcome belongs to a different command: {other:?}"),
         )),
         Err(refused) => Err(refusal(refused)),
     }
@@ -340,7 +340,7 @@ fn no_job(id: JobId) -> Problem {
 fn changed_since(job: Option<&CheckJob>) -> Problem {
     let problem = |detail| Problem::new(ProblemKind::PreconditionFailed, detail);
     match job {
-        None => problem("there is no such job".to_owned()),
+        None => problem("job not found".to_owned()),
         Some(job) => {
             problem(Refusal::Changed(job.version).to_string()).with("version", job.version)
         }

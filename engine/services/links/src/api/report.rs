@@ -95,7 +95,7 @@ fn accepted(headers: &HeaderMap) -> Result<Format, Problem> {
     let texts: Vec<&str> = values.filter_map(|value| value.to_str().ok()).collect();
     Format::for_accept(&texts.join(",")).ok_or_else(|| {
         let known = Format::ALL.map(Format::media_type).join(", ");
-        let detail = format!("reports are given as {known}");
+        let detail = format!("reports are available as {known}");
         Problem::new(ProblemKind::NotAcceptable, detail)
     })
 }
@@ -112,7 +112,7 @@ async fn write(
             Ok(Some(text)) => Bytes::from(text),
             Ok(None) => return,
             Err(error) => {
-                tracing::debug!(%error, "a report broke off");
+                tracing::debug!(%error, "report stream aborted");
                 // A client must not take what it has for all there is.
                 let _ = host.timeout(patience, pieces.send(Err(BrokenOff))).await;
                 return;

@@ -17,8 +17,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "links",
-    about: "The broken-link checker. A job crawls a site, checks each different target once, and has a result for every \
-            link of every page. Times are texts of RFC 3339.",
+    about: "The broken-link checker. A job crawls a site, checks each distinct target once, and records a result for every \
+     link on every page. Timestamps are RFC 3339 strings.",
     paths: &[
         Path {
             template: "/v1/links/jobs",
@@ -75,20 +75,21 @@ const JOB: Parameter = Parameter {
     name: "id",
     place: Place::Path,
     kind: Kind::Digits(32),
-    about: "The job's id: 32 hexadecimal digits.",
+    about: "The job ID: 32 hexadecimal digits.",
 };
 const IF_MATCH: Parameter = Parameter::header(
     "If-Match",
-    "Only when the job has this `ETag` (RFC 9110, §13.1.1). What a running job has found in between does not matter.",
+    "Apply the request only if the job has this `ETag` (RFC 9110, §13.1.1). The progress of a running job does not \
+     affect the match.",
 );
 const IF_NONE_MATCH: Parameter = Parameter::header(
     "If-None-Match",
-    "Only when the job has another `ETag` (RFC 9110, §13.1.2).",
+    "Return the job only if its `ETag` differs from this one (RFC 9110, §13.1.2).",
 );
 const IDEMPOTENCY_KEY: Parameter = Parameter::header(
     "Idempotency-Key",
-    "A name for this request: asked again with the same, it is carried out once, and answered with the first outcome and \
-     `Idempotent-Replayed: true`. Remembered for a day.",
+    "A unique key for this request. A retry with the same key is not executed again; it returns the original outcome \
+     with `Idempotent-Replayed: true`. Keys are retained for one day.",
 );
 const FILTER: Parameter = Parameter::query(
     "filter",
@@ -108,16 +109,16 @@ const FILTER: Parameter = Parameter::query(
         "tls_problem",
         "unverifiable",
     ]),
-    "Only these: those that are broken, those that were not in the run before, or those with one verdict.",
+    "Return only broken links, links newly broken since the previous run, or links with the given verdict.",
 );
 const LAST_EVENT_ID: Parameter = Parameter::header(
     "Last-Event-ID",
-    "The id of the last event seen. It changes nothing: every event tells everything.",
+    "The ID of the last event received. It has no effect, because every event carries the full state.",
 );
 
 const ETAG: (&str, &str) = (
     "ETag",
-    "The job's version, and while it runs how far it is, in quotes.",
+    "The job's version and, while it is running, its progress, as a quoted string.",
 );
 const NAMED: &[P] = &[P::NotFound];
 const CHANGED: &[P] = &[
@@ -132,7 +133,7 @@ const LIST: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "linksListJobs",
-    summary: "List jobs, the newest first",
+    summary: "List jobs, newest first",
     access: Access::Scope(Scope::LINKS_READ),
     effect: Effect::Read,
     types: None,
@@ -147,7 +148,7 @@ const CREATE: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "linksCreateJob",
-    summary: "Check a site",
+    summary: "Create a link check job",
     access: Access::Scope(Scope::LINKS_WRITE),
     effect: Effect::Change,
     types: None,
@@ -155,13 +156,13 @@ const CREATE: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<NewJobRequest>()),
         limit: BodyLimit::Body,
-        about: "Which site, how, and when.",
+        about: "The site, the options and the schedule.",
     }),
     reply: Reply {
         status: 201,
-        about: "The job is there, and begins when it is its turn.",
+        about: "The job was created and queued.",
         content: Content::Json(schema_of::<CheckJob>()),
-        headers: &[ETAG, ("Location", "Where the job is.")],
+        headers: &[ETAG, ("Location", "The URL of the job.")],
         caching: Caching::No,
     },
     refusals: &[&[P::QuotaReached], COMMAND],
@@ -172,7 +173,7 @@ const GET: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "linksGetJob",
-    summary: "Read a job, and count what it has found",
+    summary: "Show a job and its result counts",
     access: Access::Scope(Scope::LINKS_READ),
     effect: Effect::Read,
     types: None,
@@ -191,13 +192,13 @@ const DELETE: Operation = Operation {
     method: Method::DELETE,
     head: Head::No,
     id: "linksDeleteJob",
-    summary: "Forget a job that is over, and what it found",
+    summary: "Delete a job that has ended, and its results",
     access: Access::Scope(Scope::LINKS_WRITE),
     effect: Effect::Change,
     types: None,
     parameters: &[IF_MATCH, IDEMPOTENCY_KEY],
     request: None,
-    reply: Reply::nothing("It is gone."),
+    reply: Reply::nothing("The job was deleted."),
     refusals: &[CHANGED, COMMAND],
     run: |call| Box::pin(super::delete_job(call)),
 };
@@ -228,17 +229,17 @@ const fn act(
 }
 
 const CANCEL: Operation = act(
-    ("linksCancelJob", "Stop a job; what it has found stays"),
-    "It has stopped.",
+    ("linksCancelJob", "Cancel a job; its results are kept"),
+    "The job was cancelled.",
     |call| Box::pin(super::cancel_job(call)),
 );
 
 const RESUME: Operation = act(
     (
         "linksResumeJob",
-        "Go on with a job that was stopped or has failed",
+        "Resume a cancelled or failed job",
     ),
-    "It goes on.",
+    "The job was resumed.",
     |call| Box::pin(super::resume_job(call)),
 );
 
@@ -246,7 +247,7 @@ const RESULTS: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "linksListResults",
-    summary: "List what a job has found",
+    summary: "List a job's results",
     access: Access::Scope(Scope::LINKS_READ),
     effect: Effect::Read,
     types: None,
@@ -266,7 +267,7 @@ const REPORT: Operation = Operation {
     method: Method::GET,
     head: Head::No,
     id: "linksReport",
-    summary: "Read everything that a job has found as one document",
+    summary: "Export a job's results as a report",
     access: Access::Scope(Scope::LINKS_READ),
     effect: Effect::Read,
     types: None,
@@ -274,7 +275,7 @@ const REPORT: Operation = Operation {
         Parameter::query(
             "format",
             Kind::Choice(&["json", "html", "text", "csv", "jsonl", "sarif", "junit"]),
-            "How it is written; by `Accept` when it is absent.",
+            "The report format. If omitted, it is negotiated from `Accept`.",
         ),
         FILTER,
         Parameter::CONSISTENCY,
@@ -282,12 +283,12 @@ const REPORT: Operation = Operation {
     request: None,
     reply: Reply {
         status: 200,
-        about: "The report. The connection breaks off when it cannot be written to its end.",
+        about: "The report. The connection is aborted if the report cannot be completed.",
         content: Content::Formats {
             json: schema_of::<LinksReport>(),
             others: &REPORTS,
         },
-        headers: &[("Content-Disposition", "A name for a file that holds it.")],
+        headers: &[("Content-Disposition", "A suggested file name for the report.")],
         caching: Caching::No,
     },
     refusals: &[STREAMED, &[P::NotAcceptable], READ],
@@ -298,7 +299,7 @@ const EVENTS: Operation = Operation {
     method: Method::GET,
     head: Head::No,
     id: "linksEvents",
-    summary: "Be told of a job's progress as it happens",
+    summary: "Stream a job's progress events",
     access: Access::Scope(Scope::LINKS_READ),
     effect: Effect::Read,
     types: None,
@@ -306,8 +307,8 @@ const EVENTS: Operation = Operation {
     request: None,
     reply: Reply {
         status: 200,
-        about: "Events: `progress` with the job as it is, at most five a second; `end` with it once it has ended; \
-                `deleted`; and `closing` when the node stops and events go on at another.",
+        about: "Events: `progress` with the current job, at most five per second; `end` with the final job; `deleted`; and \
+         `closing` when the node is stopping and the client should reconnect to another node.",
         content: Content::Events(schema_of::<JobEvent>()),
         headers: &[],
         caching: Caching::No,

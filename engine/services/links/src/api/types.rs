@@ -5,44 +5,45 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// A new job.
+/// A request to create a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NewJobRequest {
-    /// Where to begin, absolute URLs; or `target_domain`.
+    /// The absolute start URLs. An alternative to `target_domain`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_urls: Option<Vec<String>>,
-    /// A host, with a port if need be: begin at its root, by HTTPS.
+    /// A host with an optional port. The job starts at its root, over HTTPS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_domain: Option<String>,
-    /// The options of the check.
+    /// The job options.
     pub options: JobOptions,
-    /// When to begin; at once when it is left out.
+    /// The start time. If omitted, the job starts immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub scheduled_for: Option<String>,
-    /// How long after its beginning to begin the next one like it, such as `24h`; or `every_ms`.
+    /// The interval at which the job repeats, measured from start to start, such as `24h`. An alternative to
+    /// `every_ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub every: Option<String>,
-    /// The same in milliseconds.
+    /// The repeat interval in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,
 }
 
-/// A job, and what it has found.
+/// A job and its result counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobReply {
     /// The job.
     #[serde(flatten)]
     pub job: CheckJob,
-    /// How many links have which verdict; `pending` those that have none yet.
+    /// The number of links per verdict. `pending` counts the links that have no verdict yet.
     pub verdicts: BTreeMap<String, u64>,
-    /// What changed since the run before, once the job has ended, if there is such a run.
+    /// The changes since the previous run. Present once the job has ended, if there is a previous run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
 }
 
-/// A page of jobs, the newest first.
+/// A page of jobs, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobsReply {
     /// The jobs.
@@ -57,7 +58,7 @@ pub struct JobsReply {
 pub struct ResultsReply {
     /// The results.
     pub results: Vec<LinkResult>,
-    /// The cursor of the next page, if there is one. A job that runs may find more later.
+    /// The cursor of the next page, if there is one. A running job may add more results later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
@@ -75,10 +76,10 @@ pub enum JobEvent {
     Closing(String),
 }
 
-/// The data of events that tell no job.
+/// The payload of an event that carries no job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EventDetail {
-    /// What happened, for people.
+    /// A human-readable description of the event.
     pub detail: String,
 }
 
@@ -90,7 +91,7 @@ impl JsonSchema for JobEvent {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "The data of an event: the job, or with `deleted` and `closing` why there is none.",
+            "description": "The event payload: the job or, for `deleted` and `closing`, the reason why the stream ends.",
             "anyOf": [generator.subschema_for::<CheckJob>(), generator.subschema_for::<EventDetail>()],
         })
     }

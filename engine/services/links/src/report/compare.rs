@@ -32,35 +32,35 @@ impl Change {
     }
 }
 
-/// How many links changed in which way.
+/// The number of links in each category of change since the previous run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ComparisonCounts {
-    /// Links that are broken and were not.
+    /// Links that are broken now but were not before.
     pub newly_broken: u64,
-    /// Links that were broken and are.
+    /// Links that were broken and still are.
     pub still_broken: u64,
-    /// Links that were broken, and work or are gone.
+    /// Links that were broken and now work or have been removed.
     pub fixed: u64,
-    /// Links that were broken, and nobody knows: they are blocked, throttled or flaky, have no verdict, or their page could
-    /// not be read.
+    /// Links that were broken and whose state is now unknown: they are blocked, throttled or flaky, have no verdict, or
+    /// their page could not be read.
     pub unclear: u64,
 }
 
-/// A comparison with the run before. In JSON an object: the counts, or `{"not_compared": why}`.
+/// A comparison with the previous run. In JSON, an object with either the counts or `{"not_compared": why}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Comparison {
-    /// What changed.
+    /// The counts of changed links.
     Counted(ComparisonCounts),
-    /// There is a run before, but nobody compared.
+    /// A previous run exists, but the runs were not compared.
     NotCompared {
-        /// Why.
+        /// The reason.
         not_compared: NotCompared,
     },
 }
 
-/// Why two runs were not compared.
+/// The reason why two runs were not compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NotCompared {

@@ -237,7 +237,7 @@ impl fmt::Display for Format {
 
 /// No name of a [`Format`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a report's format is one of json, html, text, csv, jsonl, sarif and junit")]
+#[error("the report format must be json, html, text, csv, jsonl, sarif or junit")]
 pub struct InvalidFormat;
 
 impl FromStr for Format {

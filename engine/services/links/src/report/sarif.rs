@@ -188,7 +188,7 @@ fn invocation(job: &CheckJob) -> serde_json::Value {
 fn message(result: &LinkResult, verdict: Verdict) -> String {
     let (title, target) = (title(verdict), &result.target);
     match (&result.final_url, verdict) {
-        (Some(to), Verdict::Moved) => format!("{title}: {target} (write {to} instead)"),
+        (Some(to), Verdict::Moved) => format!("{title}: {target} (replace with {to})"),
         _ if result.detail.is_empty() => format!("{title}: {target}"),
         _ => format!("{title}: {target} ({})", result.detail),
     }

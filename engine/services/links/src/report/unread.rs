@@ -82,7 +82,7 @@ impl Unread {
             parts.push(format!("{links} {what} {why}"));
         }
         if self.skipped > 0 {
-            parts.push(format!("{} left out by the limits", self.skipped));
+            parts.push(format!("{} skipped because of limits", self.skipped));
         }
         if !parts.is_empty() {
             // Writing to a String does not fail.
@@ -99,11 +99,11 @@ impl Unread {
 /// The reason why an existing page was not read.
 fn why(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
     Some(match (result.reason.as_str(), verdict) {
-        ("robots", _) => "that robots.txt forbids",
-        ("robots_unavailable", _) => "to hosts whose robots.txt cannot be had",
-        ("status_401" | "status_407", _) => "to pages that want a password",
-        (_, Verdict::Blocked) => "to pages that turn programs away",
-        (_, Verdict::Throttled) => "to pages that had too many requests",
+        ("robots", _) => "disallowed by robots.txt",
+        ("robots_unavailable", _) => "to hosts whose robots.txt is unavailable",
+        ("status_401" | "status_407", _) => "to pages that require authentication",
+        (_, Verdict::Blocked) => "to pages that block automated clients",
+        (_, Verdict::Throttled) => "to pages that were rate-limited",
         _ => return None,
     })
 }

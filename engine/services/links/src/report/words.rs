@@ -49,24 +49,24 @@ pub fn title(verdict: Verdict) -> &'static str {
 /// What a verdict means, in a sentence.
 pub fn meaning(verdict: Verdict) -> &'static str {
     match verdict {
-        Verdict::Alive => "The link leads where it should.",
-        Verdict::Moved => "The target has moved for good: write the new address.",
-        Verdict::Dead => "The link leads nowhere, and did so at every try.",
-        Verdict::Blocked => "The site turns programs away; people may get in.",
-        Verdict::Throttled => "The site had too many requests for as long as it was asked.",
-        Verdict::Flaky => "Spaced tries disagreed: some got the target, some did not.",
-        Verdict::FragmentMissing => "The page is there, the place in it is not.",
+        Verdict::Alive => "The link works.",
+        Verdict::Moved => "The target has moved permanently: update the link.",
+        Verdict::Dead => "The link failed on every attempt.",
+        Verdict::Blocked => "The site blocks automated clients; the link may work in a browser.",
+        Verdict::Throttled => "The site rate-limited every attempt.",
+        Verdict::Flaky => "Some attempts succeeded and others failed.",
+        Verdict::FragmentMissing => "The page exists, but the fragment does not.",
         Verdict::Soft404 => {
-            "The page says that it is not there, with a status that says that it is."
+            "The server returned a success status for a page that does not exist."
         }
         Verdict::RedirectLoop => {
-            "Redirects lead round in a circle, or further than anybody follows."
+            "The redirects form a loop or exceed the redirect limit."
         }
         Verdict::TlsProblem => {
-            "No secure connection can be had: the certificate is wrong, for example."
+            "The TLS connection failed, for example because of an invalid certificate."
         }
         Verdict::Unverifiable => {
-            "The link cannot be checked: a mail address, a script, or forbidden by robots.txt."
+            "The link cannot be checked: it is an email address, a script, or disallowed by robots.txt."
         }
     }
 }

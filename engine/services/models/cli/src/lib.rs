@@ -36,39 +36,39 @@ pub enum Models {
     Predict(predict::Predict),
 }
 
-/// Check an ONNX file and serve it as the model's next version, at /v2/models/NAME/infer
+/// Validate an ONNX file and serve it as the model's next version, at /v2/models/NAME/infer
 #[derive(Debug, Args)]
 pub struct Add {
-    /// The model; its first version makes it
+    /// Model name; the model is created with its first version
     name: String,
-    /// The ONNX file; `-` reads standard input
+    /// ONNX file; `-` reads standard input
     file: PathBuf,
-    /// JSON with `inputs` and the `outputs` that the model must give for them, as in a request and its reply
+    /// JSON file with `inputs` and the expected `outputs`, in the format of an inference request and response
     #[arg(long, value_name = "FILE")]
     golden: Option<PathBuf>,
-    /// The absolute or relative difference that golden outputs allow [default: 1e-5]
+    /// Absolute or relative tolerance for the golden outputs [default: 1e-5]
     #[arg(long, value_name = "NUMBER", requires = "golden")]
     tolerance: Option<String>,
-    /// Training data for drift and explanations: CSV, JSON lines, Parquet, or JSON with `inputs`. Up to 1,000 rows are kept
-    /// [default: that of the live version]
+    /// Training sample for drift detection and explanations: CSV, JSON lines, Parquet, or JSON with `inputs`. Up to
+    /// 1,000 rows are kept [default: the live version's sample]
     #[arg(long, value_name = "FILE")]
     sample: Option<PathBuf>,
-    /// The names of the model's features in order [default: those of the sample, else those of the live version]
+    /// Feature names, in the model's order [default: those of the sample, else those of the live version]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     columns: Vec<String>,
-    /// Let it answer only this share of the requests
+    /// Deploy as a canary that serves this percentage of requests
     #[arg(long, value_name = "PERCENT", group = "role")]
     canary: Option<String>,
-    /// Run it beside the live version for this share of the requests, only for comparison
+    /// Deploy as a shadow that runs alongside the live version on this percentage of requests, for comparison only
     #[arg(long, value_name = "PERCENT", group = "role", num_args = 0..=1, default_missing_value = "100")]
     shadow: Option<String>,
-    /// Let it answer only requests that name it
+    /// Serve only requests that specify this version
     #[arg(long, group = "role")]
     no_traffic: bool,
-    /// Make it live although it takes or gives other tensors than the live version
+    /// Make the version live even if its inputs or outputs differ from those of the live version
     #[arg(long, group = "role")]
     force: bool,
-    /// The runtime [default: the first of these that can run the file]
+    /// Runtime [default: the first of these that can run the file]
     #[arg(long, value_parser = ["exact", "onnxruntime", "rten"])]
     runtime: Option<String>,
 }
@@ -159,7 +159,7 @@ impl Add {
     fn table(&self, _: &[u8], file: &Path, _: &mut Vec<String>) -> Result<Vec<Named>, Failure> {
         Err(about(
             file,
-            "this program was built without the feature `columns`, and takes only JSON with `inputs`",
+            "this binary was built without the `columns` feature and accepts only JSON with `inputs`",
         ))
     }
 

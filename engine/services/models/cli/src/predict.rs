@@ -29,32 +29,32 @@ const PRIORITY: i64 = 100;
 /// The longest time that a node may take for one call.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// Run the rows of a file through one version, each once. After a crash, the same command goes on
+/// Run each row of a file through one model version exactly once. After a crash, rerun the command to resume
 #[derive(Debug, Args)]
 pub struct Predict {
-    /// The model
+    /// Model name
     name: String,
     /// CSV, JSON lines or Parquet
     file: PathBuf,
-    /// The file to write: .csv, .tsv, .jsonl or .parquet [default: rows.predictions.csv for rows.csv]
+    /// Output file: .csv, .tsv, .jsonl or .parquet [default: rows.predictions.csv for rows.csv]
     #[arg(long, short, value_name = "FILE", alias = "output")]
     out: Option<PathBuf>,
-    /// A number or an alias [default: the version that is live at the beginning]
+    /// Version number or alias [default: the version that is live when the run starts]
     #[arg(long)]
     version: Option<String>,
-    /// The columns with the features, in the model's order [default: those that the model names, else all]
+    /// Feature columns, in the model's order [default: the model's feature names, else all columns]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     columns: Vec<String>,
-    /// The columns to copy into the output; '' for none [default: all]
+    /// Columns to copy to the output; '' for none [default: all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     keep: Option<Vec<String>>,
-    /// The most rows in a request [default: 4096 for the exact runtime, else 32]
+    /// Maximum rows per request [default: 4096 for the exact runtime, else 32]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     rows: Option<u32>,
-    /// Give rows that cannot be read an `error` instead of outputs, and go on
+    /// Continue after invalid rows, writing an `error` instead of outputs for each
     #[arg(long)]
     skip_bad_rows: bool,
-    /// Begin anew, and replace the output
+    /// Start from the beginning and replace the output
     #[arg(long)]
     overwrite: bool,
 }
@@ -166,12 +166,12 @@ impl Predict {
             }
         };
         let (resumed, bad) = (
-            part(done.resumed_rows, "were done by an earlier run"),
+            part(done.resumed_rows, "were processed by an earlier run"),
             part(done.bad_rows, "have an error"),
         );
         let nan = part(
             done.nan_rows,
-            "have NaN among their outputs, so their labels mean nothing; does the model take missing values?",
+            "have NaN outputs, so their labels are meaningless; check that the model supports missing values",
         );
         let (output, rows, name, features) = (
             output.display(),
@@ -181,7 +181,7 @@ impl Predict {
         );
         Ok(writeln!(
             io::stdout(),
-            "{output}: {rows} rows by version {number} of {name}{resumed}{bad}{nan}
+            "{output}: {rows} rows predicted by version {number} of {name}{resumed}{bad}{nan}
 features: {features:.400}"
         )?)
     }
@@ -207,7 +207,7 @@ async fn drive(
                 .map_err(|error| error.to_string())?;
             outputs
                 .blocking_recv()
-                .map_err(|_| "the server has not answered".to_owned())
+                .map_err(|_| "no response from the server".to_owned())
         };
         job.run(&own, &mut predict, &mut |done| {
             progress.tell(format_args!("{} rows", done.rows))

@@ -11,12 +11,12 @@ pub fn classify(tensor: &Tensor, count: usize, labels: &[String]) -> Result<Tens
     let (data, datatype) = (tensor.data(), tensor.datatype());
     if matches!(datatype, DataType::Bytes | DataType::Bool) {
         return Err(Malformed(format!(
-            "classification needs an output of numbers, but this one is {datatype}"
+            "classification requires a numeric output, but this one is {datatype}"
         )));
     }
     let Some((&classes, outer)) = tensor.shape().split_last() else {
         return Err(Malformed(
-            "classification needs a dimension of classes, but this output is a scalar".into(),
+            "classification requires a class dimension, but this output is a scalar".into(),
         ));
     };
     let count = count.min(classes);

@@ -124,14 +124,14 @@ fn read_input(input: &mut InferInputTensor, raw: Option<&[u8]>) -> Result<Tensor
         return match contents == InferTensorContents::default() {
             true => layout::from_raw(datatype, &input.shape, raw),
             false => Err(Malformed(
-                "both `contents` and `raw_input_contents` are given; expected one of them".into(),
+                "both `contents` and `raw_input_contents` are set; expected only one".into(),
             )),
         };
     }
     let (field, data) = take_typed(&mut contents, datatype)?;
     if contents != InferTensorContents::default() {
         return Err(Malformed(format!(
-            "`contents` has elements in another field than `{field}`, where {datatype} belongs"
+            "`contents` has elements in a field other than `{field}`, which is the field for {datatype}"
         )));
     }
     layout::shaped(&input.shape, data)
@@ -178,7 +178,7 @@ fn narrow<A: Copy + Display, B: TryFrom<A>>(
     let one = |(index, value): (usize, A)| {
         B::try_from(value).map_err(|_| {
             Malformed(format!(
-                "element {index}: expected a whole number in the range of {datatype}, but found `{value}`"
+                "element {index}: expected an integer in the range of {datatype}, but found `{value}`"
             ))
         })
     };

@@ -24,7 +24,7 @@ pub(crate) fn datatype(name: &str) -> Result<DataType, Malformed> {
     DataType::named(spelled).ok_or_else(|| {
         let known: Vec<&str> = DataType::ALL.iter().map(|one| one.name()).collect();
         Malformed(format!(
-            "the datatype `{}` is unknown; expected one of {}",
+            "unknown datatype `{}`; expected one of {}",
             excerpt(name),
             known.join(", ")
         ))
@@ -48,7 +48,7 @@ pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
             Err(_) if size == -1 && open.replace(at).is_none() => 1,
             Err(_) => {
                 return Err(Malformed(format!(
-                    "the shape {shape:?} is not valid; expected sizes of 0 or more, and at most one -1"
+                    "invalid shape {shape:?}; expected non-negative sizes and at most one -1"
                 )));
             }
         });
@@ -58,7 +58,7 @@ pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
         let Some(others) = others.filter(|others| *others > 0 && given.is_multiple_of(*others))
         else {
             return Err(Malformed(format!(
-                "no single size for the -1 in the shape {shape:?} fits the {given} elements that are given"
+                "cannot infer the -1 in shape {shape:?} from the {given} elements given"
             )));
         };
         sizes[at] = given / others;
@@ -72,7 +72,7 @@ pub(crate) fn from_raw(datatype: DataType, shape: &[i64], raw: &[u8]) -> Result<
         (Some(data), _) => shaped(shape, data),
         (None, Some(width)) => Err(Malformed(format!("expected a multiple of {width} bytes"))),
         (None, None) => Err(Malformed(
-            "the last element is cut off; expected each after its length, in 4 little-endian bytes"
+            "the last element is truncated; expected each element to be prefixed with a 4-byte little-endian length"
                 .into(),
         )),
     };

@@ -133,7 +133,7 @@ impl Parameter {
         let count = self.as_u64().and_then(|count| count.try_into().ok());
         count.ok_or_else(|| {
             Malformed(format!(
-                "the parameter `{name}` must be a whole number, 0 or more"
+                "parameter `{name}` must be a non-negative integer"
             ))
         })
     }
@@ -141,7 +141,7 @@ impl Parameter {
     /// Returns the value of the parameter `name`, which must be true or false.
     pub(crate) fn switch(&self, name: &str) -> Result<bool, Malformed> {
         self.as_bool()
-            .ok_or_else(|| Malformed(format!("the parameter `{name}` must be true or false")))
+            .ok_or_else(|| Malformed(format!("parameter `{name}` must be true or false")))
     }
 }
 
@@ -150,8 +150,7 @@ pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
     match name {
         "shared_memory_region" | "shared_memory_byte_size" | "shared_memory_offset" => {
             Err(Malformed(format!(
-                "the parameter `{name}` asks for shared memory, which is not supported; \
-                 tensors must travel in the messages"
+                "parameter `{name}` requests shared memory, which is not supported; send tensors in the message"
             )))
         }
         _ => Ok(()),

@@ -9,18 +9,19 @@ use std::fmt;
 /// How far two floats may differ and count as equal: absolutely up to 1, and relatively beyond.
 const TOLERANCE: f64 = 1e-5;
 
-/// How well two versions of a model agree on one output.
+/// The agreement between two versions of a model on one output.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OutputAgreement {
     /// The name of the output.
     pub name: String,
-    /// The number of rows that were compared.
+    /// The number of rows compared.
     pub rows: u64,
-    /// The rows that are equal, floats within 1e-5 (relative above 1). It is 0 if the outputs differ in type or shape.
+    /// The number of equal rows. Floats are equal within 1e-5 (relative above 1). 0 if the outputs differ in type or
+    /// shape.
     pub equal_rows: u64,
-    /// The mean absolute difference of the finite elements. Only floats of the same type and shape have one.
+    /// The mean absolute difference of the finite elements. Present only for floats of the same type and shape.
     pub mean_difference: Option<f64>,
-    /// The largest absolute difference of the finite elements. Only floats of the same type and shape have one.
+    /// The largest absolute difference of the finite elements. Present only for floats of the same type and shape.
     pub largest_difference: Option<f64>,
 }
 

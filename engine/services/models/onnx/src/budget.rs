@@ -77,7 +77,7 @@ impl Budget {
     pub fn spend(&self, times: usize, steps: usize) -> Result<(), Fault> {
         let price = (times as u64).saturating_mul(steps as u64);
         let left = self.steps.get().checked_sub(price).ok_or_else(|| {
-            Fault::Value("the run needs more work than a model and inputs of this size may".into())
+            Fault::Value("the run exceeds the compute budget for a model and inputs of this size".into())
         })?;
         self.steps.set(left);
         Ok(())
@@ -95,7 +95,7 @@ impl Budget {
         let bytes = weight(tensor);
         self.held_bytes.set(self.held_bytes.get() + bytes);
         if self.held_bytes.get() > MAX_HELD_BYTES {
-            let why = format!("the run needs more than {MAX_HELD_BYTES} bytes");
+            let why = format!("the run needs more than {MAX_HELD_BYTES} bytes of memory");
             return Err(Fault::Value(why));
         }
         self.spend(1, bytes / 8)

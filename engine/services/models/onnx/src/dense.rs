@@ -104,7 +104,7 @@ impl Dense {
     pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
         let (shape, inputs) = (x.shape(), self.inputs);
         if shape.last() != Some(&inputs) {
-            let why = format!("the shape {shape:?} does not fit weights for {inputs} columns");
+            let why = format!("shape {shape:?} does not match weights for {inputs} columns");
             return Err(Fault::Shape(why));
         }
         let (mut shape, last) = (shape.to_vec(), shape.len() - 1);

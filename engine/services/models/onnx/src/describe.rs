@@ -192,7 +192,7 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, Unfit> {
         }
         label_bytes += found.labels.iter().map(|one| one.len() + 1).sum::<usize>();
         if label_bytes > MAX_LABELS {
-            let why = format!("the labels of the outputs take more than {MAX_LABELS} bytes");
+            let why = format!("the output labels exceed {MAX_LABELS} bytes");
             return Err(Unfit::Unsupported(why));
         }
         let output = Known {

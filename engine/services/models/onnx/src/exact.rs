@@ -132,7 +132,7 @@ impl Model for Loaded {
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
         let planned = self.signature.inputs.iter().map(|spec| spec.datatype);
         if !planned.eq(inputs.iter().map(Tensor::datatype)) {
-            return Err(Failed("the inputs do not fit the signature".into()));
+            return Err(Failed("the inputs do not match the signature".into()));
         }
         let run = || -> Result<Vec<Tensor>, Fault> {
             let sizes = inputs.iter().map(|input| budget::count(input.shape()));

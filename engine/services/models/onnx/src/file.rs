@@ -70,7 +70,7 @@ pub fn datatype(code: i64) -> Result<DataType, Unfit> {
         13 => T::U64,
         16 => T::BF16,
         _ => {
-            let why = format!("the element type number {code} of ONNX is not supported");
+            let why = format!("ONNX element type {code} is not supported");
             return Err(Unfit::Unsupported(why));
         }
     })
@@ -96,7 +96,7 @@ pub fn tensor(stored: Message) -> Result<Tensor, Unfit> {
     let shape = stored.ints(1)?.into_iter().map(|size| size as usize);
     let name = stored.text(8)?;
     Tensor::new(shape.collect(), data.ok_or_else(broken)?)
-        .map_err(|why| Unfit::Malformed(format!("the tensor `{name}` is damaged: {why}")))
+        .map_err(|why| Unfit::Malformed(format!("tensor `{name}` is corrupt: {why}")))
 }
 
 /// Reads graphs, and counts what they hold.
@@ -137,7 +137,7 @@ impl Reader {
 
     fn graph<'a>(&mut self, graph: Message<'a>, depth: usize) -> Result<Graph<'a>, Unfit> {
         if depth > MAX_NESTING {
-            let why = format!("the model nests graphs more than {MAX_NESTING} deep");
+            let why = format!("the model nests graphs more than {MAX_NESTING} levels deep");
             return Err(Unfit::Unsupported(why));
         }
         let mut initializers = BTreeMap::new();
@@ -195,7 +195,7 @@ fn refuse_external(stored: Message) -> Result<(), Unfit> {
         return Ok(());
     }
     Err(Unfit::Unsupported(format!(
-        "the tensor `{}` is external data, kept in another file; save the model in one file with \
+        "tensor `{}` is stored as external data in another file; save the model in one file with \
          `onnx.save(onnx.load(path), new_path)`, or export it from PyTorch with `external_data=False`",
         stored.text(8)?
     )))
@@ -330,7 +330,7 @@ impl<'a> Node<'a> {
                 return Ok(list);
             }
         }
-        Err(Unfit::Malformed(format!("it needs one of {names:?}")))
+        Err(Unfit::Malformed(format!("one of {names:?} is required")))
     }
 
     /// Returns a list as integers.

@@ -18,19 +18,19 @@ fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
     const ANY: &str = "the exporter of the library that trained it";
     let has = |word| mentions(file, word);
     Some(match file {
-        [b'P', b'K', 3, 4, ..] if has("data.pkl") => ("a zip file of PyTorch", "torch.onnx.export"),
-        [b'P', b'K', 3, 4, ..] if has(".weights.h5") => ("a zip file of Keras", "model.export"),
-        [b'P', b'K', 3, 4, ..] => ("a zip file, as PyTorch and Keras save models", ANY),
-        [0x89, b'H', b'D', b'F', ..] => ("an HDF5 file of Keras", "tf2onnx"),
+        [b'P', b'K', 3, 4, ..] if has("data.pkl") => ("a PyTorch zip file", "torch.onnx.export"),
+        [b'P', b'K', 3, 4, ..] if has(".weights.h5") => ("a Keras zip file", "model.export"),
+        [b'P', b'K', 3, 4, ..] => ("a zip file, possibly a saved PyTorch or Keras model", ANY),
+        [0x89, b'H', b'D', b'F', ..] => ("a Keras HDF5 file", "tf2onnx"),
         [0x80, 2..=5, ..] => ("a Python pickle or joblib file", "skl2onnx"),
         [0x1f, 0x8b, ..] | [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] | [b'B', b'Z', b'h', ..] => {
-            ("a compressed file, such as joblib writes", ANY)
+            ("a compressed file, possibly from joblib", ANY)
         }
         [b'C', b'B', b'M', b'1', ..] => ("a CatBoost model", "save_model(format=\"onnx\")"),
         [b'G', b'G', b'U', b'F', ..] => ("a GGUF file", ANY),
         [_, _, _, _, b'T', b'F', b'L', b'3', ..] => ("a TensorFlow Lite model", "tf2onnx"),
         [_, _, _, _, 0, 0, 0, 0, b'{', ..] => ("a safetensors file, which holds only weights", ANY),
-        [b't', b'r', b'e', b'e', b'\n' | b'\r', ..] => ("a LightGBM model in text", "onnxmltools"),
+        [b't', b'r', b'e', b'e', b'\n' | b'\r', ..] => ("a LightGBM text model", "onnxmltools"),
         [8, 1, 0x12, ..] if Message::new(file).is_ok() => ("a TensorFlow SavedModel", "tf2onnx"),
         _ => match file.trim_ascii_start() {
             [b'{', b'L', ..] if has("learner") => ("an XGBoost model in UBJSON", "onnxmltools"),
@@ -46,7 +46,7 @@ fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
 pub fn explain(file: &[u8]) -> Unfit {
     const NEEDED: &str = "a model must be converted to ONNX";
     Unfit::Malformed(match recognise(file) {
-        _ if file.is_empty() => format!("the file is empty; {NEEDED} and sent whole"),
+        _ if file.is_empty() => format!("the file is empty; {NEEDED} and uploaded in full"),
         _ if file.starts_with(b"version https://git-lfs") => format!(
             "the file seems to be a Git LFS pointer; fetch the model with `git lfs pull` ({NEEDED} unless it already is)"
         ),
@@ -54,7 +54,7 @@ pub fn explain(file: &[u8]) -> Unfit {
             format!("the file seems to be {what}; {NEEDED} first, for example with {tool}")
         }
         None if file.starts_with(&[8]) => format!(
-            "the file seems to be an ONNX model that is cut off or damaged; {NEEDED} and sent whole"
+            "the file seems to be a truncated or corrupt ONNX model; {NEEDED} and uploaded in full"
         ),
         None => format!("the file is not an ONNX model; {NEEDED} first"),
     })

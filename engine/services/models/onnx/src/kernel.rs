@@ -190,7 +190,7 @@ impl<'a> Call<'a> {
     pub fn int(&self, at: usize) -> Result<i64, Fault> {
         match *self.ints(at)? {
             [only] => Ok(only),
-            _ => Err(Fault::Shape(format!("input {at} must be one number"))),
+            _ => Err(Fault::Shape(format!("input {at} must be a single number"))),
         }
     }
 }

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 /// Returns the place of an axis that may count from the end.
 pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
-    let refuse = |_| Fault::Shape(format!("there is no axis {axis} among {rank}"));
+    let refuse = |_| Fault::Shape(format!("axis {axis} is out of range for rank {rank}"));
     index(axis, rank).map_err(refuse)
 }
 
@@ -87,7 +87,7 @@ pub fn pick(data: &Data, places: &[u32], budget: &Budget) -> Result<Data, Fault>
 /// Pays for a tensor of texts before it is made.
 pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), Fault> {
     if bytes > MAX_ELEMENTS {
-        let why = format!("a tensor's texts take more than {MAX_ELEMENTS} bytes");
+        let why = format!("the strings of a tensor exceed {MAX_ELEMENTS} bytes");
         return Err(Fault::Value(why));
     }
     budget.spend(bytes, 1)
@@ -101,7 +101,7 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
         if *size == 1 {
             *size = other;
         } else if other != 1 && other != *size {
-            let why = format!("the shapes {a:?} and {b:?} do not broadcast");
+            let why = format!("shapes {a:?} and {b:?} cannot be broadcast together");
             return Err(Fault::Shape(why));
         }
     }
@@ -111,7 +111,7 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
 /// Returns for each element of the shape `to` the place in `from` that broadcasts to it.
 pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, Fault> {
     if broadcast(from, to)? != to {
-        let why = format!("the shape {from:?} does not broadcast to {to:?}");
+        let why = format!("shape {from:?} cannot be broadcast to {to:?}");
         return Err(Fault::Shape(why));
     }
     budget.reserve(to)?;
@@ -170,7 +170,7 @@ pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, 
     for other in parts.iter().map(|part| part.shape()) {
         let fits = |at| at == along || first[at] == other[at];
         if other.len() != first.len() || !(0..first.len()).all(fits) {
-            let why = format!("the shapes {first:?} and {other:?} differ beside axis {along}");
+            let why = format!("shapes {first:?} and {other:?} differ in an axis other than {along}");
             return Err(Fault::Shape(why));
         }
         shape[along] += other[along];

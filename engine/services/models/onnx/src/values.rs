@@ -102,7 +102,7 @@ pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
 fn parse<T: std::str::FromStr>(texts: &[Vec<u8>]) -> Result<Vec<T>, Fault> {
     let parse = |text: &Vec<u8>| {
         let text = String::from_utf8_lossy(text);
-        let refuse = |_| Fault::Value(format!("the text `{text:.40}` is not a number"));
+        let refuse = |_| Fault::Value(format!("the string `{text:.40}` is not a number"));
         text.trim().parse().map_err(refuse)
     };
     texts.iter().map(parse).collect()

@@ -5,7 +5,7 @@ use holdfast_varint as varint;
 
 /// The refusal of bytes that are no whole message.
 pub fn broken() -> Unfit {
-    Unfit::Malformed("the file seems to be an ONNX model that is cut off or damaged".into())
+    Unfit::Malformed("the file seems to be a truncated or corrupt ONNX model".into())
 }
 
 /// The value of one field.

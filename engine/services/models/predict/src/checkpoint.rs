@@ -42,13 +42,13 @@ impl Identity {
     pub fn difference(&self, later: &Identity) -> Option<String> {
         let (model, version) = (&self.model, self.version);
         Some(if (model, version) != (&later.model, later.version) {
-            format!("used version {version} of the model {model}")
+            format!("used version {version} of model {model}")
         } else if self.sha256 != later.sha256 {
-            format!("used another file as version {version} of the model {model}")
+            format!("used a different file for version {version} of model {model}")
         } else if self.input != later.input {
-            "read another input, or the input has changed".into()
+            "read a different input, or the input has changed".into()
         } else if self != later {
-            "had other options for the columns, the rows in a call, or bad rows".into()
+            "used different options for columns, rows per request or bad rows".into()
         } else {
             return None;
         })
@@ -132,11 +132,11 @@ impl Checkpoint {
     pub fn lock(output: &Path) -> Result<Checkpoint> {
         let path = path_of(output);
         let file = files::lock(&path)
-            .map_err(|error| Error::at(output, format!("cannot write in its folder: {error}")))?
+            .map_err(|error| Error::at(output, format!("cannot write to its directory: {error}")))?
             .ok_or_else(|| {
                 Error::at(
                     output,
-                    "another run is writing it; wait for that run, or choose another output",
+                    "another run is writing this file; wait for it to finish, or choose another output",
                 )
             })?;
         Ok(Checkpoint {
@@ -161,7 +161,7 @@ impl Checkpoint {
         let length = u32::try_from(content.len()).map_err(|_| {
             Error::at(
                 &self.path,
-                "an answer is too large; send fewer rows in a call",
+                "a response is too large; send fewer rows per request",
             )
         })?;
         let checksum = xxh3_64_with_seed(&content, FORMAT + self.end);

@@ -34,7 +34,7 @@ fn push_missing(data: &mut Data) -> Result<(), String> {
     match data.datatype() {
         datatype if datatype.is_float() => push_float(data, f64::NAN),
         datatype => Err(format!(
-            "it has no value, and the type {datatype} needs one"
+            "the value is missing, but type {datatype} requires one"
         )),
     }
 }
@@ -46,7 +46,7 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
     }
     if text.starts_with('#') && text.ends_with(['!', '?']) {
         return Err(format!(
-            "\"{}\" is the error of a spreadsheet's formula",
+            "\"{}\" is a spreadsheet formula error",
             excerpt(text)
         ));
     }
@@ -64,7 +64,8 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
         (Mark::Point, plain, _) | (Mark::Comma, _, plain) => plain,
         (_, Some(one), Some(other)) if one != other => {
             return Err(format!(
-                "\"{text}\" may mean {one} or {other}, and no other number in the file tells which; save the file with commas between cells, a decimal point and no thousands separators"
+                "\"{text}\" may mean {one} or {other}, and no other number in the file resolves the ambiguity; save \
+                 the file with comma-separated cells, a decimal point and no thousands separators"
             ));
         }
         (_, one, other) => one.or(other),
@@ -109,11 +110,11 @@ fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
             all.push(check(bf16_to_f32(bits)).map(|()| bits)?);
         }
         _ if value.is_nan() => return push_missing(data),
-        _ if value.abs() >= EXACT => return Err(format!("{value:e} is not an exact whole number")),
+        _ if value.abs() >= EXACT => return Err(format!("{value:e} is too large to be an exact integer")),
         _ if value.fract() == 0.0 => return push_integer(data, value as i128),
         _ => {
             return Err(format!(
-                "{} is not a whole number, as the type {datatype} needs",
+                "{} is not an integer, which type {datatype} requires",
                 Type::Float64.show(&Value::Float(value))
             ));
         }

@@ -67,7 +67,7 @@ impl Survey {
         }
         match found[..] {
             [_, _, ..] => Err(format!(
-                "{} columns are called `{name}`; rename all but one",
+                "{} columns are named `{name}`; rename all but one",
                 found.len()
             )),
             _ => Ok(found.pop()),
@@ -78,7 +78,7 @@ impl Survey {
     pub fn find_all(&self, names: &[String], option: &str) -> Result<Vec<&Column>, String> {
         let absent = |name| {
             format!(
-                "{option} names `{name}`, but there is no such column; {}",
+                "column `{name}` in {option} not found; {}",
                 self.found()
             )
         };
@@ -134,7 +134,7 @@ impl Survey {
             _ => share(&open, &chosen).ok_or_else(|| {
                 let all: Vec<&Spec> = specs.iter().collect();
                 format!(
-                    "--columns names {}, but {}; {}",
+                    "--columns lists {}, but {}; {}",
                     chosen.len(),
                     wanted(&all),
                     self.found()
@@ -158,7 +158,7 @@ impl Survey {
         let refuse = |why: &str| {
             let (wanted, found) = (wanted(open), self.found());
             format!(
-                "{wanted}, and {found}{why}; name the model's features in order with --columns a,b,c"
+                "{wanted}, and {found}{why}; list the model's features in order with --columns a,b,c"
             )
         };
         let is_taken = |name: &String| {
@@ -193,7 +193,7 @@ impl Survey {
         // Above texts, a header looks like any other row.
         if spec.datatype == DataType::Bytes && self.is_table && self.has_names {
             return Err(
-                refuse("") + ", or with --columns column_1,... if the first line is no header"
+                refuse("") + ", or with --columns column_1,... if the first line is not a header"
             );
         }
         let is_certain =
@@ -224,8 +224,8 @@ fn check_inputs(specs: &[Spec]) -> Result<(), String> {
 fn wanted(specs: &[&Spec]) -> String {
     let one = |spec: &&Spec| match width(spec) {
         Some(1) => format!("the input {spec} takes 1 column"),
-        Some(width) => format!("the input {spec} takes {width} columns or one of lists"),
-        None => format!("the input {spec} takes any number of columns or one of lists"),
+        Some(width) => format!("the input {spec} takes {width} columns or one list column"),
+        None => format!("the input {spec} takes any number of columns or one list column"),
     };
     specs.iter().map(one).collect::<Vec<_>>().join(", ")
 }

@@ -51,9 +51,9 @@ fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(
         && (shape.iter().zip(wanted)).all(|(size, wanted)| *wanted < 0 || *size as i64 == *wanted);
     match written {
         _ if fits => Ok(()),
-        [] | [_] => Err(format!("it has {count} values, and the input is {spec}")),
+        [] | [_] => Err(format!("found {count} values, but the input is {spec}")),
         _ => Err(format!(
-            "it has the shape {written:?}, and the input is {spec}"
+            "found shape {written:?}, but the input is {spec}"
         )),
     }
 }
@@ -73,7 +73,7 @@ impl Part {
                 cell if !feed.has_lists => push(&mut self.data, &cell, column.mark),
                 Cell::Text(text) | Cell::Json(text) => push_list(&mut self.data, text)
                     .and_then(|written| shape_for(feed.spec, &written, &mut self.shape)),
-                Cell::Null | Cell::Typed(..) => Err("it has no list".into()),
+                Cell::Null | Cell::Typed(..) => Err("expected a list".into()),
             };
             read.map_err(|why| RowError::Cell(column.name.clone(), why))?;
         }
@@ -117,7 +117,7 @@ impl<'a> Gatherer<'a> {
             .nth(1)
             .is_some();
         if has_several && matches!(&source.rows, Rows::Text(rows) if rows.is_empty()) {
-            return Err("it is empty".to_owned());
+            return Err("the row is empty".to_owned());
         }
         Ok(())
     }
@@ -201,7 +201,7 @@ pub fn read_sample(
             .and_then(|()| match gatherer.has_room(usize::MAX) {
                 true => Ok(()),
                 false => Err(RowError::Row(
-                    "its lists differ in length from those before it".into(),
+                    "its lists differ in length from those of earlier rows".into(),
                 )),
             });
         read.map_err(|why| placed(&source, &why) + "; correct or remove the row")

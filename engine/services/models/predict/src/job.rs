@@ -145,11 +145,11 @@ impl Job {
         ];
         let refusal = match Format::of(&self.output) {
             _ if written.iter().any(|path| files::is_same(path, &self.input)) => {
-                "writing it would replace the input; choose another output"
+                "the output would replace the input; choose another output"
             }
-            _ if files::is_folder(&self.output) => "it is a folder; name a file as the output",
-            _ if self.rows == 0 => "a call needs at least one row",
-            None => "the name of the output must end in .csv, .tsv, .jsonl, .ndjson or .parquet",
+            _ if files::is_folder(&self.output) => "the output is a directory; specify a file",
+            _ if self.rows == 0 => "a request must have at least one row",
+            None => "the output file name must end in .csv, .tsv, .jsonl, .ndjson or .parquet",
             Some(format) => return Ok(format),
         };
         Err(Error::at(&self.output, refusal))
@@ -159,7 +159,7 @@ impl Job {
         match files::exists(&self.output) && !self.overwrite {
             true => Err(Error::at(
                 &self.output,
-                "it exists; choose another output, or replace it with --overwrite",
+                "the file already exists; choose another output, or replace it with --overwrite",
             )),
             false => Ok(()),
         }
@@ -247,7 +247,7 @@ impl Run<'_> {
             && !self.job.overwrite
         {
             let what = format!(
-                "an interrupted run {difference}; repeat that run, or begin anew with --overwrite"
+                "an interrupted run {difference}; repeat that run, or start over with --overwrite"
             );
             return Err(Error::at(&self.job.output, what));
         }
@@ -328,7 +328,7 @@ impl Run<'_> {
         if good > 0 {
             let place = format!("rows {} to {}", done + 1, done + answer.rows as u64);
             let advice = if done > 0 {
-                "; the same command goes on from there"
+                "; run the same command again to resume"
             } else {
                 ""
             };
@@ -356,7 +356,7 @@ fn raw_outputs(
 ) -> Result<Vec<(usize, Vec<u8>)>, String> {
     if tensors.len() != specs.len() {
         return Err(format!(
-            "the model gave {} outputs instead of {}",
+            "the model returned {} outputs instead of {}",
             tensors.len(),
             specs.len()
         ));
@@ -364,13 +364,13 @@ fn raw_outputs(
     let raw = |(spec, tensor): (&Spec, &Tensor)| {
         if tensor.datatype() != spec.datatype {
             return Err(format!(
-                "the model gave {} for its output {spec}",
+                "the model returned {} for output {spec}",
                 tensor.datatype()
             ));
         }
         if rows > 1 && tensor.rows() != rows {
             return Err(format!(
-                "the output `{}` has the shape {:?} for {rows} rows; send one row in a call",
+                "output `{}` has the shape {:?} for {rows} rows; send one row per request",
                 spec.name,
                 tensor.shape()
             ));

@@ -326,7 +326,7 @@ impl Output<'_> {
     fn damaged(&self) -> Error {
         Error::at(
             &checkpoint::path_of(&self.job.output),
-            "the checkpoint is damaged; remove it and run again",
+            "the checkpoint is corrupt; remove it and run again",
         )
     }
 }

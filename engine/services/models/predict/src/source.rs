@@ -47,7 +47,7 @@ pub(crate) struct Source {
 /// Turns a panic of the Parquet reader at a malformed file into an error.
 fn guarded<T>(path: &Path, read: impl FnOnce() -> sql::Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(read))
-        .map_err(|_| Error::at(path, "the file is damaged; write it again"))?
+        .map_err(|_| Error::at(path, "the file is corrupt; regenerate it"))?
         .at(path)
 }
 
@@ -161,6 +161,6 @@ impl Source {
 pub(crate) fn changed(input: &Path) -> Error {
     Error::at(
         input,
-        "the file changed while it was read; run again when it is complete",
+        "the file changed while it was being read; run again when it is complete",
     )
 }

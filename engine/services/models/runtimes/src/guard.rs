@@ -11,7 +11,7 @@ pub(crate) fn guarded<T, E>(
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let cause = (panic.downcast_ref::<String>().map(String::as_str))
             .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("it gave no reason");
+            .unwrap_or("no panic message");
         Err(error(format!("{library} panicked: {cause}")))
     })
 }

@@ -39,7 +39,7 @@ impl OnnxRuntime {
         let environment = environment.map_err(|reason| {
             format!(
                 "cannot use {} as {LIBRARY}: {reason}. Install version 1.{} or later, for example with `pip install \
-                 onnxruntime`, and name its library or its folder",
+                 onnxruntime`, and specify the path of its library or directory",
                 library.display(),
                 ort::MINOR_VERSION
             )
@@ -130,7 +130,7 @@ impl Sessions {
         let results = session.run(given)?;
         let outputs = self.signature.outputs.iter().map(|spec| {
             let value = results.get(&spec.name);
-            (value.ok_or_else(|| ort::Error::new("it is missing")))
+            (value.ok_or_else(|| ort::Error::new("missing from the results")))
                 .and_then(|value| values::output(spec, value))
                 .map_err(|error| about("output", &spec.name, error))
         });

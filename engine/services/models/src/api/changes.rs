@@ -18,7 +18,7 @@ use serde_json::Value;
 
 /// Reads a text, for which a number may stand.
 fn text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    optional_text(from)?.ok_or_else(|| serde::de::Error::custom("expected a text or a number"))
+    optional_text(from)?.ok_or_else(|| serde::de::Error::custom("expected a string or a number"))
 }
 
 fn optional_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
@@ -26,45 +26,46 @@ fn optional_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D
         Value::Null => Ok(None),
         Value::String(text) => Ok(Some(text)),
         Value::Number(number) => Ok(Some(number.to_string())),
-        _ => Err(serde::de::Error::custom("expected a text or a number")),
+        _ => Err(serde::de::Error::custom("expected a string or a number")),
     }
 }
 
-/// Names a model.
+/// A request that identifies a model.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelName")]
 pub struct Named {
-    /// The model.
+    /// The model name.
     pub name: String,
 }
 
-/// A version to make live.
+/// A request to make a version live.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelDeployRequest")]
 pub struct DeployRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// A number, an alias, or one of `canary`, `shadow` and `latest`.
+    /// A version number, an alias, or one of `canary`, `shadow` and `latest`.
     #[serde(deserialize_with = "text")]
     pub version: String,
-    /// Do it although the version takes or gives other tensors than the live one.
+    /// Deploy even if the version's inputs or outputs differ from those of the live version.
     #[serde(default)]
     pub force: bool,
 }
 
-/// A version for a share of the requests.
+/// A request to route a percentage of traffic to a version.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelShareRequest")]
 pub struct ShareRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// A number, an alias, or one of `canary`, `shadow` and `latest`.
+    /// A version number, an alias, or one of `canary`, `shadow` and `latest`.
     #[serde(deserialize_with = "text")]
     pub version: String,
-    /// Its share, such as 2.5; 0 ends it. A canary needs one, a shadow has 100 without.
+    /// The percentage of requests, such as 2.5; 0 removes the role. Required for a canary; defaults to 100 for a
+    /// shadow.
     #[serde(
         default,
         deserialize_with = "optional_text",
@@ -73,16 +74,16 @@ pub struct ShareRequest {
     pub percent: Option<String>,
 }
 
-/// A name for a version.
+/// A request to set or remove a version alias.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelAliasRequest")]
 pub struct AliasRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
     /// The alias, such as `staging`.
     pub alias: String,
-    /// The version that it stands for. Without one, the alias is removed.
+    /// The version that the alias points to. If omitted, the alias is removed.
     #[serde(
         default,
         deserialize_with = "optional_text",
@@ -91,38 +92,38 @@ pub struct AliasRequest {
     pub version: Option<String>,
 }
 
-/// A model or a version to delete.
+/// A request to delete a model or a version.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelDeleteRequest")]
 pub struct DeleteRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
     /// Delete only this version, which must have no role and no alias.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
 
-/// New settings of a model. Those that are left out stay.
+/// New settings for a model. Omitted settings are unchanged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelSetRequest")]
 pub struct SetRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// The most rows in a batch of several requests; at first 32.
+    /// The maximum number of rows in a batch of several requests; initially 32.
     pub batch_rows: Option<usize>,
-    /// The longest time that a request waits for others, such as 2ms; at first 0s.
+    /// The maximum time that a request waits for a batch to fill, such as 2ms; initially 0s.
     #[schemars(extend("format" = "span"))]
     pub delay: Option<String>,
-    /// The most requests that wait for one version at a node; at first 1024.
+    /// The maximum number of queued requests per version and node; initially 1024.
     pub queue: Option<usize>,
-    /// The most batches of one version that run at a node at once; at first 1.
+    /// The maximum number of concurrent batches per version and node; initially 1.
     pub instances: Option<usize>,
-    /// The share of predictions that go into the log; at first 100.
+    /// The percentage of predictions to log; initially 100.
     #[serde(default, deserialize_with = "optional_text")]
     pub log_percent: Option<String>,
-    /// The size of the log; at first 64MiB. 0 empties it and keeps it empty.
+    /// The maximum size of the prediction log; initially 64MiB. 0 clears and disables the log.
     #[serde(default, deserialize_with = "optional_text")]
     #[schemars(extend("format" = "size"))]
     pub log_size: Option<String>,
@@ -132,7 +133,7 @@ pub(super) fn check_percent(percent: f64) -> Result<f64, Problem> {
     match percent == 0.0 || (0.01..=100.0).contains(&percent) {
         true => Ok(percent),
         false => Err(Problem::bad_request(
-            "a percentage is 0, or from 0.01 to 100",
+            "a percentage must be 0, or between 0.01 and 100",
         )),
     }
 }
@@ -153,24 +154,24 @@ impl Retuning {
             (
                 count(self.batch_rows),
                 1..=100_000,
-                "a batch has from 1 to 100,000 rows",
+                "the batch size must be between 1 and 100,000 rows",
             ),
             (
                 self.delay_micros,
                 0..=10_000_000,
-                "the delay is at most 10s",
+                "the delay must be at most 10s",
             ),
             (
                 count(self.queue),
                 1..=100_000,
-                "the queue holds from 1 to 100,000 requests",
+                "the queue size must be between 1 and 100,000 requests",
             ),
             (
                 count(self.instances),
                 1..=256,
-                "there are from 1 to 256 instances",
+                "the number of instances must be between 1 and 256",
             ),
-            (self.log_bytes, 0..=16 << 30, "the log has at most 16GiB"),
+            (self.log_bytes, 0..=16 << 30, "the log size must be at most 16GiB"),
         ];
         let broken = bounds
             .into_iter()
@@ -201,7 +202,7 @@ fn share(request: ShareRequest, role: Role) -> Made {
         (None, Role::Shadow) => 100.0,
         (None, _) => {
             return Err(Problem::bad_request(
-                "a canary needs its percent, such as --percent 5",
+                "a canary requires a percentage, such as --percent 5",
             ));
         }
     };
@@ -254,7 +255,7 @@ fn set(request: SetRequest) -> Made {
     };
     if retuning == Retuning::default() {
         return Err(Problem::bad_request(
-            "no setting is given; `engine models show` has the present ones",
+            "no settings specified; run `engine models show` to see the current settings",
         ));
     }
     retuning
@@ -286,38 +287,38 @@ const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static 
 
 operations! {
     Deploy: DeployRequest => Changed, at "/v1/models/{name}/deploy", by |asked, request| carry(asked, deploy(request)),
-        changing::<Self>(Method::POST, "modelsDeploy", "Make a version live, and end the canary")
+        changing::<Self>(Method::POST, "modelsDeploy", "Make a version live and end the canary")
             .with_body::<Self>("The version.").verb("deploy", &[("version", "")]), show: Changed::text;
 
     Canary: ShareRequest => Changed, at "/v1/models/{name}/canary", by |asked, request| carry(asked, share(request, Role::Canary)),
-        changing::<Self>(Method::POST, "modelsCanary", "Let a version answer a share of the requests")
-            .with_body::<Self>("The version and its share.").verb("canary", &[("version", "")]), show: Changed::text;
+        changing::<Self>(Method::POST, "modelsCanary", "Route a percentage of requests to a canary version")
+            .with_body::<Self>("The version and its percentage.").verb("canary", &[("version", "")]), show: Changed::text;
 
     Shadow: ShareRequest => Changed, at "/v1/models/{name}/shadow", by |asked, request| carry(asked, share(request, Role::Shadow)),
-        changing::<Self>(Method::POST, "modelsShadow", "Run a version beside the live one, only for comparison")
-            .with_body::<Self>("The version and its share.").verb("shadow", &[("version", "")]), show: Changed::text;
+        changing::<Self>(Method::POST, "modelsShadow", "Run a shadow version alongside the live one, for comparison only")
+            .with_body::<Self>("The version and its percentage.").verb("shadow", &[("version", "")]), show: Changed::text;
 
     Alias: AliasRequest => Changed, at "/v1/models/{name}/alias", by |asked, request| carry(asked, alias(request)),
-        changing::<Self>(Method::POST, "modelsAlias", "Give a version a name that requests can use, or remove one")
+        changing::<Self>(Method::POST, "modelsAlias", "Set or remove a version alias that requests can use")
             .with_body::<Self>("The alias and its version.").verb("alias", &[("alias", ""), ("version", "")]), show: Changed::text;
 
     Rollback: Named => Changed, at "/v1/models/{name}/rollback", by |asked, Named { name }| carry(asked, Ok((name, Order::Rollback))),
-        changing::<Self>(Method::POST, "modelsRollback", "End the canary; without one, go back to the version that was live before")
+        changing::<Self>(Method::POST, "modelsRollback", "End the canary or, if there is none, revert to the previous live version")
             .verb("rollback", &[]), show: Changed::text;
 
     Set: SetRequest => Changed, at "/v1/models/{name}", by |asked, request| carry(asked, set(request)),
-        changing::<Self>(Method::PATCH, "modelsSet", "Change the batches, the queue or the log of a model")
+        changing::<Self>(Method::PATCH, "modelsSet", "Change a model's batching, queue or log settings")
             .with_body::<Self>("The new settings.").verb("set", &[]), show: Changed::text;
 
     Load: Named => Changed, at "/v1/models/{name}/load", by |asked, Named { name }| carry(asked, Ok((name, Order::Load))),
         changing::<Self>(Method::POST, "modelsLoad", "Serve an unloaded model again").verb("load", &[]), show: Changed::text;
 
     Unload: Named => Changed, at "/v1/models/{name}/unload", by |asked, Named { name }| carry(asked, Ok((name, Order::Unload))),
-        changing::<Self>(Method::POST, "modelsUnload", "Stop serving a model on all nodes, and keep its versions").verb("unload", &[]),
+        changing::<Self>(Method::POST, "modelsUnload", "Stop serving a model on all nodes, keeping its versions").verb("unload", &[]),
         show: Changed::text;
 
     Delete: DeleteRequest => Changed, at "/v1/models/{name}",
         by |asked, DeleteRequest { name, version }| carry(asked, Ok((name, Order::Delete { version }))),
-        changing::<Self>(Method::DELETE, "modelsDelete", "Delete a model with its versions and its log, or one version")
+        changing::<Self>(Method::DELETE, "modelsDelete", "Delete a model with its versions and log, or delete one version")
             .verb("delete", &[]), show: Changed::text;
 }

@@ -32,7 +32,7 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "models",
-    about: "Machine-learning models: their versions, who gets which, and the log of their predictions. Predictions are asked for under /v2.",
+    about: "Machine-learning models: versions, traffic routing and the prediction log. Inference requests are served under /v2.",
     paths: &joined::<{ upload::PATHS.len() + TYPED.len() }>(upload::PATHS, TYPED),
     foreign: oip::PATHS,
     ..Service::BARE
@@ -77,7 +77,7 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
     let too_large = || {
         Problem::new(
             P::TooLarge,
-            format!("the body is larger than {limit} bytes ({key})"),
+            format!("the body exceeds {limit} bytes ({key})"),
         )
         .with("limit", limit)
     };

@@ -14,109 +14,110 @@ use serde_json::Value;
 const MAX_LISTED: usize = 1_000;
 const MAX_ROWS: usize = 100_000;
 
-/// Chooses predictions.
+/// A query for logged predictions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelLogRequest")]
 pub struct LogRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// Only those of this version.
+    /// List only predictions made by this version.
     pub version: Option<String>,
-    /// Only those whose request had this id.
+    /// List only predictions with this request ID.
     pub request: Option<String>,
-    /// Only those before this prediction, such as the last one of an earlier list.
+    /// List only predictions before this one, such as the last one of the previous page.
     pub before: Option<String>,
-    /// At most so many, up to 1,000; without it, 20. A list of large predictions ends earlier.
+    /// The maximum number of predictions, up to 1,000; defaults to 20. Fewer are returned if they are large.
     pub last: Option<usize>,
 }
 
-/// Predictions of the log.
+/// A list of logged predictions.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelLog")]
 pub struct Logged {
-    /// The newest first. Those of different nodes are in order to within a quarter of a second.
+    /// The predictions, newest first. Predictions from different nodes may be out of order by up to 250 ms.
     pub items: Vec<Prediction>,
 }
 
-/// Names a prediction.
+/// A request that identifies a prediction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelPredictionName")]
 pub struct PredictionName {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// The prediction, as its reply names it.
+    /// The prediction ID from the inference response.
     pub prediction: String,
 }
 
-/// A prediction to make again.
+/// A request to rerun a prediction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelRepeatRequest")]
 pub struct RepeatRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// The prediction, as its reply names it.
+    /// The prediction ID from the inference response.
     pub prediction: String,
-    /// Use this version instead of the one that made it.
+    /// Use this version instead of the one that made the prediction.
     pub version: Option<String>,
 }
 
-/// A prediction to explain.
+/// A request to explain a prediction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelExplainRequest")]
 pub struct ExplainRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// The prediction, as its reply names it.
+    /// The prediction ID from the inference response.
     pub prediction: String,
-    /// Its row, counted from 1; without it, the first.
+    /// The one-based row to explain; defaults to the first.
     pub row: Option<usize>,
-    /// The output or the class; without it, the largest number of the first output of floats, such as the likeliest class.
+    /// The output or class to explain; defaults to the largest value of the first float output, such as the most
+    /// probable class.
     pub output: Option<String>,
 }
 
-/// The shares of the features in a prediction.
+/// The contribution of each feature to a prediction.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelExplained")]
 pub struct Explained {
-    /// The rows that it is compared with: `sample`, or `log` for the newest ones of a version without a sample.
+    /// The source of the background rows: `sample`, or `log` (the most recent rows) for a version without a sample.
     pub background: String,
     /// The explanation.
     #[serde(flatten)]
     pub explanation: PredictionExplanation,
 }
 
-/// The predictions to compare with the training sample.
+/// A request to compare recent predictions with the training sample.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelDriftRequest")]
 pub struct DriftRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// The version; without it, the live one.
+    /// The version; defaults to the live one.
     pub version: Option<String>,
-    /// About so many of the newest rows; without it, 2,000.
+    /// The approximate number of recent rows to compare; defaults to 2,000.
     pub rows: Option<usize>,
 }
 
-/// The runs of a shadow to compare.
+/// A request to compare the outputs of a shadow with the served ones.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelCompareRequest")]
 pub struct CompareRequest {
-    /// The model.
+    /// The model name.
     pub name: String,
-    /// About so many of the newest rows; without it, 2,000.
+    /// The approximate number of recent rows to compare; defaults to 2,000.
     pub rows: Option<usize>,
 }
 
 fn bounded(what: &str, given: Option<usize>, usual: usize, most: usize) -> Result<usize, Problem> {
     Some(given.unwrap_or(usual))
         .filter(|count| (1..=most).contains(count))
-        .ok_or_else(|| Problem::bad_request(format!("{what} must be from 1 to {most}")))
+        .ok_or_else(|| Problem::bad_request(format!("{what} must be between 1 and {most}")))
 }
 
 async fn log(server: &Server, request: LogRequest) -> Result<Logged, Problem> {
@@ -235,9 +236,9 @@ fn agreement(outputs: &[OutputAgreement]) -> String {
 fn repeated(reply: &Repeated) -> String {
     let (version, outputs) = (reply.version, tensors(&reply.outputs, 2_000));
     match reply.is_identical {
-        true => format!("version {version} gives the same bits: {outputs}\n"),
+        true => format!("version {version} returns bit-identical outputs: {outputs}\n"),
         false => format!(
-            "version {version} gives {outputs}\n{}",
+            "version {version} returns {outputs}\n{}",
             agreement(&reply.comparison)
         ),
     }
@@ -245,25 +246,25 @@ fn repeated(reply: &Repeated) -> String {
 
 operations! {
     Log: LogRequest => Logged, at "/v1/models/{name}/predictions", by on_server(log),
-        reading::<Self>("modelsLog", "List the newest predictions").verb("log", &[]), show: listed;
+        reading::<Self>("modelsLog", "List recent predictions").verb("log", &[]), show: listed;
 
     GetPrediction: PredictionName => Prediction, at "/v1/models/{name}/predictions/{prediction}", by on_server(get),
         reading::<Self>("modelsPrediction", "Show the inputs and outputs of a prediction").verb("prediction", &[]), show: whole;
 
     Repeat: RepeatRequest => Repeated, at "/v1/models/{name}/predictions/{prediction}/repeat", by on_server(repeat),
-        reading::<Self>("modelsRepeat", "Make a prediction again, and compare the outputs").verb("repeat", &[]), show: repeated,
-        fault: |reply| reply.is_wrong.then(|| "the same version has given other outputs".to_owned());
+        reading::<Self>("modelsRepeat", "Rerun a prediction and compare the outputs").verb("repeat", &[]), show: repeated,
+        fault: |reply| reply.is_wrong.then(|| "the same version returned different outputs".to_owned());
 
     Explain: ExplainRequest => Explained, at "/v1/models/{name}/predictions/{prediction}/explain", by on_server(explain),
-        reading::<Self>("modelsExplain", "Show how much each feature has added to a prediction").verb("explain", &[]),
-        show: |reply| format!("{}\ncompared with rows of the {}\n", reply.explanation.to_string().trim_end(), reply.background);
+        reading::<Self>("modelsExplain", "Show how much each feature contributed to a prediction").verb("explain", &[]),
+        show: |reply| format!("{}\nbackground rows are from the {}\n", reply.explanation.to_string().trim_end(), reply.background);
 
     GetDrift: DriftRequest => Drift, at "/v1/models/{name}/drift", by on_server(drift),
-        reading::<Self>("modelsDrift", "Compare the newest inputs and outputs with the training sample; fails if they have drifted")
+        reading::<Self>("modelsDrift", "Compare recent inputs and outputs with the training sample; fails if they have drifted")
             .verb("drift", &[]), show: |reply| format!("version {}: {}\n", reply.version, reply.report.to_string().trim_end()),
         fault: |reply| (reply.report.verdict == DriftVerdict::Drifted).then(|| "the predictions have drifted from the sample".to_owned());
 
     Compare: CompareRequest => Shadowing, at "/v1/models/{name}/comparison", by on_server(compare),
-        reading::<Self>("modelsCompare", "Compare the outputs of the shadow with those that clients got").verb("compare", &[]),
-        show: |reply| format!("version {} beside version {}\n{}", reply.version, reply.beside, agreement(&reply.outputs));
+        reading::<Self>("modelsCompare", "Compare the shadow's outputs with those served to clients").verb("compare", &[]),
+        show: |reply| format!("version {} compared with version {}\n{}", reply.version, reply.beside, agreement(&reply.outputs));
 }

@@ -20,7 +20,7 @@ const PAGE: usize = 200;
 
 /// Describes a read.
 pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "What was asked for.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The requested resource.").refusing(OF_READS)
 }
 
 /// Turns a function of the model server into a handler.
@@ -44,11 +44,11 @@ where
 pub struct Shown {
     /// The model.
     pub model: Model,
-    /// Its versions, the newest first.
+    /// The versions, newest first.
     pub versions: Vec<Version>,
 }
 
-/// The counters of a model at the node that was asked.
+/// The counters of a model on the node that handled the request.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelStats")]
 pub struct StatsReply {
@@ -56,7 +56,7 @@ pub struct StatsReply {
     pub revision: u64,
     /// The live version of that revision.
     pub live: Option<u64>,
-    /// The versions that it has loaded since its start.
+    /// The versions that the node has loaded since it started.
     pub versions: Vec<VersionStats>,
 }
 
@@ -116,14 +116,14 @@ impl Version {
             Vec::from_iter(specs.iter().map(|spec| format!("{spec}{}", classes(spec)))).join("; ")
         };
         let bits = if self.is_exact {
-            ", with the same bits on every machine"
+            ", bit-identical on every machine"
         } else {
             ""
         };
         let batches = if self.is_batched {
             ""
         } else {
-            ", without batches"
+            ", without batching"
         };
         let mut lines = vec![
             ("inputs", specs(&self.signature.inputs)),
@@ -160,7 +160,7 @@ fn shown(Shown { model, versions }: &Shown) -> String {
         (
             "log",
             format!(
-                "{}% of the predictions, up to {}",
+                "{}% of predictions, up to {}",
                 tuning.log_percent,
                 format_bytes(tuning.log_bytes)
             ),
@@ -208,7 +208,8 @@ fn counted(reply: &StatsReply) -> String {
         let mean = format_duration(Duration::from_nanos(one.answer_nanos / one.answered.max(1)));
         let drifted = one.drifted.map(|count| format!("; {count} drifted")).unwrap_or_default();
         format!(
-            "version {}: {} answered in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} late, {} unavailable, {} not logged, {} waiting{drifted}\n",
+            "version {}: {} served in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} timed \
+             out, {} unavailable, {} not logged, {} queued{drifted}\n",
             one.version, one.answered, one.rows, one.runs, one.invalid, one.overloaded, one.late, one.unavailable, one.unlogged, one.waiting
         )
     });
@@ -221,12 +222,12 @@ fn counted(reply: &StatsReply) -> String {
 
 operations! {
     List: ListRequest => Page<Model>, at "/v1/models", by on_server(list),
-        reading::<Self>("modelsList", "List the models").verb("list", &[]), show: |page| page.items.iter().map(line).collect();
+        reading::<Self>("modelsList", "List models").verb("list", &[]), show: |page| page.items.iter().map(line).collect();
 
     Get: Named => Shown, at "/v1/models/{name}", by on_server(get),
         reading::<Self>("modelsGet", "Show a model, its tensors and its versions").verb("show", &[]), show: shown;
 
     Stats: Named => StatsReply, at "/v1/models/{name}/stats", by on_server(stats),
-        reading::<Self>("modelsStats", "Show the requests, errors and times of a model at the node that is asked").verb("stats", &[]),
+        reading::<Self>("modelsStats", "Show a model's request counts, errors and latency on the contacted node").verb("stats", &[]),
         show: counted;
 }

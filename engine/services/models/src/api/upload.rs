@@ -48,47 +48,48 @@ pub(super) const PATHS: &[Path] = &[Path {
         name: "name",
         place: Place::Path,
         kind: Kind::Text,
-        about: "The model. Its first version makes it.",
+        about: "The model name. The model is created with its first version.",
     }],
     operations: &[Operation {
         method: Method::POST,
         head: Head::No,
         id: "modelsAdd",
-        summary: "Check an ONNX file, store it on all nodes, and publish it as a version",
+        summary: "Validate an ONNX file, store it on all nodes, and publish it as a version",
         access: Access::Scope(WRITES),
         effect: Effect::Change,
         parameters: &[
             Parameter::query(
                 "role",
                 Kind::Choice(&["live", "canary", "shadow", "none"]),
-                "What the version does at first; without it, it is live.",
+                "The initial role of the version. Defaults to live.",
             ),
             Parameter::query(
                 "percent",
                 Kind::Text,
-                "The share of a canary, which needs one, or of a shadow (100).",
+                "The percentage of requests. Required for a canary; defaults to 100 for a shadow.",
             ),
             Parameter::query(
                 "force",
                 Kind::Switch,
-                "Makes it live although it takes or gives other tensors than the live version.",
+                "Make the version live even if its inputs or outputs differ from those of the live version.",
             ),
             Parameter::query(
                 "runtime",
                 Kind::Text,
-                "`exact`, `onnxruntime` or `rten`; without it, the first of these that can run the file.",
+                "`exact`, `onnxruntime` or `rten`. Defaults to the first of these that can run the file.",
             ),
             Parameter::query(
                 "tolerance",
                 Kind::Text,
-                "The absolute or relative difference that golden outputs allow (1e-5).",
+                "The absolute or relative tolerance for the golden outputs. Defaults to 1e-5.",
             ),
         ],
         types: None,
         request: Some(RequestBody {
             content: Content::Bytes,
             limit: BodyLimit::Stream("models.file_bytes"),
-            about: "The file; or, as application/json, an object with `onnx` in base64 and the optional `golden`, `sample` and `columns`.",
+            about: "The ONNX file or, as application/json, an object with base64-encoded `onnx` and optional `golden`, \
+             `sample` and `columns`.",
         }),
         reply: Reply::json::<Changed>("The model and its version."),
         refusals: OF_CHANGES,
@@ -105,7 +106,7 @@ fn number(query: &mut Query, name: &'static str) -> Result<Option<f64>, Problem>
             .filter(|number: &f64| *number >= 0.0);
         number.ok_or_else(|| {
             Problem::bad_request(format!(
-                "{name} must be a number that is not negative, not `{text:.100}`"
+                "{name} must be a non-negative number, not `{text:.100}`"
             ))
         })
     };
@@ -121,10 +122,10 @@ fn placing(query: &mut Query) -> Result<Placing, Problem> {
         .map_err(|_| Problem::bad_request("role must be live, canary, shadow or none"))?;
     let (role, is_forced) = (role.unwrap_or_default(), query.switch("force")?);
     let percent = match (role, number(query, "percent")?) {
-        (Role::Canary, None) => return Err(Problem::bad_request("a canary needs its percent")),
+        (Role::Canary, None) => return Err(Problem::bad_request("a canary requires `percent`")),
         (Role::Live | Role::None, Some(_)) => {
             return Err(Problem::bad_request(
-                "percent needs role=canary or role=shadow",
+                "`percent` requires role=canary or role=shadow",
             ));
         }
         (_, percent) => check_percent(percent.unwrap_or(100.0))?,
@@ -152,7 +153,7 @@ fn unpack(json: &[u8]) -> Result<Upload, Problem> {
     };
     let file = BASE64
         .decode(onnx.replace(['\r', '\n'], ""))
-        .map_err(|_| Problem::bad_request("onnx: it is not base64"))?;
+        .map_err(|_| Problem::bad_request("onnx: invalid base64"))?;
     Ok(Upload {
         file: file.into(),
         golden: examples("golden", golden)?,

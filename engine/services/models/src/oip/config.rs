@@ -34,7 +34,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 /// Reads the settings of batches, and rejects those that are not implemented.
 pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
     let config: Value = serde_json::from_str(config).map_err(|error| {
-        Problem::bad_request(format!("the parameter `config` is not JSON: {error}"))
+        Problem::bad_request(format!("parameter `config` is not valid JSON: {error}"))
     })?;
     let mut retuning = Retuning::default();
     visit("", &config, &mut retuning)?;
@@ -47,7 +47,7 @@ fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Probl
         let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
         number.ok_or_else(|| {
             Problem::bad_request(format!(
-                "config: `{path}` must be a whole number, 0 or more"
+                "config: `{path}` must be a non-negative integer"
             ))
         })
     };

@@ -143,7 +143,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
             one(request, SMALL_BYTES, answer).await
         }
         other => {
-            Status::unimplemented(format!("this server has no call `{other:.100}`")).into_http()
+            Status::unimplemented(format!("unknown method `{other:.100}`")).into_http()
         }
     }
 }
@@ -153,7 +153,7 @@ fn check_repository(name: &str) -> Result<(), Problem> {
         return Ok(());
     }
     Err(Problem::bad_request(format!(
-        "`repository_name` `{name:.100}` is not supported: there is one repository; leave it empty"
+        "`repository_name` `{name:.100}` is not supported: there is only one repository; leave it empty"
     )))
 }
 
@@ -235,7 +235,7 @@ fn stream(
         }
         if *stops.borrow() {
             let _ = replies
-                .send(Err(Status::unavailable("the node stops")))
+                .send(Err(Status::unavailable("the node is stopping")))
                 .await;
         }
     };
@@ -320,7 +320,7 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
                 }
                 (Some(_), _) => {
                     return Err(Problem::bad_request(format!(
-                        "the parameter `{key:.100}` must have bytes"
+                        "parameter `{key:.100}` must be a bytes value"
                     )));
                 }
                 (None, Some(RepositoryChoice::String(text))) if key == "config" => {

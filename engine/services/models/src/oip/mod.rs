@@ -114,7 +114,7 @@ fn statistics(one: VersionStats) -> ModelStatistics {
 /// Makes the error for a parameter that a call does not implement.
 fn unsupported(name: &str) -> Problem {
     Problem::bad_request(format!(
-        "the parameter `{name:.100}` is not supported by this call; remove it"
+        "parameter `{name:.100}` is not supported by this call; remove it"
     ))
 }
 
@@ -136,7 +136,7 @@ impl Server {
             Some(false) => Err("this node has not loaded the live version of every model"),
             None => match self.host.timeout(PROBE, group.founder.is_founded()).await {
                 Ok(Ok(false)) => Ok(()),
-                _ => Err("this node does not know the cluster's models yet"),
+                _ => Err("this node has not yet synchronized the cluster's models"),
             },
         }
     }
@@ -223,7 +223,7 @@ impl Server {
                 .split_once('/')
                 .filter(|(_, file)| file.ends_with(".onnx"));
             let number = number.and_then(|(folder, _)| folder.parse::<u32>().ok()).ok_or_else(|| {
-                Problem::bad_request(format!("the file `{path:.100}` is not of the form `1/model.onnx`; a model is one ONNX file"))
+                Problem::bad_request(format!("file path `{path:.100}` must have the form `1/model.onnx`; a model is a single ONNX file"))
             })?;
             numbered.push((u64::from(number), file));
         }

@@ -39,12 +39,12 @@ const fn operation(
     let body = RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Stream("models.request_bytes"),
-        about: "As the protocol says.",
+        about: "As defined by the protocol.",
     };
     Operation {
         head: Head::No,
         id,
-        summary: "As the Open Inference Protocol says",
+        summary: "As defined by the Open Inference Protocol",
         access,
         effect,
         parameters: &[],
@@ -54,7 +54,7 @@ const fn operation(
         } else {
             Some(body)
         },
-        reply: Reply::text("application/json", "As the protocol says."),
+        reply: Reply::text("application/json", "As defined by the protocol."),
         refusals: OF_CHANGES,
         method,
         run,
@@ -217,7 +217,7 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
             .ok()
             .and_then(|text| text.trim().parse().ok());
         length.ok_or_else(|| {
-            Problem::bad_request("the header Inference-Header-Content-Length must be a number")
+            Problem::bad_request("the Inference-Header-Content-Length header must be a number")
         })
     });
     let (length, bytes) = (
@@ -328,7 +328,7 @@ async fn load(mut call: Call<'_>) -> Answer {
         let path = key.strip_prefix("file:").ok_or_else(|| unsupported(&key))?;
         let file = value.as_str().and_then(|text| BASE64.decode(text).ok());
         let file = file.ok_or_else(|| {
-            Problem::bad_request(format!("the parameter `{key:.100}` is not base64"))
+            Problem::bad_request(format!("parameter `{key:.100}` is not valid base64"))
         })?;
         files.push((path.to_owned(), file.into()));
     }

@@ -10,14 +10,15 @@ pub type Named = (String, Tensor);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TensorSpec")]
 pub struct Spec {
-    /// Its name.
+    /// The tensor name.
     pub name: String,
-    /// The type of its elements.
+    /// The element type.
     pub datatype: DataType,
-    /// Its dimensions; -1 stands for any size. Absent if the file does not say how many there are.
+    /// The dimensions; -1 means any size. Absent if the file does not declare the rank.
     #[serde(default)]
     pub shape: Option<Vec<i64>>,
-    /// The classes along the last dimension, of an output that the file gives as maps from class to probability.
+    /// The class labels along the last dimension, for an output that the file declares as maps from class to
+    /// probability.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub labels: Vec<String>,
 }
@@ -26,9 +27,9 @@ pub struct Spec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelSignature")]
 pub struct Signature {
-    /// Its inputs.
+    /// The inputs.
     pub inputs: Vec<Spec>,
-    /// Its outputs.
+    /// The outputs.
     pub outputs: Vec<Spec>,
 }
 
@@ -94,11 +95,11 @@ impl Signature {
         let mut places: Vec<Option<Tensor>> = vec![None; self.inputs.len()];
         for (name, tensor) in given {
             let Some(at) = self.inputs.iter().position(|spec| spec.name == name) else {
-                return Err(refuse(format!("there is no input `{name}`")));
+                return Err(refuse(format!("unknown input `{name}`")));
             };
             self.inputs[at].check(&tensor)?;
             if places[at].replace(tensor).is_some() {
-                return Err(refuse(format!("input `{name}` is given twice")));
+                return Err(refuse(format!("input `{name}` is specified twice")));
             }
         }
         let missing = |spec: &Spec| refuse(format!("input `{}` is missing", spec.name));
@@ -114,7 +115,7 @@ impl Signature {
         at.ok_or_else(|| {
             let given = list(&self.outputs);
             Mismatch(format!(
-                "there is no output `{name}`; the model gives {given}"
+                "unknown output `{name}`; the model returns {given}"
             ))
         })
     }
@@ -137,8 +138,8 @@ mod tests {
         assert!(signature.arrange(vec![right.clone()]).is_ok());
         for (inputs, told) in [
             (vec![], "input `x` is missing"),
-            (vec![right.clone(), right], "given twice"),
-            (vec![given("y", &[], Data::F32(vec![1.0]))], "no input `y`"),
+            (vec![right.clone(), right], "specified twice"),
+            (vec![given("y", &[], Data::F32(vec![1.0]))], "unknown input `y`"),
             (vec![given("x", &[1], Data::F32(vec![1.0]))], "shape [1]"),
             (vec![given("x", &[1, 2], Data::I64(vec![1, 2]))], "INT64"),
         ] {

@@ -3,10 +3,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{fmt, ops::Range};
 
-/// Declares the types of elements: the variant, the protocol's name, and the Rust type.
+/// Declares the element types, each with its variant, protocol name and Rust type.
 macro_rules! datatypes {
     ($($variant:ident $name:literal $element:ty,)+) => {
-        /// The type of a tensor's elements, named as in the Open Inference Protocol.
+        /// The element type of a tensor, named as in the Open Inference Protocol.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[schemars(rename = "TensorType")]
         pub enum DataType {
@@ -60,7 +60,7 @@ macro_rules! datatypes {
             pub fn extend_from(&mut self, other: &Data, range: Range<usize>) {
                 match (self, other) {
                     $((Data::$variant(to), Data::$variant(from)) => to.extend_from_slice(&from[range]),)+
-                    _ => panic!("elements of two types"),
+                    _ => panic!("mismatched element types"),
                 }
             }
         }
@@ -246,10 +246,10 @@ impl Tensor {
         match Tensor::count(&shape) {
             Some(count) if count == data.len() => Ok(Tensor { shape, data }),
             Some(count) => Err(Mismatch(format!(
-                "the shape {shape:?} has {count} elements, but {} are given",
+                "shape {shape:?} has {count} elements, but {} are given",
                 data.len()
             ))),
-            None => Err(Mismatch(format!("the shape {shape:?} is too large"))),
+            None => Err(Mismatch(format!("shape {shape:?} is too large"))),
         }
     }
 

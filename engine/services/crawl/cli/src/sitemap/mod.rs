@@ -45,43 +45,47 @@ use url::Url;
 /// The number of visited pages that are read at once.
 const PAGES: usize = 1000;
 
-/// Write a sitemap from a site, a folder, a list of URLs, a web archive or a crawl job.
+/// Generate a sitemap from a site, a directory, a list of URLs, a web archive or a crawl job.
 ///
-/// It writes sitemap.xml. Above 50,000 URLs or 50 MiB, that is an index of the files sitemap-1.xml.gz, sitemap-2.xml.gz and so on.
-/// Redirects, copies, and pages that are marked noindex or name another canonical URL are left out.
+/// Writes sitemap.xml. Above 50,000 URLs or 50 MiB, that file is an index of sitemap-1.xml.gz, sitemap-2.xml.gz and so
+/// on. Redirects, duplicates, and pages that are marked noindex or have a different canonical URL are omitted.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit codes: 0 done, 1 failed, the crawl is too incomplete to replace the sitemap, or a checked file has faults, 2 bad usage, 130 interrupted"
+    after_help = "Exit codes: 0 success, 1 failure (including a crawl too incomplete to replace the sitemap, or an invalid file \
+     with --check), 2 usage error, 130 interrupted"
 )]
 pub struct Sitemap {
-    /// A site's URL; a folder of HTML files; a WARC file; or a file with a URL in each line, CSV or JSON, `-` for standard input
+    /// A site URL, a directory of HTML files, a WARC file, or a file of URLs (one per line, CSV or JSON); `-` reads
+    /// standard input
     #[arg(required_unless_present = "job", value_name = "SOURCE")]
     sources: Vec<String>,
-    /// The folder to write into; its sitemap.xml is replaced, with the parts that an earlier run has listed there
+    /// Output directory; an existing sitemap.xml is replaced, along with the sitemap files that it lists from an
+    /// earlier run
     #[arg(short, long, value_name = "DIR", default_value = ".")]
     out: PathBuf,
-    /// The URL of the folder where the sitemap is published; only URLs below it are listed [default: the root of the first URL]
+    /// URL of the directory where the sitemap is published; only URLs under it are listed
+    /// [default: the root of the first URL]
     #[arg(long, value_name = "URL")]
     site: Option<String>,
-    /// Take the pages of this crawl job of a server
+    /// Use the pages of this crawl job on a server
     #[arg(long, value_name = "JOB", conflicts_with_all = ["sources", "gzip", "no_gzip"])]
     job: Option<String>,
-    /// Write an index and compressed files, also for a small site
+    /// Write an index and compressed files, even for a small site
     #[arg(long)]
     gzip: bool,
-    /// Compress nothing
+    /// Do not compress any files
     #[arg(long, conflicts_with = "gzip")]
     no_gzip: bool,
-    /// For a folder: list `about.html` as `about`
+    /// For a directory source: list `about.html` as `about`
     #[arg(long)]
     clean_urls: bool,
-    /// For a folder: take lastmod from the files' times, unless a page names its own
+    /// For a directory source: use file modification times as lastmod, unless a page declares its own
     #[arg(long)]
     mtime: bool,
-    /// Replace the sitemap even if the crawl is incomplete and loses published URLs
+    /// Replace the sitemap even if the crawl is incomplete and published URLs would be dropped
     #[arg(long, conflicts_with = "check")]
     force: bool,
-    /// Check these sitemap files against the schemas and limits, and write nothing
+    /// Validate these sitemap files against the schemas and limits, without writing anything
     #[arg(long, conflicts_with = "job")]
     check: bool,
     #[command(flatten)]
@@ -113,7 +117,7 @@ impl Sitemap {
     pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
         let site = self.site.as_deref().map(|site| {
             let url = whole(site).and_then(|site| {
-                Url::parse(&site).map_err(|error| format!("`{site}` is no URL: {error}"))
+                Url::parse(&site).map_err(|error| format!("`{site}` is not a valid URL: {error}"))
             });
             url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
         });
@@ -140,17 +144,18 @@ impl Sitemap {
                 && !is_folder(&self.out) =>
             {
                 Err(Stopped::Usage(
-                    "--out names a folder; the file in it is always sitemap.xml".to_owned(),
+                    "--out must be a directory; the file is always named sitemap.xml".to_owned(),
                 ))
             }
             (Ok(site), Some(job)) => {
                 return finish(self.of_server(&host, &connection, job, site, out).await);
             }
             _ if connection.names_nodes() => {
-                Err(Stopped::Usage("only --job asks a node".to_owned()))
+                Err(Stopped::Usage("connection options can only be used with --job".to_owned()))
             }
             _ if self.local.job.0.revisit.is_some() => Err(Stopped::Usage(
-                "--revisit never ends: run this again with --state, or use `engine crawl start --publish-sitemap`".to_owned(),
+                "--revisit would run forever: rerun this command with --state instead, or use `engine crawl start \
+                 --publish-sitemap`".to_owned(),
             )),
             _ if self.check => self.check_files(),
             (Ok(site), _) if files == 0 => self.of_site(&host, &connection, start, site, out).await,
@@ -158,7 +163,7 @@ impl Sitemap {
                 self.of_files(&host, &connection, site, out).await
             }
             _ => Err(Stopped::Usage(
-                "some sources are files and some are not: is a name mistyped?".to_owned(),
+                "some sources are files and others are not: check for a mistyped file name".to_owned(),
             )),
         };
         Stopped::exit(result)
@@ -184,7 +189,7 @@ impl Sitemap {
         }
         if *urls == 0 {
             return Err(io::Error::other(format!(
-                "there is no page to list below {site}, so nothing was written"
+                "no pages found under {site}; nothing was written"
             )));
         }
         out.publish(*urls)?;
@@ -193,7 +198,7 @@ impl Sitemap {
         }
         let parts = match out.names.len() {
             1 => String::new(),
-            files => format!(" in {} files, with the index", files - 1),
+            files => format!(" in {} files plus an index", files - 1),
         };
         let (path, site) = (out.folder.join("sitemap.xml"), site.trim_end_matches('/'));
         writeln!(
@@ -222,7 +227,7 @@ impl Sitemap {
             .filter(|source| !source.contains("://"))
             .find(is_list)
         {
-            return Err(Stopped::Usage(format!("there is no file `{missing}`")));
+            return Err(Stopped::Usage(format!("file `{missing}` not found")));
         }
         let write = async |crawler: &dyn LocalCrawler, job: &CrawlJob| {
             // A part of a site must not replace its whole sitemap.
@@ -230,7 +235,7 @@ impl Sitemap {
                 if job.waiting > 0 {
                     out.replacement.mark_unfinished();
                     eprintln!(
-                        "warning: the sitemap is not complete: a budget has left {} URLs unread",
+                        "warning: the sitemap is incomplete: a crawl budget was reached with {} URLs not fetched",
                         job.waiting
                     );
                 }
@@ -366,7 +371,7 @@ impl Sitemap {
         for source in &self.sources {
             if source.contains("://") {
                 return Err(Stopped::Usage(format!(
-                    "--check reads files: download {source} first"
+                    "--check only reads local files: download {source} first"
                 )));
             }
             for part in check_file(source.as_ref(), &mut faulty)? {
@@ -375,14 +380,14 @@ impl Sitemap {
                     true => drop(check_file(&path, &mut faulty)?),
                     false => writeln!(
                         io::stdout(),
-                        "{source}: {part} is not beside it, and was not checked"
+                        "{source}: {part} is not in the same directory and was not checked"
                     )?,
                 }
             }
         }
         match faulty {
             0 => Ok(()),
-            _ => Err(Stopped::Failed(format!("files with faults: {faulty}"))),
+            _ => Err(Stopped::Failed(format!("invalid files: {faulty}"))),
         }
     }
 }
@@ -460,7 +465,7 @@ impl Filling {
                 .and_then(|url| Url::parse(&url).and_then(|url| url.join("/")).ok());
             let unknown = || {
                 io::Error::other(format!(
-                    "`{url}` does not name its site: say it with --site https://example.com/"
+                    "`{url}` is not an absolute URL: specify the site with --site https://example.com/"
                 ))
             };
             self.site = Some(root.ok_or_else(unknown)?);
@@ -489,7 +494,7 @@ impl Filling {
     }
 
     fn finish(self) -> Result<Written, Stopped> {
-        let nothing = || Stopped::Failed("no page was found, so nothing was written".to_owned());
+        let nothing = || Stopped::Failed("no pages found; nothing was written".to_owned());
         let (site, writer) = self.site.zip(self.writer).ok_or_else(nothing)?;
         let (files, summary) = writer.finish();
         files

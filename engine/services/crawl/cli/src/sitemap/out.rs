@@ -47,7 +47,7 @@ impl Out {
     pub fn stage(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         if name != "sitemap.xml" && !File::is_part(name) {
             return Err(io::Error::other(format!(
-                "`{name}` is no name of a sitemap's file"
+                "`{name}` is not a valid sitemap file name"
             )));
         }
         create_folder(&self.folder).map_err(in_file(&self.folder))?;
@@ -76,7 +76,7 @@ impl Out {
     pub fn publish(&self, urls: u64) -> io::Result<()> {
         self.replacement.check(urls).map_err(|incomplete| {
             io::Error::other(format!(
-                "{} is unchanged: {incomplete}. Try again later, or replace it with --force",
+                "{} was not replaced: {incomplete}. Try again later, or use --force to replace it",
                 self.folder.join("sitemap.xml").display()
             ))
         })?;

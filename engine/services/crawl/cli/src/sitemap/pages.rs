@@ -73,7 +73,7 @@ impl Source {
             if is_folder(path) {
                 let usage = || {
                     Stopped::Usage(
-                        "a folder needs the URL where it is published: --site https://example.com/"
+                        "a directory source requires the URL where it is published: --site https://example.com/"
                             .to_owned(),
                     )
                 };
@@ -134,7 +134,7 @@ impl Source {
                 continue;
             }
             let mut url = base.clone();
-            let usage = |()| Stopped::Usage(format!("--site: {base} is no http or https URL"));
+            let usage = |()| Stopped::Usage(format!("--site: {base} is not an http or https URL"));
             url.path_segments_mut()
                 .map_err(usage)?
                 .pop_if_empty()

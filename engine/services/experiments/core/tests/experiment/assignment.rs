@@ -80,7 +80,7 @@ fn flags_assigner_and_analysis_agree() {
         let is_warned = |data: &Data| {
             data.report(&design, Horizon::Whole)
                 .text()
-                .contains("another variant than the flag")
+                .contains("a different variant than the flag")
         };
         let report = data.report(&design, Horizon::Whole);
         assert!(

@@ -68,18 +68,18 @@ fn wrong_settings_are_refused() {
     let factor = |name| json!({"name": name, "levels": ["x", "y+z"]});
     let cases = json!([
         [{"id": "a b"}, "id:"], [{"id": null}, "`id`"], [{"layer": "-"}, "layer:"], [{"trafic": 1}, "unknown field"],
-        [{"variants": ["one"]}, "at least two"], [{"variants": ["a", "A"]}, "twice"], [{"variants": ["a", " b"]}, "blanks"],
+        [{"variants": ["one"]}, "at least two"], [{"variants": ["a", "A"]}, "twice"], [{"variants": ["a", " b"]}, "surrounding whitespace"],
         [{"variants": {"a": 1, "b": 1}}, "no order"], [{"variants": {"control": 1, "b": 0}}, "above 0"],
         [{"variants": {"control": 1, "b": "NaN"}}, "above 0"], [{"variants": "a"}, "write"],
-        [{"variants": ["a", {"name": "b", "weight": 1}]}, "or to none"], [{"variants": [{"name": "b", "share": 1}]}, "`share`"],
-        [{"variants": (0..33).collect::<Vec<_>>()}, "at most 32"], [{"factors": [factor("a"), factor("b")]}, "its own"],
+        [{"variants": ["a", {"name": "b", "weight": 1}]}, "or on none"], [{"variants": [{"name": "b", "share": 1}]}, "`share`"],
+        [{"variants": (0..33).collect::<Vec<_>>()}, "at most 32"], [{"factors": [factor("a"), factor("b")]}, "on each factor"],
         [{"variants": null, "factors": [factor("a")]}, "at least two"], [{"variants": null, "factors": [factor("a"), factor("b")]}, "`+`"],
-        [{"traffic": 50}, "no share"], [{"traffic": 0}, "traffic:"], [{"alpha": 0.95}, "alpha:"], [{"power": 1}, "power:"],
-        [{"prior": 0}, "prior:"], [{"window": 7}, "no span"], [{"window": "-1d"}, "no span"], [{"duration": "0s"}, "duration:"],
+        [{"traffic": 50}, "invalid fraction"], [{"traffic": 0}, "traffic:"], [{"alpha": 0.95}, "alpha:"], [{"power": 1}, "power:"],
+        [{"prior": 0}, "prior:"], [{"window": 7}, "invalid duration"], [{"window": "-1d"}, "invalid duration"], [{"duration": "0s"}, "duration:"],
         [{"look_every": "0s"}, "look_every:"], [{"units": 0}, "units:"], [{"units_per_day": 0}, "units_per_day:"],
         [{"start": "soon"}, "start:"], [{"unit": ""}, "unit:"], [{"metrics": []}, "at least one"],
         [{"holdout": {"name": "h", "share": 0.9}}, "holdout.share"], [{"holdout": {"name": "", "share": 0.1}}, "holdout.name"],
-        [{"method": "group-sequential"}, "needs `units`"], [{"audience": "NL"}, "audience:"],
+        [{"method": "group-sequential"}, "requires `units`"], [{"audience": "NL"}, "audience:"],
         [{"audience": {"no_such": [1]}}, "audience:"], [{"audience": {"var": "$flagd.timestamp"}}, "audience:"],
         [{"hypothesis": "x".repeat(70_000)}, "64 KiB"]
     ]);
@@ -91,13 +91,13 @@ fn wrong_settings_are_refused() {
 #[test]
 fn wrong_metrics_are_refused() {
     let cases = json!([
-        [{"kind": "ratio"}, "a ratio has"], [{"event": null}, "needs an `event`"], [{"numerator": "e"}, "write"],
-        [{"kind": "quantile"}, "between 0 and 1"], [{"quantile": 0.5}, "no other"], [{"quantile": 1}, "no other"],
-        [{"kind": "retention"}, "needs `after`"], [{"after": "1d"}, "later than"], [{"event": ""}, "event:"],
+        [{"kind": "ratio"}, "a ratio requires"], [{"event": null}, "`event` is required"], [{"numerator": "e"}, "write"],
+        [{"kind": "quantile"}, "between 0 and 1"], [{"quantile": 0.5}, "not allowed for other kinds"], [{"quantile": 1}, "not allowed for other kinds"],
+        [{"kind": "retention"}, "requires `after`"], [{"after": "1d"}, "later than"], [{"event": ""}, "event:"],
         [{"kind": "quantile", "quantile": 0.5, "cuped": "7d"}, "not supported"], [{"cap": 0}, "`cap`"],
         [{"role": "guardrail"}, "`better`"], [{"margin": 0.1}, "guardrail"], [{"stops": true}, "guardrail"],
         [{"baseline": 1}, "both"], [{"baseline": 1, "effect": 0.1}, "`deviation`"],
-        [{"kind": "proportion", "baseline": 0.99, "effect": 0.1}, "also with the effect"],
+        [{"kind": "proportion", "baseline": 0.99, "effect": 0.1}, "with and without the effect"],
         [{"kind": "quantile", "quantile": 0.5, "baseline": 1, "effect": 0.1}, "cannot be planned"],
         [{"baseline": 1, "effect": 1e-12, "deviation": 9}, "too small"]
     ]);

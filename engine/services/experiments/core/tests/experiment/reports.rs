@@ -329,9 +329,9 @@ fn events_in_another_case_or_before_their_exposures_are_told() {
         .iter_mut()
         .for_each(|event| event.time -= 12 * HOUR);
     for (data, words) in [
-        (&miscased, "Events `E` do not count"),
-        (&early, "lie just before it"),
-        (&early, "No test could be made"),
+        (&miscased, "`E` events are ignored"),
+        (&early, "occur just before it"),
+        (&early, "No test could be run"),
     ] {
         let text = data.report(&design(&json!({})), Horizon::Whole).text();
         assert!(text.contains(words), "{text}");
@@ -410,7 +410,7 @@ fn a_guardrail_without_events_does_not_allow_shipping() {
         let report = two(12.0).report(&design, horizon);
         assert_eq!(report.decision, decision);
         assert!(
-            report.text().contains("it is 0 in every variant"),
+            report.text().contains("the metric is 0 in every variant"),
             "{}",
             report.text()
         );

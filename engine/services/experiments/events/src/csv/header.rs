@@ -123,7 +123,7 @@ fn no_header(kind: Kind, nearest: Option<(u64, Layout)>, line: u64, first: &str)
         return Fault::of_line(
             line,
             format!(
-                "the header {names} has no column for the {word}: name it with `columns.{word}`"
+                "the header {names} has no column for the {word}: set `columns.{word}`"
             ),
         );
     }
@@ -131,7 +131,7 @@ fn no_header(kind: Kind, nearest: Option<(u64, Layout)>, line: u64, first: &str)
     Fault::of_line(
         line,
         format!(
-            "{first} is no header: begin the file with one such as `time,unit,{name}`, or set `columns`"
+            "{first} is not a header: start the file with a header such as `time,unit,{name}`, or set `columns`"
         ),
     )
 }

@@ -71,7 +71,7 @@ fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
     // Spreadsheets write a plus. Java writes none, and drops only zeros.
     let needed = if exponent.starts_with('+') { 9 } else { 6 };
     if decimals.len() < needed {
-        return Err("is a time that a spreadsheet has rounded: export the column as text, or with all its digits".into());
+        return Err("is a timestamp that was rounded by a spreadsheet: export the column as text, or with full precision".into());
     }
     let digits = format!("{first}{decimals:0<power$}");
     let (whole, decimals) = digits.split_at(power + 1);

@@ -71,7 +71,7 @@ fn doubtful_rows_are_refused_with_their_line() {
         ("time,user,event\n@,\"a\"x,c\n", "closing quote"),
         (
             "time,user,event\n@,a,\"b\n@,a,\"b\n",
-            "line 2: a quote is not closed",
+            "line 2: unterminated quote",
         ),
         ("time,user,event,user\n@,a,b,c\n", "two columns"),
         (
@@ -80,9 +80,9 @@ fn doubtful_rows_are_refused_with_their_line() {
         ),
         (
             "time,user,event\n@,a,b\ntime,who,event\n",
-            "line 3: the further header",
+            "line 3: the additional header",
         ),
-        ("@,a,b\n", "is no header"),
+        ("@,a,b\n", "is not a header"),
         (
             "@,a,b\ntime,user,event\n@,a,b\n",
             "line 1: this row is above the header",
@@ -147,13 +147,13 @@ fn options_choose_columns_and_guesses_are_noted() {
         "{}",
         "The unit is read from `user_id`, not from `Device ID`",
     );
-    assert_noted(text, "{}", "No column is read as the value");
+    assert_noted(text, "{}", "No value column was detected");
     assert_rows(
         text,
         r#"{"columns":{"unit":"device_id","value":"ms","time":"other","variant":"event"}}"#,
         "@ d b 5",
     );
-    assert_noted("time,user,event,value\n@,a,pur", "{}", "cut off");
+    assert_noted("time,user,event,value\n@,a,pur", "{}", "truncated");
     assert!(
         events("time,user,event,value\n@,a,b,1.5\n", "{}")
             .unwrap()

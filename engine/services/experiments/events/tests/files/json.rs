@@ -73,15 +73,15 @@ fn a_lesser_key_does_not_stand_in() {
 #[test]
 fn broken_text_is_refused_with_its_line() {
     for (shape, expected) in [
-        ("[A,\nB", "line 2: the JSON ends too early"),
-        ("[A,\n{\"a\" 1}]", "line 2: the JSON is broken"),
-        ("[A,\n5]", "line 2: the row is no JSON object"),
+        ("[A,\nB", "line 2: unexpected end of JSON"),
+        ("[A,\n{\"a\" 1}]", "line 2: invalid JSON"),
+        ("[A,\n5]", "line 2: the row is not a JSON object"),
         ("A\n{\"time\":\nB", "line 2"),
         ("{\"events\":[A],\"exposures\":[B]}", "second list"),
         ("{\"time\":\"@\",\"event\":\"e\"}", "on_error"),
         (
             "{\"time\":\"@\",\"event\":\"e\",\"user\":\"a\",\"value\":{\"a\":1}}",
-            "column value: this is an object",
+            "column value: the value is an object",
         ),
     ] {
         assert_refused(&shape.replace('A', A).replace('B', B), "{}", expected);

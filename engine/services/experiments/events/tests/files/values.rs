@@ -46,12 +46,12 @@ fn doubtful_values_are_refused() {
             "line 3, column value: the decimal mark of `39,7` contradicts line 2",
         ),
         ("€5|$5", "two currencies"),
-        ("5%", "no number"),
-        ("5k", "no number"),
-        ("inf", "no number"),
-        ("1.2.3", "no number"),
-        ("1e16", "beyond"),
-        ("-1e999", "beyond"),
+        ("5%", "not a valid number"),
+        ("5k", "not a valid number"),
+        ("inf", "not a valid number"),
+        ("1.2.3", "not a valid number"),
+        ("1e16", "out of range"),
+        ("-1e999", "out of range"),
     ] {
         assert_refused(&file(values), "{}", expected);
     }

@@ -56,7 +56,7 @@ impl Html {
                 Span(end.saturating_sub(start))
             ),
             (Some(start), None) => format!("Begun {}", Minute(start)),
-            (None, _) => format!("Asked for {}", Minute(self.job.created_at)),
+            (None, _) => format!("Created {}", Minute(self.job.created_at)),
         }
     }
 }

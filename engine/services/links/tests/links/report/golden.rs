@@ -77,11 +77,11 @@ fn runs_that_were_not_compared_are_said_not_to_be() {
     let text = write(Format::Text, &not_compared());
     let summary = text.lines().last().expect("a summary");
     assert!(
-        summary.starts_with("8 broken links (too many to be compared with the last run), "),
+        summary.starts_with("8 broken links (too many to compare with the last run), "),
         "{summary}"
     );
     let html = write(Format::Html, &not_compared());
-    assert!(html.contains("Too many links are broken to be compared with the last run."));
+    assert!(html.contains("There are too many broken links to compare with the last run."));
     assert!(!html.contains("newly broken"));
 }
 

@@ -110,9 +110,9 @@ fn html_shows_a_bounded_number_of_targets_and_places() {
     }
     let page = write(Format::Html, &results);
     assert_eq!(page.matches("<tr data-verdict=\"dead\">").count(), 1_000);
-    assert!(page.contains("501 more links lead to targets that this page has no room for."));
-    assert!(page.contains("<summary>1,497 more places</summary>"));
-    assert!(page.contains("And 1,475 more, which"));
+    assert!(page.contains("501 more links point to targets that are not shown on this page."));
+    assert!(page.contains("<summary>1,497 more locations</summary>"));
+    assert!(page.contains("And 1,475 more, listed in"));
     assert!(page.contains("<td class=\"number\">1,500</td>"));
     let first = page.find("<div class=\"target\">").expect("a target");
     assert!(page[first..].starts_with(
@@ -161,6 +161,6 @@ fn text_is_grouped_by_page() {
     assert!(blocks[0].starts_with("https://docs.example.org/a:11:5  dead "));
     assert_eq!(
         blocks[2],
-        "not read: 2 left out by the limits\n3 broken links; 3 links on 4 pages\n"
+        "not read: 2 skipped because of limits\n3 broken links; 3 links on 4 pages\n"
     );
 }

@@ -65,8 +65,8 @@ impl<'a> Cursor<'a> {
             Some(b'[') => "an array".to_owned(),
             Some(b'{') => "an object".to_owned(),
             Some(b'"') => match self.quoted() {
-                Some((quoted, _)) => format!("the text {}", excerpt(quoted)),
-                None => "a text without a closing quote".to_owned(),
+                Some((quoted, _)) => format!("the string {}", excerpt(quoted)),
+                None => "an unterminated string".to_owned(),
             },
             Some(byte) if is_in_word(byte) => format!("`{}`", excerpt(self.word())),
             Some(_) => format!("{:?}", after.chars().next().unwrap_or_default()),
@@ -110,7 +110,7 @@ impl<'a> Cursor<'a> {
             Some((quoted, false)) => Ok(Cow::Borrowed(&quoted[1..quoted.len() - 1])),
             Some((quoted, true)) => serde_json::from_str(quoted)
                 .map(Cow::Owned)
-                .map_err(|_| start.expected("a text with valid escapes")),
+                .map_err(|_| start.expected("a string with valid escapes")),
             None => Err(start.expected(what)),
         }
     }

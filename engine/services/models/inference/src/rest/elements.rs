@@ -129,9 +129,9 @@ impl Reader<'_> {
 fn refuse(cursor: Cursor<'_>, datatype: DataType, index: usize) -> Malformed {
     let what = match datatype {
         DataType::Bool => "true, false, 1 or 0".to_owned(),
-        DataType::Bytes => "a text in double quotes".to_owned(),
+        DataType::Bytes => "a string".to_owned(),
         _ if datatype.is_float() => format!("a number in the range of {datatype}"),
-        _ => format!("a whole number in the range of {datatype}"),
+        _ => format!("an integer in the range of {datatype}"),
     };
     cursor
         .expected(&what)

@@ -17,8 +17,8 @@ const REQUEST: &str = r#"a body such as {"inputs": [{"name": "x", "datatype": "F
 pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request, Malformed> {
     if header_length == Some(0) {
         return Err(Malformed(
-            "Inference-Header-Content-Length is 0, but raw binary requests are not supported; \
-             expected JSON that describes the inputs before their bytes, and its length in this header"
+            "Inference-Header-Content-Length is 0, but raw binary requests are not supported; send a JSON header that \
+             describes the inputs before their bytes, and set this header to its length"
                 .into(),
         ));
     }
@@ -27,12 +27,12 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
         (Request::default(), None, Vec::new(), None);
     cursor.object(REQUEST, |cursor, member| {
         match member {
-            "id" => request.id = text_or_number(cursor, "a text or a number as `id`")?,
+            "id" => request.id = text_or_number(cursor, "a string or a number for `id`")?,
             "inputs" if inputs.is_some() => {
-                return Err(Malformed("`inputs` is given twice".into()));
+                return Err(Malformed("`inputs` is specified twice".into()));
             }
             "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Reject, named)?),
-            "outputs" => wanted = list(cursor, "an array as `outputs`", "output", read_wanted)?,
+            "outputs" => wanted = list(cursor, "an array for `outputs`", "output", read_wanted)?,
             "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
                 match name {
                     "binary_data_output" => request.is_binary = value.switch(name)?,
@@ -71,11 +71,11 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
     let (mut reply, mut outputs, mut error) = (Reply::default(), None, None);
     cursor.object("an object with `outputs`", |cursor, member| {
         match member {
-            "model_name" => reply.model_name = cursor.text("a text as `model_name`")?.into_owned(),
+            "model_name" => reply.model_name = cursor.text("a string for `model_name`")?.into_owned(),
             "model_version" => {
-                reply.model_version = text_or_number(cursor, "a text as `model_version`")?
+                reply.model_version = text_or_number(cursor, "a string for `model_version`")?
             }
-            "id" => reply.id = text_or_number(cursor, "a text or a number as `id`")?,
+            "id" => reply.id = text_or_number(cursor, "a string or a number for `id`")?,
             "outputs" => {
                 outputs = Some(tensors(
                     cursor,
@@ -86,7 +86,7 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
                 )?)
             }
             "error" if cursor.peek() == Some(b'"') => {
-                error = Some(cursor.text("a text as `error`")?)
+                error = Some(cursor.text("a string for `error`")?)
             }
             "parameters" => parameters(cursor, Unknown::Skip, |name, value| {
                 reply.parameters.push((name.to_owned(), value));
@@ -97,8 +97,8 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
         Ok(())
     })?;
     reply.outputs = outputs.ok_or_else(|| match error {
-        Some(error) => Malformed(format!("the reply is an error: {error}")),
-        None => Malformed("the reply has no `outputs`".into()),
+        Some(error) => Malformed(format!("the response is an error: {error}")),
+        None => Malformed("the response has no `outputs`".into()),
     })?;
     finish(cursor, raw)?;
     Ok(reply)
@@ -149,8 +149,8 @@ fn split(
     })?;
     let json = str::from_utf8(json).map_err(|error| {
         Malformed(format!(
-            "byte {} is not UTF-8; expected JSON in UTF-8, and its length in \
-             Inference-Header-Content-Length if raw tensors follow it",
+            "invalid UTF-8 at byte {}; expected UTF-8 JSON, with its length in Inference-Header-Content-Length if raw \
+             tensors follow it",
             error.valid_up_to()
         ))
     })?;
@@ -165,7 +165,8 @@ fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), Malformed> {
     match raw.map_or(0, <[u8]>::len) {
         0 => Ok(()),
         left => Err(Malformed(format!(
-            "the last {left} bytes of the body belong to no tensor; expected as many as all `binary_data_size` add up to"
+            "the last {left} bytes of the body do not belong to any tensor; the binary data must match the sum of all \
+             `binary_data_size` values"
         ))),
     }
 }
@@ -220,7 +221,7 @@ fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malfor
     } else {
         cursor.object(what, |cursor, member| match member {
             "name" => cursor
-                .text("a text as `name`")
+                .text("a string for `name`")
                 .map(|text| name = Some(text.into_owned())),
             "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
                 match name {

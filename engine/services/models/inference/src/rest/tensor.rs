@@ -31,7 +31,7 @@ pub(super) fn parameters(
     unknown: Unknown,
     mut take: impl FnMut(&str, Parameter) -> Result<(), Malformed>,
 ) -> Result<(), Malformed> {
-    cursor.object("an object as `parameters`", |cursor, name| {
+    cursor.object("an object for `parameters`", |cursor, name| {
         refuse_shared_memory(name)?;
         match cursor.peek() {
             Some(b'"') if name == "content_type" && unknown == Unknown::Reject => {
@@ -39,7 +39,7 @@ pub(super) fn parameters(
             }
             _ if matches!(name, "content_type" | "headers") => cursor.skip(),
             Some(b'[' | b'{') if unknown == Unknown::Reject => Err(cursor.expected(&format!(
-                "a text, a number, true or false as the parameter `{}`",
+                "a string, a number or a boolean for parameter `{}`",
                 excerpt(name)
             ))),
             Some(b'[' | b'{') => cursor.skip(),
@@ -49,7 +49,7 @@ pub(super) fn parameters(
                 let value = bare_parameter(cursor.word());
                 take(
                     name,
-                    value.ok_or_else(|| start.expected("a text, a number, true or false"))?,
+                    value.ok_or_else(|| start.expected("a string, a number or a boolean"))?,
                 )
             }
         }
@@ -104,7 +104,7 @@ struct Members<'a> {
 
 fn missing(member: &str) -> Malformed {
     Malformed(format!(
-        "`{member}` is missing; a tensor has `name`, `datatype`, `shape` and `data`"
+        "`{member}` is missing; a tensor requires `name`, `datatype`, `shape` and `data`"
     ))
 }
 
@@ -132,12 +132,12 @@ pub(super) fn read(
 
 impl<'a> Members<'a> {
     fn read(&mut self, cursor: &mut Cursor<'a>, member: &str) -> Result<(), Malformed> {
-        let twice = || Err(Malformed(format!("`{member}` is given twice")));
+        let twice = || Err(Malformed(format!("`{member}` is specified twice")));
         match member {
-            "name" => self.name = Some(cursor.text("a text as `name`")?.into_owned()),
+            "name" => self.name = Some(cursor.text("a string for `name`")?.into_owned()),
             "datatype" if self.datatype.is_some() => return twice(),
             "datatype" => {
-                self.datatype = Some(layout::datatype(&cursor.text("a text as `datatype`")?)?)
+                self.datatype = Some(layout::datatype(&cursor.text("a string for `datatype`")?)?)
             }
             "shape" if self.shape.is_some() => return twice(),
             "shape" => self.shape = Some(shape(cursor)?),
@@ -194,7 +194,7 @@ impl<'a> Members<'a> {
             }
             (None, None) => Err(missing("data")),
             (Some(_), Some(_)) => Err(Malformed(
-                "both `data` and `binary_data_size` are given; expected one of them".into(),
+                "both `data` and `binary_data_size` are set; expected only one".into(),
             )),
         }
     }
@@ -207,7 +207,7 @@ impl<'a> Members<'a> {
             && !(shape.len() == nested.len() && shape.iter().zip(nested).all(agrees))
         {
             return Err(Malformed(format!(
-                "`data` is nested as {nested:?}, but the shape is {shape:?}; expected the same, or flat data"
+                "`data` is nested as {nested:?}, but the shape is {shape:?}; expected matching nesting or a flat array"
             )));
         }
         layout::shaped(shape, data)
@@ -216,13 +216,13 @@ impl<'a> Members<'a> {
 
 fn shape(cursor: &mut Cursor<'_>) -> Result<Vec<i64>, Malformed> {
     let mut shape = Vec::new();
-    cursor.array("an array of sizes as `shape`", |cursor, index| {
+    cursor.array("an array of sizes for `shape`", |cursor, index| {
         if index == MAX_RANK {
             return Err(layout::too_many_dimensions());
         }
         let start = *cursor;
         shape.push(
-            number::integer(cursor).ok_or_else(|| start.expected("a whole number in `shape`"))?,
+            number::integer(cursor).ok_or_else(|| start.expected("an integer in `shape`"))?,
         );
         Ok(())
     })?;
@@ -233,13 +233,13 @@ fn take_raw<'a>(raw: &mut Option<&'a [u8]>, size: usize) -> Result<&'a [u8], Mal
     match raw {
         Some(raw) => raw.split_off(..size).ok_or_else(|| {
             Malformed(format!(
-                "`binary_data_size` is {size}, but only {} bytes of the body are left",
+                "`binary_data_size` is {size}, but only {} bytes remain in the body",
                 raw.len()
             ))
         }),
         None if size == 0 => Ok(&[]),
         None => Err(Malformed(
-            "`binary_data_size` needs the header Inference-Header-Content-Length, with the length of the JSON".into(),
+            "`binary_data_size` requires the Inference-Header-Content-Length header, set to the length of the JSON".into(),
         )),
     }
 }
@@ -247,14 +247,14 @@ fn take_raw<'a>(raw: &mut Option<&'a [u8]>, size: usize) -> Result<&'a [u8], Mal
 /// Reads rows of objects from class to probability. The first row gives the order of the classes.
 fn zipmap(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
     let (mut columns, mut all) = (BTreeMap::<String, usize>::new(), Vec::new());
-    let rows = cursor.array("an array as `zipmap`", |cursor, index| {
+    let rows = cursor.array("an array for `zipmap`", |cursor, index| {
         let mut row = vec![None; columns.len()];
         let differs = |how: String| {
             Malformed(format!(
-                "row {index} of `zipmap` {how}; expected the classes of row 0"
+                "row {index} of `zipmap` {how}; expected the same classes as row 0"
             ))
         };
-        cursor.object("an object from class to probability", |cursor, class| {
+        cursor.object("an object that maps classes to probabilities", |cursor, class| {
             if index == 0 && !columns.contains_key(class) {
                 columns.insert(class.to_owned(), row.len());
                 row.push(None);

@@ -118,14 +118,14 @@ fn a_wrong_tensor_is_told_with_its_place() {
     for (result, told) in [
         (
             elements("INT32", "[1, 1.5]"),
-            "element 1: expected a whole number in the range of INT32, but found `1.5`",
+            "element 1: expected an integer in the range of INT32, but found `1.5`",
         ),
         (elements("UINT8", "[256]"), "range of UINT8"),
         (elements("INT64", "[1e999999999]"), "range of INT64"),
         (elements("INT64", "[null]"), "found `null`"),
         (elements("FP32", "[1e39]"), "range of FP32"),
         (elements("FP16", "[70000]"), "range of FP16"),
-        (elements("FP32", r#"["1.5"]"#), r#"found the text "1.5""#),
+        (elements("FP32", r#"["1.5"]"#), r#"found the string "1.5""#),
         (elements("FP32", "[1,]"), "found ']'"),
         (elements("BOOL", "[2]"), "true, false, 1 or 0"),
         (elements("real", "[2]"), "one of BOOL, UINT8"),
@@ -141,7 +141,7 @@ fn a_wrong_tensor_is_told_with_its_place() {
             shaped("[1000000000000]", "[1]"),
             "1000000000000 elements, but 1 are given",
         ),
-        (shaped("[-1, 2]", "[1, 2, 3]"), "fits the 3 elements"),
+        (shaped("[-1, 2]", "[1, 2, 3]"), "from the 3 elements"),
         (shaped("[-1, -1]", "[1]"), "at most one -1"),
         (input(r#""data": [1]"#), "`datatype` is missing"),
         (
@@ -190,14 +190,14 @@ fn a_wrong_body_is_shown_the_right_form() {
             "raw binary requests are not supported",
         ),
         (refusal("{}", Some(3)), "only 2 bytes"),
-        (refusal(&format!("{json}ab"), None), "needs the header"),
+        (refusal(&format!("{json}ab"), None), "requires the Inference-Header-Content-Length header"),
         (
             refusal(&format!("{json}a"), Some(json.len())),
             "only 1 bytes",
         ),
         (
             refusal(&format!("{json}abc"), Some(json.len())),
-            "belong to no tensor",
+            "do not belong to any tensor",
         ),
     ] {
         assert!(error.contains(told), "{error}");
@@ -210,9 +210,9 @@ fn wrong_grpc_contents_are_refused() {
         (
             "INT8",
             0,
-            "element 0: expected a whole number in the range of INT8",
+            "element 0: expected an integer in the range of INT8",
         ),
-        ("INT64", 0, "another field than `int64_contents`"),
+        ("INT64", 0, "a field other than `int64_contents`"),
         ("FP16", 0, "expected `raw_input_contents`"),
         ("INT32", 1, "both `contents` and"),
         ("INT32", 2, "one for each input"),

@@ -99,7 +99,7 @@ fn http_requests_and_replies_are_read() {
                 assert_eq!(
                     error.0,
                     format!(
-                        "the reply is an error: {}",
+                        "the response is an error: {}",
                         text(&exchange["response"]["json"]["error"])
                     )
                 );

@@ -94,7 +94,7 @@ pub fn drift(
             true => "the reference and the observed rows have no tensor in common".to_owned(),
             false => left_out.join("; "),
         };
-        return Err(format!("nothing can be compared: {reasons}"));
+        return Err(format!("nothing to compare: {reasons}"));
     }
     let verdict = judge(found.iter_mut().flatten().collect(), rows);
     let [inputs, outputs] = found;
@@ -153,7 +153,7 @@ fn compare(
         .all(|tensor| tensor.row_len() > MOST_FEATURES)
     {
         if before.width().is_none() {
-            return Err(format!("has more than {MOST_FEATURES} texts in a row"));
+            return Err(format!("has more than {MOST_FEATURES} strings per row"));
         }
         let name = &names.spec.name;
         let [(means, deviations), (new_means, new_deviations)] = tensors.map(summarise);
@@ -166,7 +166,7 @@ fn compare(
     let width = tensors[0].row_len();
     if width != tensors[1].row_len() {
         return Err(format!(
-            "has rows of the shape {after:?}, but {before:?} in the reference"
+            "has rows of shape {after:?}, but {before:?} in the reference"
         ));
     }
     let places = |data: &Data, at| (at..data.len()).step_by(width);

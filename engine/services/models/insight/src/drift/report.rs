@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// How observed rows differ from a reference.
+/// A comparison of observed rows with a reference sample.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DriftReport {
     /// The number of rows in the reference.
@@ -15,9 +15,9 @@ pub struct DriftReport {
     pub observed_rows: u64,
     /// Whether any feature has drifted.
     pub verdict: DriftVerdict,
-    /// The features of the inputs, in the order of the signature.
+    /// The input features, in signature order.
     pub inputs: Vec<FeatureDrift>,
-    /// The features of the outputs, in the order of the signature.
+    /// The output features, in signature order.
     pub outputs: Vec<FeatureDrift>,
     /// The tensors that could not be compared, each with the reason.
     pub left_out: Vec<String>,
@@ -27,7 +27,7 @@ pub struct DriftReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DriftVerdict {
-    /// The reference or the observed rows are fewer than 20.
+    /// The reference or the observed data has fewer than 20 rows.
     TooFewRows,
     /// No feature shows a change that is both significant and large.
     Stable,
@@ -35,30 +35,32 @@ pub enum DriftVerdict {
     Drifted,
 }
 
-/// How one feature differs from the reference.
+/// The drift of one feature from the reference.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FeatureDrift {
-    /// Its name. A tensor with more than 512 features in a row appears as `mean(name)` and `deviation(name)` of its rows.
+    /// The feature name. A tensor with more than 512 features per row is summarized as the per-row `mean(name)` and
+    /// `deviation(name)`.
     pub name: String,
-    /// The population stability index, less its small-sample bias. From 0.1 a change matters; from 0.25 it is large.
+    /// The population stability index, corrected for small-sample bias. 0.1 or more is a moderate shift; 0.25 or more
+    /// is a large one.
     pub psi: f64,
-    /// The chance of so large a difference if nothing has changed.
+    /// The probability of a difference at least this large if the distribution has not changed.
     pub p_value: f64,
-    /// The p-value after Holm's correction for the number of features.
+    /// The p-value with the Holm correction for the number of features.
     pub adjusted_p_value: f64,
     /// Whether there are enough rows, the adjusted p-value is at most 0.025, and the index is at least 0.1.
     pub is_drifted: bool,
-    /// The mean of the finite numbers in the reference, if there are any.
+    /// The mean of the finite values in the reference, if there are any.
     pub reference_mean: Option<f64>,
-    /// The mean of the finite numbers in the observed rows, if there are any.
+    /// The mean of the finite values in the observed rows, if there are any.
     pub observed_mean: Option<f64>,
-    /// The share of the reference that is NaN or an empty text.
+    /// The fraction of reference values that are NaN or an empty string.
     pub reference_missing: f64,
-    /// The share of the observed rows that is NaN or an empty text.
+    /// The fraction of observed values that are NaN or an empty string.
     pub observed_missing: f64,
-    /// The share of the observed rows whose category the reference lacks. It is 0 for features without categories.
+    /// The fraction of observed rows whose category does not occur in the reference. 0 for non-categorical features.
     pub unseen: f64,
-    /// Up to five of those categories, the most frequent first. Long texts are cut.
+    /// Up to five unseen categories, most frequent first. Long strings are truncated.
     pub unseen_examples: Vec<String>,
 }
 
@@ -121,7 +123,7 @@ impl fmt::Display for DriftReport {
             self.verdict
         )?;
         if self.verdict == DriftVerdict::TooFewRows {
-            return write!(f, "; each needs {FEWEST_ROWS}");
+            return write!(f, "; at least {FEWEST_ROWS} of each are required");
         }
         for (side, features) in [("input", &self.inputs), ("output", &self.outputs)] {
             if features.is_empty() {
@@ -140,6 +142,6 @@ impl fmt::Display for DriftReport {
         }
         self.left_out
             .iter()
-            .try_for_each(|reason| write!(f, "\nleft out: {reason}"))
+            .try_for_each(|reason| write!(f, "\nskipped: {reason}"))
     }
 }

@@ -121,7 +121,7 @@ impl<'a> Game<'a> {
             inputs.push(Tensor::new(shape, data).map_err(|mismatch| mismatch.0)?);
         }
         let outputs = (self.model.run(&inputs)).map_err(|failed| {
-            format!("the model failed on values from the background: {failed}")
+            format!("the model failed on background values: {failed}")
         })?;
         self.values.extend(self.target.read(&outputs, self.rows)?);
         (self.rows, self.bytes) = (0, 0);

@@ -16,31 +16,32 @@ use target::Target;
 /// The most background rows that an explanation uses.
 const MOST_BACKGROUND: usize = 100;
 
-/// Why a model gave one prediction. The base and all contributions add up to the value.
+/// The explanation of one prediction. The base and all contributions sum to the value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PredictionExplanation {
-    /// The name of the output feature that is explained.
+    /// The name of the output feature being explained.
     pub target: String,
-    /// What the model gives for the row.
+    /// The model's output for the row.
     pub value: f64,
-    /// What the model gives on average for the background rows that were used.
+    /// The model's mean output over the background rows used.
     pub base: f64,
-    /// Whether all combinations of features were tried. Otherwise the contributions are estimates.
+    /// Whether all feature combinations were evaluated. If not, the contributions are estimates.
     pub is_exact: bool,
-    /// The contribution of each input feature, the largest in absolute size first.
+    /// The contribution of each input feature, largest magnitude first.
     pub contributions: Vec<Contribution>,
 }
 
-/// What one feature adds to a prediction.
+/// The contribution of one feature to a prediction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Contribution {
     /// The name of the feature.
     pub name: String,
     /// The feature's value in the row.
     pub value: String,
-    /// Its Shapley value: how far it moves the prediction from the base, in the unit of the output.
+    /// The Shapley value: the amount by which the feature moves the prediction from the base, in the unit of the
+    /// output.
     pub contribution: f64,
-    /// The standard error of the contribution, for the background rows that were used. It is 0 if that is exact.
+    /// The standard error of the contribution, given the background rows used. 0 if the contribution is exact.
     pub error: f64,
 }
 
@@ -117,7 +118,7 @@ fn spread(count: usize, all: usize) -> Vec<usize> {
 fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result<usize, String> {
     let available = background.first().map_or(0, Tensor::rows);
     if available == 0 {
-        return Err("an explanation needs background rows, but there are none".to_owned());
+        return Err("an explanation requires background rows, but there are none".to_owned());
     }
     let wanted = signature.inputs.len();
     for (whose, given) in [("row", row.len()), ("background", background.len())] {
@@ -131,7 +132,7 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
         let (name, datatype, shape) = (&spec.name, one.datatype(), one.shape());
         if shape.first() != Some(&1) || one.data().is_empty() {
             return Err(format!(
-                "an explanation needs exactly one row, but input `{name}` has the shape {shape:?}"
+                "an explanation requires exactly one row, but input `{name}` has the shape {shape:?}"
             ));
         }
         if datatype != spec.datatype || !spec.fits(shape) {
@@ -142,7 +143,7 @@ fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result
         let shape = [&[available], one.row_shape()].concat();
         if (many.datatype(), many.shape()) != (datatype, &shape[..]) {
             return Err(format!(
-                "input `{name}` of the background is {} {:?}, but the row needs {datatype} {shape:?}",
+                "input `{name}` of the background is {} {:?}, but the row requires {datatype} {shape:?}",
                 many.datatype(),
                 many.shape()
             ));

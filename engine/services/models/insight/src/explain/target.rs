@@ -32,7 +32,7 @@ impl Target {
         });
         let usable: Vec<usize> = usable.collect();
         let Some(&first) = usable.first() else {
-            return Err("the model has no output with numbers for each row".to_owned());
+            return Err("the model has no numeric per-row output".to_owned());
         };
         let whole = |&output: &usize| (output, largest(&outputs[output]));
         let (output, at) = match wanted {
@@ -57,7 +57,7 @@ impl Target {
                         .iter()
                         .map(|&at| list(&names[at], outputs[at].row_len()));
                     let all = all.collect::<Vec<_>>().join(", ");
-                    format!("there is no numeric target `{wanted}`; choose one of {all}")
+                    format!("numeric target `{wanted}` not found; choose one of {all}")
                 })?
             }
         };
@@ -83,12 +83,12 @@ impl Target {
         let name = &self.name;
         let data = outputs.get(self.output).map(Tensor::data);
         let Some(data) = data.filter(|data| data.len() == rows * self.width) else {
-            return Err(format!("the model does not give one `{name}` for each row"));
+            return Err(format!("the model does not return one `{name}` per row"));
         };
         let values = (0..rows).map(|row| data.number(row * self.width + self.at));
         let finite = values.map(|value| value.filter(|value| value.is_finite()));
         finite.collect::<Option<_>>().ok_or_else(|| {
-            format!("`{name}` is NaN or infinite for some rows with values from the background")
+            format!("`{name}` is NaN or infinite for some rows with background values")
         })
     }
 }

@@ -16,7 +16,7 @@ fn check_columns(x: &Tensor, values: usize) -> Result<(), Fault> {
         _ if values == 1 => Ok(()),
         Some(columns) if *columns == values => Ok(()),
         _ => Err(Fault::Shape(format!(
-            "the shape {:?} lacks {values} columns",
+            "shape {:?} does not have {values} columns",
             x.shape()
         ))),
     }
@@ -60,7 +60,7 @@ pub fn normalizer(site: &Site) -> Built {
         None | Some(b"MAX") => |row| row[super::scores::winner(row) as usize],
         Some(b"L1") => |row| row.iter().map(|x| x.abs()).sum(),
         Some(b"L2") => |row| row.iter().map(|x| x * x).sum::<f64>().sqrt(),
-        Some(_) => return malformed("its `norm` is unknown"),
+        Some(_) => return malformed("unknown `norm`"),
     };
     Ok(Kernel::one(DataType::F32, move |call| {
         let x = call.input(0)?;
@@ -179,7 +179,7 @@ pub fn one_hot(site: &Site) -> Built {
                 Some(hot) => *hot = 1.0,
                 None if allows_unknown => {}
                 None => {
-                    let why = format!("the category `{:.100}` is unknown", x.data().show(at));
+                    let why = format!("unknown category `{:.100}`", x.data().show(at));
                     return Err(Fault::Value(why));
                 }
             }
@@ -220,7 +220,7 @@ pub fn mapper(site: &Site) -> Built {
     let kind = |datatype: DataType| (datatype.is_float(), datatype == DataType::Bytes);
     if kind(from) != kind(keys.datatype()) {
         return unsupported(&format!(
-            "an input of {from} for keys of {}",
+            "an input of type {from} with keys of type {}",
             keys.datatype()
         ));
     }
@@ -234,7 +234,7 @@ pub fn mapper(site: &Site) -> Built {
         None => values::from_ints(to, vec![node.int("default_int64").unwrap_or(-1)]),
     };
     if keys.len() != results.len() || (default.datatype(), default.len()) != (to, 1) {
-        return malformed("its keys, values and default do not fit each other");
+        return malformed("the keys, values and default are inconsistent");
     }
     results.extend_from(&default, 0..1);
     let places = Places::new(&keys);
@@ -273,7 +273,7 @@ pub fn vectorizer(site: &Site) -> Built {
     }
     let widths = site.node.ints("inputdimensions")?;
     if widths.len() != site.inputs.len() || widths.iter().any(|width| *width < 0) {
-        return malformed("it needs a width for each input");
+        return malformed("a width is required for each input");
     }
     Ok(Kernel::one(DataType::F32, move |call| {
         let mut parts = Vec::new();

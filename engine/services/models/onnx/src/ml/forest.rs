@@ -241,7 +241,7 @@ impl Forest {
     ) -> Result<Forest, Unfit> {
         let input = site.input(0, Types::Numbers)?;
         if draft.base.len() > targets {
-            return malformed("it has more base values than scores");
+            return malformed("there are more base values than scores");
         }
         let paid = site.budget.reserve(&[targets]);
         paid.map_err(|fault| Unfit::Unsupported(fault.text()))?;
@@ -327,7 +327,7 @@ impl Forest {
             .last()
             .filter(|last| **last as usize >= columns)
         {
-            let why = format!("it reads feature {last}, but a row has only {columns}");
+            let why = format!("the model reads feature {last}, but a row has only {columns}");
             return Err(Fault::Shape(why));
         }
         budget.spend(rows, self.steps)?;

@@ -18,7 +18,7 @@ fn weights(site: &Site, outputs: usize) -> Result<Dense, Unfit> {
     let (all, bias) = (singles(&all), singles(&bias));
     if all.is_empty() || !all.len().is_multiple_of(outputs) || ![0, outputs].contains(&bias.len()) {
         return malformed(format!(
-            "its coefficients and intercepts do not fit {outputs} scores"
+            "the coefficients and intercepts do not match {outputs} scores"
         ));
     }
     let inputs = all.len() / outputs;

@@ -61,7 +61,7 @@ fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
         [columns] => Ok((1, columns)),
         [rows, columns] => Ok((rows, columns)),
         _ => Err(Fault::Shape(format!(
-            "the shape {:?} is no table",
+            "shape {:?} is not a vector or a matrix",
             x.shape()
         ))),
     }
@@ -72,7 +72,7 @@ fn rows(x: &Tensor, wanted: usize) -> Result<usize, Fault> {
     match table(x)? {
         (rows, columns) if columns == wanted => Ok(rows),
         (_, columns) => Err(Fault::Shape(format!(
-            "it needs {wanted} columns, not {columns}"
+            "expected {wanted} columns, found {columns}"
         ))),
     }
 }

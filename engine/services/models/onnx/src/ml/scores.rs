@@ -53,7 +53,7 @@ impl Transform {
             (b"LOGISTIC", _) | (b"", 2) => Transform::Logistic,
             (b"SOFTMAX_ZERO", _) | (b"", 3) => Transform::SoftmaxZero,
             (b"PROBIT", _) | (b"", 4) => Transform::Probit,
-            _ => return malformed("its `post_transform` is unknown"),
+            _ => return malformed("unknown `post_transform`"),
         })
     }
 

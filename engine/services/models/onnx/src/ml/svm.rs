@@ -39,14 +39,14 @@ impl Vectors {
             Some(b"POLY") => Form::Polynomial,
             Some(b"RBF") => Form::Radial,
             Some(b"SIGMOID") => Form::Sigmoid,
-            Some(_) => return malformed("its `kernel_type` is unknown"),
+            Some(_) => return malformed("unknown `kernel_type`"),
         };
         let (all, count) = match count {
             0 => (node.floats("coefficients")?, planes),
             _ => (node.floats("support_vectors")?, count),
         };
         if all.is_empty() || !all.len().is_multiple_of(count) {
-            return malformed(format!("{} numbers are not {count} vectors", all.len()));
+            return malformed(format!("{} numbers cannot be divided into {count} vectors", all.len()));
         }
         let parameters = node.floats("kernel_params")?.first_chunk().copied();
         Ok(Vectors {
@@ -116,7 +116,7 @@ pub fn regressor(site: &Site) -> Built {
         vec![1.0]
     };
     if weights.len() != count.max(1) {
-        return malformed("it needs a coefficient for each support vector");
+        return malformed("a coefficient is required for each support vector");
     }
     let (transform, is_one_class) = (Transform::of(node)?, node.flag("one_class"));
     let cost = vectors.cost();
@@ -245,7 +245,7 @@ pub fn classifier(site: &Site) -> Built {
         || (starts.len(), weights.len(), rho.len()) != (count + 1, (count - 1) * total, pairs)
         || ![(0, 0), (pairs, pairs)].contains(&(slopes.len(), offsets.len()))
     {
-        return malformed(format!("its attributes do not fit {count} classes"));
+        return malformed(format!("the attributes do not match {count} classes"));
     }
     let width = super::score_count(node, count)?;
     let model = Pairwise {

@@ -53,7 +53,7 @@ fn takes_missing(node: &Node, count: usize) -> Result<Vec<bool>, Unfit> {
 fn below(value: i64, end: usize, what: &str) -> Result<u32, Unfit> {
     match u32::try_from(value) {
         Ok(value) if (value as usize) < end => Ok(value),
-        _ => malformed(format!("there is no {what} {value}")),
+        _ => malformed(format!("{what} {value} does not exist")),
     }
 }
 
@@ -65,7 +65,7 @@ impl Ids {
         let mut all: Vec<_> = trees.iter().copied().zip(ids).zip(0..).collect();
         all.sort_unstable();
         match all.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            Some([((tree, id), _), _]) => malformed(format!("tree {tree} has node {id} twice")),
+            Some([((tree, id), _), _]) => malformed(format!("tree {tree} defines node {id} twice")),
             _ => Ok(Ids(all)),
         }
     }
@@ -211,14 +211,14 @@ fn aggregate(node: &Node) -> Result<Aggregate, Unfit> {
         (b"SUM", _) | (b"", 1) => Aggregate::Sum,
         (b"MIN", _) | (b"", 2) => Aggregate::Min,
         (b"MAX", _) | (b"", 3) => Aggregate::Max,
-        _ => return malformed("its `aggregate_function` is unknown"),
+        _ => return malformed("unknown `aggregate_function`"),
     })
 }
 
 fn targets(node: &Node) -> Result<usize, Unfit> {
     match node.int("n_targets").unwrap_or(1) {
         count @ 1..=MAX_TARGETS => Ok(count as usize),
-        count => malformed(format!("it cannot have {count} targets")),
+        count => malformed(format!("invalid number of targets: {count}")),
     }
 }
 

@@ -147,7 +147,7 @@ pub fn top_k(site: &Site) -> Built {
         let axis = layout::axis(axis, x.shape().len())?;
         let (size, k) = (x.shape()[axis], fixed.map_or_else(|| call.int(1), Ok)?);
         let k = (usize::try_from(k).ok().filter(|k| *k <= size))
-            .ok_or_else(|| Fault::Value(format!("there are no top {k} among {size}")))?;
+            .ok_or_else(|| Fault::Value(format!("cannot select the top {k} of {size} elements")))?;
         budget.spend(x.data().len(), 16)?;
         let x = swap_last(Cow::Borrowed(x), axis, budget)?;
         let (mut places, mut indexes, mut sorted) = (Vec::new(), Vec::new(), Vec::new());

@@ -28,7 +28,7 @@ pub fn cast(site: &Site) -> Built {
     }
     // The standard does not fix the digits.
     if to == DataType::Bytes && (from.is_float() || from == DataType::U64) {
-        return unsupported(&format!("a cast from {from} to text"));
+        return unsupported(&format!("a cast from {from} to string"));
     }
     Ok(Kernel::one(to, move |call| {
         let x = call.input(0)?;
@@ -181,7 +181,7 @@ impl Binary {
         } else {
             let mut all = ints(&a).into_owned();
             for (a, b) in all.iter_mut().zip(&*ints(&b)) {
-                let refuse = || Fault::Value("an integer is divided by zero".into());
+                let refuse = || Fault::Value("integer division by zero".into());
                 *a = self.1(*a, *b).ok_or_else(refuse)?;
             }
             from_ints(datatype, all)
@@ -234,7 +234,7 @@ pub fn arithmetic(site: &Site) -> Built {
         "Mod" if site.node.flag("fmod") => {
             Binary(libm::fmod, |a, b| (b != 0).then(|| a.wrapping_rem(b)))
         }
-        "Mod" if datatype.is_float() => return unsupported("a remainder of floats without `fmod`"),
+        "Mod" if datatype.is_float() => return unsupported("a floating-point remainder without `fmod`"),
         "Mod" => Binary(libm::fmod, floored_remainder),
         "Pow" => Binary(|a, b| if b == 2.0 { a * a } else { libm::pow(a, b) }, power),
         "PRelu" => Binary(

@@ -38,7 +38,7 @@ pub fn gather_elements(site: &Site) -> Built {
         let axis = layout::axis(axis, x.shape().len())?;
         let fits = |at| at == axis || shape[at] <= x.shape()[at];
         if shape.len() != x.shape().len() || !(0..shape.len()).all(fits) {
-            let why = format!("indexes of the shape {shape:?} do not fit {:?}", x.shape());
+            let why = format!("indices of shape {shape:?} do not match {:?}", x.shape());
             return Err(Fault::Shape(why));
         }
         let mut steps = strides(x.shape());
@@ -104,7 +104,7 @@ pub fn slice(site: &Site) -> Built {
             let axis = layout::axis(*axes.get(at).unwrap_or(&(at as i64)), is_cut.len())?;
             let step = *steps.get(at).unwrap_or(&1);
             if step == 0 || std::mem::replace(&mut is_cut[axis], true) {
-                let why = format!("axis {axis} has a step of zero, or is named twice");
+                let why = format!("axis {axis} has a step of zero or is specified twice");
                 return Err(Fault::Shape(why));
             }
             view.narrow(axis, *start, *end, step);
@@ -117,7 +117,7 @@ pub fn split(site: &Site) -> Built {
     let (sizes, parts) = (site.list("split", 1)?, site.node.outputs.len());
     let axis = site.node.int("axis").unwrap_or(0);
     if parts == 0 {
-        return malformed("it has no outputs");
+        return malformed("the node has no outputs");
     }
     let types = vec![site.input(0, Types::Any)?; parts];
     Ok(Kernel::many(types, move |call| {
@@ -125,7 +125,7 @@ pub fn split(site: &Site) -> Built {
         let axis = layout::axis(axis, x.shape().len())?;
         let whole = x.shape()[axis] as i64;
         let even = x.shape()[axis].div_ceil(parts) as i64;
-        let refuse = || Fault::Value(format!("the parts do not add up to {whole}"));
+        let refuse = || Fault::Value(format!("the split sizes do not add up to {whole}"));
         call.budget.spend(parts, 100)?;
         let (mut start, mut outputs) = (0, Vec::new());
         for part in 0..parts {

@@ -61,7 +61,7 @@ fn multiply(
 /// Multiplies as NumPy does: vectors count as matrices, and the dimensions before the last two broadcast.
 fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<Tensor, Fault> {
     let (left, right) = (a.shape(), b.shape());
-    let refuse = || Fault::Shape(format!("the shapes {left:?} and {right:?} have no product"));
+    let refuse = || Fault::Shape(format!("shapes {left:?} and {right:?} cannot be multiplied"));
     let (a_stack, rows, shared) = match left {
         [stack @ .., rows, shared] => (stack, Some(*rows), *shared),
         _ => (&[][..], None, *left.first().ok_or_else(refuse)?),
@@ -149,7 +149,7 @@ pub fn gemm(site: &Site) -> Built {
         let matrix = |at: usize| match call.input(at)? {
             x if !is_transposed[at] => Ok(Cow::Borrowed(x)),
             x if x.shape().len() == 2 => layout::transpose(x, &[1, 0], budget),
-            _ => Err(Fault::Shape(format!("input {at} is no matrix"))),
+            _ => Err(Fault::Shape(format!("input {at} is not a matrix"))),
         };
         let scale = |x: &Tensor, factor| {
             MULTIPLY.apply(x, &tensor(Vec::new(), Data::F64(vec![factor]))?, budget)

@@ -47,7 +47,7 @@ pub fn along_axis(site: &Site) -> Built {
         ("LogSoftmax", _) => Some(log_softmax),
         (_, 1) => Some(|lane| divide(lane, lane.iter().map(|x| x.abs()).sum())),
         (_, 2) => Some(|lane| divide(lane, lane.iter().map(|x| x * x).sum::<f64>().sqrt())),
-        (_, p) => return unsupported(&format!("the norm {p}")),
+        (_, p) => return unsupported(&format!("the norm p = {p}")),
     };
     // Before operator set 13, a softmax spans its axis and all axes after it.
     let spans_rest = site.setting.opset < 13 && node.operator != "LpNormalization";
@@ -76,7 +76,7 @@ pub fn batch(site: &Site) -> Built {
         site.input(at, Types::Floats)?;
     }
     if site.node.flag("training_mode") || site.node.int("spatial") == Some(0) {
-        return unsupported("training mode, or statistics for each element,");
+        return unsupported("training mode or per-element statistics");
     }
     let (datatype, epsilon) = (
         site.input(0, Types::Floats)?,
@@ -87,7 +87,7 @@ pub fn batch(site: &Site) -> Built {
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
         let read = |at| match floats(call.input(at)?.data()) {
             all if all.len() == channels => Ok(all),
-            _ => Err(Fault::Shape(format!("input {at} needs {channels} values"))),
+            _ => Err(Fault::Shape(format!("input {at} must have {channels} values"))),
         };
         let (scale, bias, mean, variance) = (read(1)?, read(2)?, read(3)?, read(4)?);
         let factor = |at: usize| scale[at] / (variance[at] + epsilon).sqrt();

@@ -25,19 +25,19 @@ pub fn scan(site: &Site) -> Built {
         }
     }
     if site.setting.opset < 9 {
-        return unsupported("the form of operator set 8");
+        return unsupported("the opset 8 form");
     }
     let inputs = (0..site.inputs.len()).map(|at| site.input(at, Types::Any));
     let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
     let scanned = node.int("num_scan_inputs").filter(|count| *count > 0);
     let states = scanned.and_then(|count| inputs.len().checked_sub(count as usize));
     let (Some(states), [body]) = (states, &node.subgraphs[..]) else {
-        return malformed("it needs a body and something to scan");
+        return malformed("a body and at least one scan input are required");
     };
     let plan = Plan::new(body, &inputs, site.setting, site.budget)?;
     let types = plan.types();
     if body.inputs.len() != inputs.len() || !types.starts_with(&inputs[..states]) {
-        return malformed("its body does not fit its inputs");
+        return malformed("the body does not match the inputs");
     }
     let cost = (plan.cost).saturating_mul(site.constant(states).map_or(1, Tensor::rows));
     Ok(Kernel::many(types, move |call| run(&plan, states, call)).costing(cost))
@@ -69,7 +69,7 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
                 Some((shape, all)) if shape == result.shape() => {
                     all.extend_from(result.data(), 0..result.data().len());
                 }
-                Some(_) => return Err(Fault::Value("the body's results differ in shape".into())),
+                Some(_) => return Err(Fault::Value("the body's outputs differ in shape between iterations".into())),
             }
         }
     }

@@ -48,7 +48,7 @@ fn short(list: &[i64]) -> Result<&[i64], Fault> {
 }
 
 fn sizes(list: &[i64]) -> Result<Vec<usize>, Fault> {
-    let refuse = |_| Fault::Value(format!("{list:?} is not a shape"));
+    let refuse = |_| Fault::Value(format!("{list:?} is not a valid shape"));
     let size = |size: &i64| usize::try_from(*size).map_err(refuse);
     short(list)?.iter().map(size).collect()
 }
@@ -95,7 +95,7 @@ pub fn reshape(site: &Site) -> Built {
         let (x, wanted) = (call.input(0)?, wanted.get(call)?);
         let refuse = || {
             Fault::Shape(format!(
-                "the shape {:?} cannot become {wanted:?}",
+                "cannot reshape {:?} to {wanted:?}",
                 x.shape()
             ))
         };
@@ -148,7 +148,7 @@ pub fn unsqueeze(site: &Site) -> Built {
         let mut old = x.shape().iter().copied();
         let size = |is_new| if is_new { Some(1) } else { old.next() };
         let shape = marks.into_iter().map(size).collect::<Option<_>>();
-        let shape = shape.ok_or_else(|| Fault::Shape("an axis is named twice".into()))?;
+        let shape = shape.ok_or_else(|| Fault::Shape("an axis is specified twice".into()))?;
         tensor(shape, x.data().clone())
     }))
 }
@@ -168,7 +168,7 @@ pub fn transpose(site: &Site) -> Built {
     let mut sorted = order.clone();
     sorted.sort_unstable();
     if !sorted.into_iter().eq(0..order.len() as i64) {
-        return malformed("`perm` must name each axis once");
+        return malformed("`perm` must list each axis exactly once");
     }
     Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
         let x = call.input(0)?;
@@ -176,7 +176,7 @@ pub fn transpose(site: &Site) -> Built {
         let order: Vec<usize> = match order.len() {
             0 => (0..rank).rev().collect(),
             named if named == rank => order.iter().map(|axis| *axis as usize).collect(),
-            named => return Err(Fault::Shape(format!("`perm` has {named} of {rank} axes"))),
+            named => return Err(Fault::Shape(format!("`perm` has {named} axes, but the input has {rank}"))),
         };
         Ok(layout::transpose(x, &order, call.budget)?.into_owned())
     }))

@@ -13,10 +13,10 @@ fn other_files_are_named() {
     let whole = cases::named("xgb_binary").file;
     for (file, told) in [
         (&b""[..], "empty"),
-        (&whole[..whole.len() / 2], "cut off"),
+        (&whole[..whole.len() / 2], "truncated"),
         (b"\x80\x04\x95\x10\x02sklearn", "pickle"),
-        (b"PK\x03\x04....archive/data.pkl", "zip file of PyTorch"),
-        (b"PK\x03\x04....model.weights.h5", "zip file of Keras"),
+        (b"PK\x03\x04....archive/data.pkl", "PyTorch zip file"),
+        (b"PK\x03\x04....model.weights.h5", "Keras zip file"),
         (b"\x89HDF\r\n", "HDF5"),
         (b" {\"learner\":{}}", "XGBoost"),
         (b"tree\nversion=v4\n", "LightGBM"),
@@ -122,7 +122,7 @@ fn what_cannot_run_is_refused_at_load() {
     for (parts, told) in [
         (vec![tree([1, 0], 0)], "a tree has a cycle"),
         (vec![tree([1, 9], 0)], "tree 0 has no node 9"),
-        (vec![tree([1, 2], 2)], "it reads feature 2"),
+        (vec![tree([1, 2], 2)], "the model reads feature 2"),
         (
             vec![list("k", &[1]), node("Add x k > y", &[])],
             "the type INT64",
@@ -131,7 +131,7 @@ fn what_cannot_run_is_refused_at_load() {
         (vec![node("Add x > y", &[])], "input 1 is missing"),
         (vec![node("Dropout x > z y", &[])], "2 outputs"),
         (fill(1 << 20), "more than 268435456 elements"),
-        (fill(1 << 14), "more work"),
+        (fill(1 << 14), "exceeds the compute budget"),
         (vec![(0..2000).fold(Vec::new(), nest)], "nests graphs"),
         (
             vec![bytes(5, [bytes(8, "w"), int(14, 1)].concat())],
@@ -152,9 +152,9 @@ fn wrong_elements_fail_a_run() {
             2.0,
             "node 1 (Gather): the index 2 is out of range",
         ),
-        ("Div k i > y", 0.0, "divided by zero"),
-        ("ConstantOfShape i > y", -1.0, "is not a shape"),
-        ("ConstantOfShape i > y", 1e4, "more work"),
+        ("Div k i > y", 0.0, "division by zero"),
+        ("ConstantOfShape i > y", -1.0, "is not a valid shape"),
+        ("ConstantOfShape i > y", 1e4, "exceeds the compute budget"),
     ] {
         let file = model(&[list("k", &[5, 6]), cast.clone(), node(last, &[])]);
         let x = Tensor::new(vec![1, 2], Data::F32(vec![element; 2])).unwrap();

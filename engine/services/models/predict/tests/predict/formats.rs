@@ -50,7 +50,7 @@ fn parquet_lists_are_read() {
     let mut case = Case::bare(file);
     case.job.columns = names(&["fixed"]);
     assert_eq!(case.values(&pair()), "1,1 2,2 3,3");
-    Case::bare(&file[..file.len() / 2]).refuses(&pair(), &["rows: the file"]);
+    Case::bare(&file[..file.len() / 2]).refuses(&pair(), &["rows: cannot read the file"]);
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn columns_are_chosen_by_option_or_by_the_models_names() {
         &["takes 2 columns", "3 columns (id, B, a)", "--columns a,b,c"],
     );
     case.job.columns = names(&["a"]);
-    case.refuses(&model, &["--columns names 1", "takes 2 columns"]);
+    case.refuses(&model, &["--columns lists 1", "takes 2 columns"]);
     case.job.columns = names(&["a", "c"]);
     case.refuses(&model, &["`c`", "(id, B, a)"]);
     assert_eq!(case.files(), ["rows"]);
@@ -121,7 +121,7 @@ fn columns_are_chosen_by_option_or_by_the_models_names() {
     assert_eq!(Case::bare("5,6\n").values(&model), "5,6");
     Case::bare("id,a\n7,1\n").refuses(&model, &["lacks the features b"]);
     Case::bare("c,d\n7,1\n").refuses(&model, &["lacks the features a, b"]);
-    Case::bare("a,a,b\n1,2,3\n").refuses(&model, &["2 columns are called `a`"]);
+    Case::bare("a,a,b\n1,2,3\n").refuses(&model, &["2 columns are named `a`"]);
 }
 
 #[test]
@@ -140,8 +140,8 @@ fn inputs_keep_their_own_columns_as_converters_have_renamed_them() {
 
 #[test]
 fn rows_without_meaning_are_told() {
-    Case::bare("a,b\n1,#DIV/0!\n").refuses(&pair(), &["row 1", "error of a spreadsheet"]);
-    Case::bare("a,b\n,\n3,4\n").refuses(&pair(), &["row 1", "it is empty"]);
+    Case::bare("a,b\n1,#DIV/0!\n").refuses(&pair(), &["row 1", "spreadsheet formula error"]);
+    Case::bare("a,b\n,\n3,4\n").refuses(&pair(), &["row 1", "the row is empty"]);
     let done = Case::bare("a,b\n1,\nNA,NA\n3,4\n").run(&pair()).unwrap();
     assert_eq!((done.nan_rows, done.features), (2, names(&["a", "b"])));
     let triple = echo(vec![spec("x", DataType::F32, &[-1, 3])]);
@@ -155,7 +155,7 @@ fn a_bad_row_stops_the_job_or_gets_its_reason() {
     case.refuses(
         &model,
         &[
-            "rows: row 3 (line 4), column `n`: it has no value",
+            "rows: row 3 (line 4), column `n`: the value is missing",
             "--skip-bad-rows",
         ],
     );
@@ -170,11 +170,11 @@ fn a_bad_row_stops_the_job_or_gets_its_reason() {
         "id,n,row,y,model,model_version,error",
         "a,1,1,1,m,3,",
         "b,2,2,2,m,3,",
-        "c,,3,,m,3,\"column `n`: it has no value",
-        "d,2.5,4,,m,3,\"column `n`: 2.5 is not a whole number",
+        "c,,3,,m,3,\"column `n`: the value is missing",
+        "d,2.5,4,,m,3,\"column `n`: 2.5 is not an integer",
         "e,300,5,,m,3,column `n`: 300 is out of range",
         "f,6,6,6,m,3,",
-        "g,7,7,,m,3,\"it has 3 values",
+        "g,7,7,,m,3,\"found 3 values",
     ];
     assert!(
         text.lines()

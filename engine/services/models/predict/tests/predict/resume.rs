@@ -109,12 +109,12 @@ fn another_job_does_not_take_over_a_checkpoint() {
     let changes: [(Change, &str); 6] = [
         (
             |_, model| model.version = 4,
-            "used version 3 of the model m",
+            "used version 3 of model m",
         ),
-        (|_, model| model.sha256 = "def".into(), "another file"),
-        (|job, _| job.rows = 3, "other options"),
-        (|job, _| job.columns = names(&["b", "a"]), "other options"),
-        (|job, _| job.keep = Some(names(&["a"])), "other options"),
+        (|_, model| model.sha256 = "def".into(), "a different file"),
+        (|job, _| job.rows = 3, "different options"),
+        (|job, _| job.columns = names(&["b", "a"]), "different options"),
+        (|job, _| job.keep = Some(names(&["a"])), "different options"),
         (
             |job, _| {
                 let rows = fs::read_to_string(&job.input).unwrap();
@@ -140,7 +140,7 @@ fn an_input_that_changes_during_a_run_gives_no_output() {
     let case = Case::bare("1,2\n");
     let mut change = |_: &Progress| fs::write(&case.job.input, "3,4\n").unwrap();
     let error = case.job.run(&pair(), &mut Ok, &mut change).unwrap_err();
-    assert!(error.0.contains("changed while it was read"), "{error}");
+    assert!(error.0.contains("changed while it was being read"), "{error}");
     assert_eq!(case.files(), ["rows"]);
 }
 
@@ -159,7 +159,7 @@ fn two_runs_exclude_each_other() {
 fn existing_files_are_kept() {
     let mut case = nine_rows("out.csv");
     fs::write(&case.job.output, "1,2\n").unwrap();
-    case.refuses(&pair(), &["it exists", "--overwrite"]);
+    case.refuses(&pair(), &["already exists", "--overwrite"]);
     case.job.overwrite = true;
     run_for(&case, 1, &mut Vec::new()).unwrap_err();
     assert_eq!(fs::read(&case.job.output).unwrap(), b"1,2\n");

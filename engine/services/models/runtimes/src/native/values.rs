@@ -30,7 +30,7 @@ pub(super) fn input<'a>(spec: &Spec, tensor: &'a Tensor) -> Result<ValueOrView<'
         Data::F64(all) => floats(narrow(spec, all, |one| {
             Some(one as f32).filter(|near| near.is_finite() == one.is_finite())
         })?),
-        _ => return Err(Failed(format!("rten cannot take input {spec}"))),
+        _ => return Err(Failed(format!("rten does not support input {spec}"))),
     })
 }
 
@@ -43,7 +43,7 @@ fn narrow<A: Copy + Debug, B>(
     for (at, &one) in all.iter().enumerate() {
         narrowed.push(convert(one).ok_or_else(|| {
             Failed(format!(
-                "element {at} of input `{}` is {one:?}, which does not fit the 32 bits in which rten computes {}",
+                "element {at} of input `{}` is {one:?}, which does not fit the 32 bits that rten uses for {}",
                 spec.name, spec.datatype
             ))
         })?);
@@ -66,7 +66,7 @@ pub(super) fn output(spec: &Spec, value: Value) -> Result<Tensor, Failed> {
         (T::F64, Value::FloatTensor(all)) => Data::F64(each(all, f64::from)),
         (_, other) => {
             let found = other.dtype();
-            return Err(Failed(format!("rten gave a {found} for output {spec}")));
+            return Err(Failed(format!("rten returned a {found} for output {spec}")));
         }
     };
     Tensor::new(shape, data).map_err(|mismatch| Failed(mismatch.0))

@@ -26,12 +26,12 @@ static OPENED: Mutex<Option<(PathBuf, Environment)>> = Mutex::new(None);
 pub(super) fn open(place: &Path) -> Result<Environment, String> {
     let file = find(place)?;
     if is_cut_short(&file) == Some(true) {
-        return Err(format!("{} is cut short", file.display()));
+        return Err(format!("{} is truncated", file.display()));
     }
     let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
     match &*opened {
         Some((first, environment)) if *first == file => Ok(environment.clone()),
-        Some((first, _)) => Err(format!("this process uses {} already", first.display())),
+        Some((first, _)) => Err(format!("this process has already loaded {}", first.display())),
         None => Ok(opened.insert((file.clone(), start(&file)?)).1.clone()),
     }
 }
@@ -70,7 +70,7 @@ fn find(place: &Path) -> Result<PathBuf, String> {
     }
     // The loader would wait for ever at a pipe.
     if !place.is_dir() {
-        return Err("it is neither a file nor a folder".to_owned());
+        return Err("the path is neither a file nor a directory".to_owned());
     }
     let pythons = entries(&place.join("lib"), "python");
     let packages = (pythons.iter()).map(|python| python.join("site-packages/onnxruntime/capi"));
@@ -78,7 +78,7 @@ fn find(place: &Path) -> Result<PathBuf, String> {
     let files = (folders.into_iter().chain(packages))
         .flat_map(|folder| entries(&folder, "libonnxruntime."));
     let mut libraries = files.filter(|file| is_shared_library(file));
-    let file = libraries.next().ok_or("the folder has no libonnxruntime")?;
+    let file = libraries.next().ok_or("the directory does not contain libonnxruntime")?;
     file.canonicalize().map_err(|error| error.to_string())
 }
 

@@ -52,7 +52,7 @@ fn text(at: usize, bytes: &[u8]) -> Result<String> {
         .ok()
         .filter(|text| !text.contains('\0'));
     text.map(str::to_owned)
-        .ok_or_else(|| Error::new(format!("element {at} must be UTF-8 without a zero byte")))
+        .ok_or_else(|| Error::new(format!("element {at} must be UTF-8 without NUL bytes")))
 }
 
 /// Copies a result out of the library.

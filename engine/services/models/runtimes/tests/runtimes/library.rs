@@ -31,5 +31,5 @@ fn a_library_that_is_cut_short_is_refused() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libonnxruntime.so");
     std::fs::write(&file, &program[..100_000]).unwrap();
     let refusal = OnnxRuntime::open(&file, 1).unwrap_err();
-    assert!(refusal.contains("is cut short"), "{refusal}");
+    assert!(refusal.contains("is truncated"), "{refusal}");
 }
