@@ -100,7 +100,8 @@ pub struct NodeSection {
     /// Allow listening on non-loopback addresses without authentication, for both peers and clients. Clients are still
     /// authenticated if `auth.mode` requires it.
     pub insecure: bool,
-    /// Allow listening on a non-loopback address without authentication, for peers only.
+    /// Allow listening on a non-loopback address without authentication, for peers only. Without `[peer_tls]`, keep
+    /// that port private.
     pub insecure_peers: bool,
     /// Time for which a stopping node still accepts new connections while `/readyz` reports not ready, so that load
     /// balancers can react.
@@ -122,7 +123,7 @@ impl Default for NodeSection {
     }
 }
 
-/// `[cluster]`
+/// `[cluster]`. Must be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterSection {
@@ -174,14 +175,14 @@ fn peers_by_number<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<u64, Str
         .collect()
 }
 
-/// `[raft]`
+/// `[raft]`. Must be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftSection {
     /// Minimum time without a leader before a node starts an election; the maximum is twice this.
     #[serde(deserialize_with = "units::duration")]
     pub election_timeout: Duration,
-    /// Interval between a leader's heartbeats; should be well below `election_timeout`.
+    /// Interval between a leader's heartbeats; at most half of `election_timeout`.
     #[serde(deserialize_with = "units::duration")]
     pub heartbeat_interval: Duration,
     /// Check that an election could be won before starting one that would disrupt the leader.
@@ -198,7 +199,8 @@ pub struct RaftSection {
     /// Log size that triggers a snapshot. The size of the last snapshot applies instead if it is larger.
     #[serde(deserialize_with = "units::bytes")]
     pub snapshot_bytes: u64,
-    /// Number of entries kept in the log after a snapshot, for followers that lag slightly.
+    /// Number of entries kept in the log after a snapshot, for followers that lag slightly. Their total size is limited
+    /// to 16 MiB or the snapshot's size, whichever is larger, and never exceeds `snapshot_bytes`.
     pub keep_entries: u64,
     /// Size of a log segment.
     #[serde(deserialize_with = "units::bytes")]
@@ -229,7 +231,7 @@ pub struct LimitsSection {
     /// Maximum key size.
     #[serde(deserialize_with = "units::bytes")]
     pub key_bytes: u64,
-    /// Maximum value size.
+    /// Maximum value size, at most 4 MiB. `command_bytes` must be large enough to hold it.
     #[serde(deserialize_with = "units::bytes")]
     pub value_bytes: u64,
     /// Maximum size of a command as encoded in the log (a transaction can hold many keys and values).
@@ -246,9 +248,9 @@ pub struct LimitsSection {
     /// Maximum total size of the keys and values in one range response.
     #[serde(deserialize_with = "units::bytes")]
     pub range_bytes: u64,
-    /// Maximum number of concurrent client connections.
+    /// Maximum number of concurrent client connections. The node accepts fewer if its open file limit is low.
     pub connections: usize,
-    /// Maximum number of concurrent watches.
+    /// Maximum number of concurrent watches and downloads.
     pub watches: usize,
     /// Maximum number of requests awaiting their outcome.
     pub pending_requests: usize,

@@ -337,7 +337,7 @@ impl World {
     /// Ends the process after an error. A damaged file must be noted for the next start.
     fn stop(&mut self, books: &Books, error: &DiskMachineError) -> Result<bool, Violation> {
         let is_noted = books.damage().is_some() || self.profile.sync_error > 0.0;
-        if error.0.contains("is damaged") && !is_noted && !self.machine.disk.power_failed() {
+        if error.0.contains("is corrupt") && !is_noted && !self.machine.disk.power_failed() {
             broken("recovery", format!("{error}, but the corruption was not recorded for repair"))?;
         }
         Ok(self.fail())

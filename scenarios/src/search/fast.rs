@@ -178,7 +178,7 @@ impl World {
                     self.machine.disk.keep_power();
                     continue;
                 }
-                Err(Stop::Failed(why)) if self.is_damaged && why.contains("is damaged") => {
+                Err(Stop::Failed(why)) if self.is_damaged && why.contains("is corrupt") => {
                     self.replace_disk()
                 }
                 Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {

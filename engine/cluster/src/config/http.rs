@@ -4,8 +4,8 @@ use serde::Deserialize;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct HttpSection {
-    /// The origins whose web pages may call this node, such as `https://app.example.com`. The node's own host name
-    /// counts as an origin too. `*` allows all origins and requires `auth.mode = "keys"`.
+    /// The origins whose web pages may call this node, such as `https://app.example.com`. If browsers open the console
+    /// by a DNS name, list that origin too. `*` allows all origins and requires `auth.mode = "keys"`.
     pub origins: Vec<String>,
 }
 

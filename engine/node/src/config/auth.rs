@@ -20,14 +20,14 @@ const MAX_CACHE_TTL: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuthSection {
-    /// The client authentication mode.
+    /// The client authentication mode: `none`, or `keys` to require an API key.
     pub mode: AuthMode,
     /// `[[auth.keys]]`: keys that this node accepts in addition to those stored in the cluster. At least one is
     /// required, so that access never depends on the tables; it is used to create the cluster's first key
     /// (`engine keys create`). Store it safely, and use other keys for daily work.
     pub keys: Vec<AuthKey>,
     /// Time for which a key stored in the cluster is cached. This node may accept a key for this long after applying
-    /// its revocation. At most 10 minutes.
+    /// its revocation. At most 10 minutes. A node that is partitioned from the quorum does not learn of revocations.
     #[serde(deserialize_with = "units::duration")]
     pub cache_ttl: Duration,
 }

@@ -14,7 +14,8 @@ const MAX_BLOBS: usize = 9_000;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BlobsSection {
-    /// Whether the blob store is enabled. Off by default, because blobs are served without authentication.
+    /// Whether the blob store is enabled. Off by default, because blobs are served without authentication. They are
+    /// also served without TLS, so this cannot be combined with `[tls]`.
     pub enabled: bool,
     /// The maximum size of a blob.
     #[serde(deserialize_with = "units::bytes")]

@@ -8,19 +8,19 @@ use std::net::SocketAddr;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ColumnsSection {
-    /// Enables the column store. Must be the same on all cluster members.
+    /// Whether the column store is enabled. Must be the same on all members.
     pub enabled: bool,
     /// The listen address for PostgreSQL clients.
     pub postgres_listen: Option<SocketAddr>,
-    /// The listen address for ClickHouse HTTP clients.
+    /// The listen address for ClickHouse clients (HTTP).
     pub clickhouse_listen: Option<SocketAddr>,
-    /// The memory limit shared by all running queries.
+    /// The memory shared by all running queries.
     #[serde(deserialize_with = "units::bytes")]
     pub query_bytes: u64,
-    /// The in-memory size of the rows of one data file, which are sorted and merged as a unit.
+    /// The memory for the rows of one file, which are sorted and merged together.
     #[serde(deserialize_with = "units::bytes")]
     pub part_bytes: u64,
-    /// The maximum number of bytes that one statement can receive or write.
+    /// The maximum number of bytes that one statement may receive or write.
     #[serde(deserialize_with = "units::bytes")]
     pub upload_bytes: u64,
 }

@@ -15,6 +15,7 @@ pub struct DiscoveryConfig<'a> {
 }
 
 /// `[discovery]`: discovery of the members, by other members and by clients, through a signed DHT item (BEP 44).
+/// Requires `[dht]`.
 ///
 /// Discovery provides addresses. It determines the membership only for a node that has no data and no configured
 /// members; afterwards the data directory does.

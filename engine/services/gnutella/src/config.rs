@@ -26,17 +26,18 @@ pub enum Role {
     Leaf,
 }
 
-/// `[gnutella]`: the Gnutella service.
+/// `[gnutella]`: the Gnutella service. Sharing a path through the REST API requires the scope `admin`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GnutellaSection {
     /// The listen address for peer connections and uploads. The service is disabled if unset.
     pub listen: Option<SocketAddrV4>,
-    /// The address advertised to peers, if different from `listen`.
+    /// The address advertised to peers, such as a router's. Defaults to `listen` or, if that is `0.0.0.0`, to the
+    /// address that connections use.
     pub advertise: Option<SocketAddrV4>,
-    /// Ultrapeer or leaf.
+    /// `ultrapeer` accepts leaves and forwards searches; `leaf` does neither.
     pub role: Role,
-    /// Persistent peers, as `host:port`.
+    /// Persistent peers, as `host:port`. Names are resolved again every minute.
     pub peers: Vec<String>,
     /// Whether to also connect to hosts learned from other nodes.
     pub discover: bool,
@@ -47,7 +48,7 @@ pub struct GnutellaSection {
     /// The interval between scans of the shares.
     #[serde(deserialize_with = "units::duration")]
     pub rescan: Duration,
-    /// The number of connections to ultrapeers. The default depends on the role.
+    /// The maximum number of connections to ultrapeers. Defaults to 32 for an ultrapeer and 3 for a leaf.
     pub ultrapeers: Option<usize>,
     /// The maximum number of leaves that an ultrapeer accepts.
     pub leaves: usize,

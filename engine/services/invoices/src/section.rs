@@ -5,7 +5,9 @@ use serde::Deserialize;
 use std::fmt;
 use url::Url;
 
-/// `[invoices]`. Must be the same on all cluster members, because the leader does the work.
+/// `[invoices]`. Must be the same on all cluster members, because the leader does the work. Invoices trust the
+/// certificates in `links.roots`, and their webhooks obey `links.public_addresses_only`. Secrets can be set in the
+/// environment, such as `HOLDFAST_INVOICES__SMTP_PASSWORD`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct InvoicesSection {
@@ -20,11 +22,11 @@ pub struct InvoicesSection {
     pub smtp_password: Option<Secret>,
     /// Sends email without TLS. A server on loopback never requires TLS.
     pub smtp_plain: bool,
-    /// The format of the email attachment.
+    /// The format of the email attachment: `pdf`, or `ubl` or `cii` for a plain e-invoice.
     pub attachment: Format,
     /// The Stripe API secret key.
     pub stripe_key: Option<Secret>,
-    /// The Stripe webhook signing secret.
+    /// The secret with which Stripe signs the events that it sends to `/stripe/events`.
     pub stripe_webhook_secret: Option<Secret>,
     /// The base URL of the Stripe API.
     pub stripe_url: String,

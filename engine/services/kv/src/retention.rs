@@ -11,7 +11,8 @@ pub(crate) const STEP_CHANGES: usize = 10_000;
 /// The number of times within `history_age` at which the revision is noted.
 const NOTES: u32 = 64;
 
-/// `[kv]`: limits of the key-value store. Zero means no limit.
+/// `[kv]`: limits of the key-value store. Zero means no limit. Must be the same on all members, except for
+/// `memory_bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct KvSection {
@@ -26,7 +27,8 @@ pub struct KvSection {
     /// The total size of current keys at which puts are rejected.
     #[serde(deserialize_with = "units::bytes")]
     pub quota_bytes: u64,
-    /// The memory for recent changes and the file cache. The store moves to files once it reaches half this size.
+    /// The memory for recent changes and the file cache. The store moves to files once it reaches half this size, and
+    /// then stays in files. May differ between members; a change requires a restart.
     #[serde(deserialize_with = "units::bytes")]
     pub memory_bytes: u64,
 }

@@ -1,13 +1,15 @@
 use serde::Deserialize;
 use std::net::SocketAddr;
 
-/// `[ledger]`
+/// `[ledger]`. The ledger is off by default. All members need this section, and each member that sets `listen` needs
+/// its own address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LedgerSection {
     /// Enables the ledger. Must be the same on all cluster members. Setting `listen` also enables it.
     pub enabled: bool,
-    /// The listen address for TigerBeetle clients. If unset, the ledger is reachable only over HTTP.
+    /// The listen address for TigerBeetle clients. If unset, the ledger is reachable only over HTTP. Their protocol has
+    /// no authentication: keep it on loopback or a private network.
     pub listen: Option<SocketAddr>,
     /// The cluster id that TigerBeetle clients must use.
     pub cluster: u64,

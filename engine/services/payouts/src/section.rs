@@ -4,12 +4,13 @@ use serde::Deserialize;
 use std::{collections::BTreeMap, fmt};
 use url::Url;
 
-/// `[payouts]`.
+/// `[payouts]`. Payouts require `ledger.enabled` on all members. They use `links.roots` and
+/// `links.public_addresses_only`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PayoutsSection {
     /// Whether this node books entries, writes and delivers payment files, imports bank responses and calls webhooks.
-    /// Requires the ledger.
+    /// Requires the ledger. Must be the same on all members.
     pub enabled: bool,
     /// The directory or WebDAV URL from which the bank collects payment files.
     pub outbox: Option<String>,
@@ -22,7 +23,8 @@ pub struct PayoutsSection {
     /// The maximum size in bytes of an uploaded payout list or bank response file.
     #[serde(deserialize_with = "holdfast_api::units::bytes")]
     pub upload_bytes: u64,
-    /// Per-account outboxes and inboxes, keyed by account id.
+    /// Per-account settings for accounts at another bank, keyed by account id. Each table has `outbox`, `inbox`, `user`
+    /// and `password`.
     pub accounts: BTreeMap<String, DropSection>,
 }
 

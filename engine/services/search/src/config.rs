@@ -7,12 +7,12 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SearchSection {
-    /// Enables search. Must be the same on all cluster members.
+    /// Whether search is enabled. Must be the same on all members.
     pub enabled: bool,
-    /// The size of the block cache for index files.
+    /// The memory for caching blocks of index files.
     #[serde(deserialize_with = "units::bytes")]
     pub cache_bytes: u64,
-    /// The size of the buffer for new documents, which are indexed in batches.
+    /// The memory for buffering new documents before they are indexed together.
     #[serde(deserialize_with = "units::bytes")]
     pub buffer_bytes: u64,
     /// The maximum body size of a bulk request.

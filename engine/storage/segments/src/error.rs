@@ -7,7 +7,7 @@ pub enum SegmentsError {
     #[error(transparent)]
     Disk(#[from] io::Error),
     /// A file is corrupt. A segment can be restored from another member's copy.
-    #[error("the file {file} is damaged: {why}")]
+    #[error("the file {file} is corrupt: {why}")]
     Damaged {
         /// The file.
         file: String,

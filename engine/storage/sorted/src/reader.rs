@@ -27,7 +27,7 @@ struct Source {
 
 impl Source {
     fn damaged(&self, why: impl fmt::Display) -> io::Error {
-        let message = format!("{} is damaged: {why}", self.name);
+        let message = format!("{} is corrupt: {why}", self.name);
         io::Error::new(io::ErrorKind::InvalidData, message)
     }
 

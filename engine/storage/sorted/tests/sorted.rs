@@ -112,6 +112,6 @@ fn any_changed_bit_and_any_cut_is_noticed() {
         }
         let read = open(bytes, &Cache::new(0)).and_then(|file| read_all(&[file]));
         let error = read.map(drop).expect_err("it is damaged");
-        assert!(error.to_string().starts_with("a file is damaged: "));
+        assert!(error.to_string().starts_with("a file is corrupt: "));
     }
 }

@@ -44,14 +44,14 @@ fn a_forgotten_promise_is_found_and_told_in_a_few_lines() {
     assert!(
         story
             .iter()
-            .any(|line| line.contains("counter: without power")),
+            .any(|line| line.contains("counter: power cut")),
         "{found}"
     );
     assert!(
         story
             .last()
             .expect("lines")
-            .contains("promise breaks on counter"),
+            .contains("promise violated on counter"),
         "{found}"
     );
     let kept = FaultPlan::from_json("kept", &found.plan.to_json()).expect("a plan");

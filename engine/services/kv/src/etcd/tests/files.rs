@@ -251,7 +251,7 @@ fn a_missing_or_damaged_file_is_named_and_never_read_past() {
         let store = large.open(disk).expect("its root is whole");
         let told = holdfast_host::contained(|| store.get(b"000000")).expect_err("it stops");
         assert!(
-            told.contains(&format!("{} is damaged", path.display())),
+            told.contains(&format!("{} is corrupt", path.display())),
             "{told}"
         );
         assert!(store.verify().is_err() && large.live.verify().is_err());
