@@ -7,15 +7,15 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SearchSection {
-    /// Turns search on. All members of the cluster need the same.
+    /// Whether search is enabled. Must be the same on all members.
     pub enabled: bool,
-    /// The memory for blocks of index files.
+    /// The memory for caching blocks of index files.
     #[serde(deserialize_with = "units::bytes")]
     pub cache_bytes: u64,
-    /// The memory for new documents, before they are indexed together.
+    /// The memory for buffering new documents before they are indexed together.
     #[serde(deserialize_with = "units::bytes")]
     pub buffer_bytes: u64,
-    /// The largest body of a bulk request.
+    /// The maximum body size of a bulk request.
     #[serde(deserialize_with = "units::bytes")]
     pub bulk_bytes: u64,
 }
