@@ -105,10 +105,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
     }
     let mut told: Vec<String> = told.into_iter().map(|(_, line)| line).collect();
     if more > 0 {
-        told.insert(
-            0,
-            format!("{:>8}    {more} earlier events omitted", "..."),
-        );
+        told.insert(0, format!("{:>8}    {more} earlier events omitted", "..."));
     }
     told
 }
@@ -123,13 +120,11 @@ fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
     let mut folded = Vec::new();
     for row in lines.chunk_by(|a, b| is_change(&a.2) && is_change(&b.2)) {
         let (early, last) = row.split_at(row.len().saturating_sub(LEADER_LINES));
-        folded.extend(early.first().map(|(at, ..)| {
-            (
-                *at,
-                false,
-                "further leader changes omitted".into(),
-            )
-        }));
+        folded.extend(
+            early
+                .first()
+                .map(|(at, ..)| (*at, false, "further leader changes omitted".into())),
+        );
         folded.extend_from_slice(last);
     }
     folded

@@ -29,7 +29,11 @@ impl Table {
 
     /// Adds a row, which must have as many cells as the header.
     pub fn row(&mut self, cells: Vec<String>) {
-        assert_eq!(cells.len(), self.header.len(), "a row needs one cell per column");
+        assert_eq!(
+            cells.len(),
+            self.header.len(),
+            "a row needs one cell per column"
+        );
         self.rows.push(cells);
     }
 

@@ -76,14 +76,10 @@ impl Scenario for SegmentFiles {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "segments: commits are atomic and durable across power failures"
+            description: "segments: commits are atomic and durable across power failures".into(),
+            finds: ["lost or partial commits", "orphaned files"]
+                .map(String::from)
                 .into(),
-            finds: [
-                "lost or partial commits",
-                "orphaned files",
-            ]
-            .map(String::from)
-            .into(),
             lanes: vec![LaneInfo {
                 lane: Lane::Fast,
                 default_seeds: 300,
@@ -263,7 +259,11 @@ impl World {
         if kept != self.kept {
             return broken(
                 "recovery",
-                format!("retained versions are {:?}, expected {:?}", kept.keys(), self.kept.keys()),
+                format!(
+                    "retained versions are {:?}, expected {:?}",
+                    kept.keys(),
+                    self.kept.keys()
+                ),
             );
         }
         let mut expected = BTreeSet::new();
@@ -317,7 +317,10 @@ impl World {
             Ok(read) if read == content[from as usize..end] => Ok(()),
             Ok(_) => broken(
                 "storage",
-                format!("the contents of {} differ from what was written", segment.file_name()),
+                format!(
+                    "the contents of {} differ from what was written",
+                    segment.file_name()
+                ),
             ),
             Err(error) => broken("storage", error.to_string()),
         }
@@ -383,10 +386,7 @@ impl World {
                 }
                 Err(SegmentsError::Failed) => false,
                 Err(SegmentsError::Unknown(segment)) => {
-                    broken(
-                        "storage",
-                        format!("{segment} was written but is missing"),
-                    )?;
+                    broken("storage", format!("{segment} was written but is missing"))?;
                     false
                 }
                 Err(_) => {
@@ -542,7 +542,10 @@ impl World {
                 "recovery",
                 format!("{newest} is corrupt, but a different error was returned: {error}"),
             ),
-            Ok(_) => broken("recovery", format!("{newest} is corrupt and was silently skipped")),
+            Ok(_) => broken(
+                "recovery",
+                format!("{newest} is corrupt and was silently skipped"),
+            ),
         }
     }
 

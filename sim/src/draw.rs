@@ -143,7 +143,10 @@ impl Draws {
     /// # Panics
     /// Panics unless `0 < low <= high`.
     pub fn magnitude(&mut self, low: u64, high: u64) -> u64 {
-        assert!(0 < low && low <= high, "invalid log-uniform range {low}..={high}");
+        assert!(
+            0 < low && low <= high,
+            "invalid log-uniform range {low}..={high}"
+        );
         // Bisecting at the geometric mean needs no exponential function. 20 iterations are precise enough.
         let (mut bits, mut low, mut high) = (self.bits(), low as f64, high as f64);
         for _ in 0..20 {

@@ -77,10 +77,7 @@ impl<E> EventHeap<E> {
                 slot
             }
             None => {
-                assert!(
-                    self.slots.len() < 1 << SLOT_BITS,
-                    "too many pending events"
-                );
+                assert!(self.slots.len() < 1 << SLOT_BITS, "too many pending events");
                 self.slots.push(Some(event));
                 self.slots.len() as u32 - 1
             }

@@ -39,10 +39,7 @@ pub const BENCHES: [(&str, &str); 27] = [
         "large",
         "the key-value store with 10 GB of data and 1 GB of memory per member; needs 45 GB of disk, and root to set the limit",
     ),
-    (
-        "groups",
-        "the cost of 100 idle Raft groups on three nodes",
-    ),
+    ("groups", "the cost of 100 idle Raft groups on three nodes"),
     (
         "ledger",
         "the ledger: transfers in the state machine alone, and durable on one and three nodes, vs. the raw disk",
@@ -75,10 +72,7 @@ pub const BENCHES: [(&str, &str); 27] = [
         "gnutella",
         "Gnutella: searches among 10,000 nodes vs. flooding; CPU time and memory per simulated hour",
     ),
-    (
-        "clocks",
-        "vector clock comparison, vs. rust-crdt",
-    ),
+    ("clocks", "vector clock comparison, vs. rust-crdt"),
     (
         "documents",
         "documents: edits vs. yrs, loro and diamond-types; a node with 1,000 concurrent editors",
@@ -143,7 +137,10 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         return Ok(Verdict::Passed);
     };
     if !BENCHES.iter().any(|(known, _)| known == name) {
-        let problem = format!("benchmark `{name}` not found; available benchmarks:\n{}", list());
+        let problem = format!(
+            "benchmark `{name}` not found; available benchmarks:\n{}",
+            list()
+        );
         return Err(XtaskError::Usage(problem.trim_end().to_string()));
     }
     if name == "links" {
@@ -241,8 +238,9 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         _ => None,
     };
     if let Some((home, rival)) = python {
-        let home =
-            home.ok_or_else(|| XtaskError::Usage(format!("this benchmark requires Python to run {rival}")))?;
+        let home = home.ok_or_else(|| {
+            XtaskError::Usage(format!("this benchmark requires Python to run {rival}"))
+        })?;
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
@@ -357,7 +355,10 @@ mod tests {
             lines[2].starts_with("appends   1.23 M  entries/s  -"),
             "{text}"
         );
-        assert!(lines[3].ends_with("SQLite            1.00 k  2.50×"), "{text}");
+        assert!(
+            lines[3].ends_with("SQLite            1.00 k  2.50×"),
+            "{text}"
+        );
         assert_eq!(lines[4], "appends:  synced each time");
     }
 }

@@ -57,7 +57,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     // Files left by an earlier run would be mistaken for this run's.
     match std::fs::remove_dir_all(&folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            return Err(XtaskError::io("clear the directory of an earlier run")(error));
+            return Err(XtaskError::io("clear the directory of an earlier run")(
+                error,
+            ));
         }
         _ => {}
     }

@@ -8,7 +8,8 @@ use std::process::Command;
 ///
 /// The file has one event per line, in JSON or EDN, as written by Jepsen and Maelstrom. `-` reads standard input.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Registers:     {\"process\": 0, \"type\": \"invoke\", \"f\": \"write\", \"value\": 3}
+#[command(
+    after_help = "Registers:     {\"process\": 0, \"type\": \"invoke\", \"f\": \"write\", \"value\": 3}
                {\"process\": 0, \"type\": \"ok\", \"f\": \"write\", \"value\": 3}
                `f` is read, write or cas (with value [from, to]); with several registers, each value is [key, value]
 Transactions:  {\"process\": 1, \"type\": \"invoke\", \"f\": \"txn\", \"value\": [[\"append\", \"x\", 1], [\"r\", \"y\", null]]}
@@ -17,7 +18,8 @@ Transactions:  {\"process\": 1, \"type\": \"invoke\", \"f\": \"txn\", \"value\":
 A call completes with ok, fail (it did not take effect), or info (the outcome is unknown).
 
 Levels, strongest first: linearizable (or strict-serializable), sessions, serializable, snapshot-isolation,
-read-committed. Exits with code 1 if the history violates the expected level.")]
+read-committed. Exits with code 1 if the history violates the expected level."
+)]
 pub struct Arguments {
     /// The history file
     pub file: PathBuf,

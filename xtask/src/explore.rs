@@ -65,6 +65,8 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     match status.success() {
         true => Ok(Verdict::Passed),
         // The explorer has already printed the reason.
-        false => Err(XtaskError::Usage("the explorer exited with an error".into())),
+        false => Err(XtaskError::Usage(
+            "the explorer exited with an error".into(),
+        )),
     }
 }

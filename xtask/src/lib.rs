@@ -95,7 +95,8 @@ impl XtaskError {
 
 /// Returns the root of the workspace that contains the current directory.
 pub fn workspace_root() -> Result<PathBuf, XtaskError> {
-    let here = std::env::current_dir().map_err(XtaskError::io("determine the current directory"))?;
+    let here =
+        std::env::current_dir().map_err(XtaskError::io("determine the current directory"))?;
     here.ancestors()
         .find(|dir| dir.join("xtask/Cargo.toml").is_file() && dir.join("engine").is_dir())
         .map(PathBuf::from)

@@ -27,7 +27,10 @@ pub struct Arguments {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let program = cargo::build_alone(root, "holdfast-hunt", "maelstrom", &[], Output::Text)?;
     let status = Command::new(program).args(&arguments.flags).status();
-    match status.map_err(XtaskError::io("start the Maelstrom runner"))?.code() {
+    match status
+        .map_err(XtaskError::io("start the Maelstrom runner"))?
+        .code()
+    {
         Some(0) => Ok(Verdict::Passed),
         Some(1) => Ok(Verdict::Failed),
         // The runner has already printed the reason.

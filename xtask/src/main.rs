@@ -13,9 +13,7 @@ use xtask::{
     bin_name = "cargo xtask",
     about = "Development tools for the Holdfast workspace"
 )]
-#[command(
-    after_help = "Exit codes: 0 success; 1 a problem was found; 2 the tool itself failed."
-)]
+#[command(after_help = "Exit codes: 0 success; 1 a problem was found; 2 the tool itself failed.")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,

@@ -323,7 +323,8 @@ impl Worker {
                     return Ok(true);
                 }
                 if !hung && !died(status) {
-                    let problem = format!("exited before seed {}, {status}:\n{last_words}", left[0]);
+                    let problem =
+                        format!("exited before seed {}, {status}:\n{last_words}", left[0]);
                     return Err(broken(command, problem));
                 }
                 let seed = left.pop_front().expect("not all seeds are answered for");
@@ -364,12 +365,8 @@ fn temporary(bytes: &[u8]) -> Result<tempfile::NamedTempFile, XtaskError> {
 }
 
 fn parse(command: &Command, line: &str) -> Result<SeedRecord, XtaskError> {
-    serde_json::from_str(line).map_err(|e| {
-        broken(
-            command,
-            format!("printed an invalid record: {e}: {line}"),
-        )
-    })
+    serde_json::from_str(line)
+        .map_err(|e| broken(command, format!("printed an invalid record: {e}: {line}")))
 }
 
 fn broken(command: &Command, problem: String) -> XtaskError {

@@ -285,7 +285,9 @@ fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
         ));
     };
     if given.next().is_some() {
-        return Err(Problem::bad_request("more than one API key in the request; send exactly one"));
+        return Err(Problem::bad_request(
+            "more than one API key in the request; send exactly one",
+        ));
     }
     let text = value.to_str().unwrap_or("");
     match is_bearer {

@@ -102,9 +102,7 @@ fn unexpected(bytes: &[u8], place: &str, error: &serde_json::Error) -> Problem {
         true => format!("{place}: "),
         false => String::new(),
     };
-    Problem::bad_request(format!(
-        "invalid JSON body: {place}{told}"
-    ))
+    Problem::bad_request(format!("invalid JSON body: {place}{told}"))
 }
 
 /// Rewrites a serde error in JSON terms, without Rust type names.

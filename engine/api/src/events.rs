@@ -81,7 +81,9 @@ pub fn last_event_id<T: FromStr>(headers: &HeaderMap) -> Result<Option<T>, Probl
     };
     let last = last.to_str().ok().and_then(|text| text.parse().ok());
     last.map(Some).ok_or_else(|| {
-        Problem::bad_request("invalid Last-Event-ID header: expected the id of an event from this stream")
+        Problem::bad_request(
+            "invalid Last-Event-ID header: expected the id of an event from this stream",
+        )
     })
 }
 

@@ -103,7 +103,10 @@ impl GrpcServices {
                     .copied()
                     .filter(|name| !name.contains('/'))
                     .collect();
-                let detail = format!("gRPC service `{name}` not found (available: {})", known.join(", "));
+                let detail = format!(
+                    "gRPC service `{name}` not found (available: {})",
+                    known.join(", ")
+                );
                 Problem::new(ProblemKind::UnknownRoute, detail)
             })
     }

@@ -36,8 +36,7 @@ impl Origins {
         if is_own || self.listed(head).is_some() {
             return Ok(());
         }
-        let detail =
-            format!("origin {origin} is not allowed: it is not listed in http.origins");
+        let detail = format!("origin {origin} is not allowed: it is not listed in http.origins");
         Err(Problem::new(ProblemKind::ForeignOrigin, detail))
     }
 

@@ -173,7 +173,9 @@ fn explain(error: &Error) -> &'static str {
             | CertificateError::ExpiredContext { .. }
             | CertificateError::NotValidYet
             | CertificateError::NotValidYetContext { .. },
-        ) => "the peer's certificate has expired or is not yet valid. Renew it, or correct the clocks",
+        ) => {
+            "the peer's certificate has expired or is not yet valid. Renew it, or correct the clocks"
+        }
         Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => {
@@ -183,7 +185,9 @@ fn explain(error: &Error) -> &'static str {
             "the peer's certificate is not acceptable. Members need a server certificate, which must include \
              peer_tls.name if that is set"
         }
-        Error::AlertReceived(_) => "the peer rejected this node's key or certificate. See its log for the reason",
+        Error::AlertReceived(_) => {
+            "the peer rejected this node's key or certificate. See its log for the reason"
+        }
         _ => {
             "the peer uses a different protocol. Check that this is its peer port, and that both nodes use a cluster \
              key or both use certificates"

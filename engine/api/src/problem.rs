@@ -145,11 +145,7 @@ impl ProblemKind {
 
     fn parts(self) -> (StatusCode, &'static str, &'static str) {
         match self {
-            Self::BadRequest => (
-                StatusCode::BAD_REQUEST,
-                "bad-request",
-                "Invalid request",
-            ),
+            Self::BadRequest => (StatusCode::BAD_REQUEST, "bad-request", "Invalid request"),
             Self::Unauthenticated => (
                 StatusCode::UNAUTHORIZED,
                 "unauthenticated",
@@ -165,11 +161,7 @@ impl ProblemKind {
                 "rate-limited",
                 "Rate limit exceeded",
             ),
-            Self::InvalidCursor => (
-                StatusCode::BAD_REQUEST,
-                "invalid-cursor",
-                "Invalid cursor",
-            ),
+            Self::InvalidCursor => (StatusCode::BAD_REQUEST, "invalid-cursor", "Invalid cursor"),
             Self::IdempotencyKeyMissing => (
                 StatusCode::BAD_REQUEST,
                 "idempotency-key-missing",
@@ -190,11 +182,7 @@ impl ProblemKind {
                 "precondition-required",
                 "Precondition required",
             ),
-            Self::UnknownRoute => (
-                StatusCode::NOT_FOUND,
-                "unknown-route",
-                "Unknown route",
-            ),
+            Self::UnknownRoute => (StatusCode::NOT_FOUND, "unknown-route", "Unknown route"),
             Self::ForeignOrigin => (
                 StatusCode::FORBIDDEN,
                 "foreign-origin",
@@ -205,21 +193,13 @@ impl ProblemKind {
                 "unsupported-media-type",
                 "Unsupported media type",
             ),
-            Self::NotFound => (
-                StatusCode::NOT_FOUND,
-                "not-found",
-                "Not found",
-            ),
+            Self::NotFound => (StatusCode::NOT_FOUND, "not-found", "Not found"),
             Self::WrongStatus => (
                 StatusCode::CONFLICT,
                 "wrong-status",
                 "Not allowed in the current status",
             ),
-            Self::QuotaReached => (
-                StatusCode::CONFLICT,
-                "quota-reached",
-                "Quota reached",
-            ),
+            Self::QuotaReached => (StatusCode::CONFLICT, "quota-reached", "Quota reached"),
             Self::NotAcceptable => (
                 StatusCode::NOT_ACCEPTABLE,
                 "not-acceptable",
@@ -235,11 +215,7 @@ impl ProblemKind {
                 "internal",
                 "Internal error",
             ),
-            Self::KeyNotFound => (
-                StatusCode::NOT_FOUND,
-                "key-not-found",
-                "Key not found",
-            ),
+            Self::KeyNotFound => (StatusCode::NOT_FOUND, "key-not-found", "Key not found"),
             Self::MethodNotAllowed => (
                 StatusCode::METHOD_NOT_ALLOWED,
                 "method-not-allowed",
@@ -265,16 +241,8 @@ impl ProblemKind {
                 "sequence-reused",
                 "Session sequence number reused",
             ),
-            Self::UnknownSession => (
-                StatusCode::CONFLICT,
-                "unknown-session",
-                "Unknown session",
-            ),
-            Self::Compacted => (
-                StatusCode::GONE,
-                "compacted",
-                "Revision compacted",
-            ),
+            Self::UnknownSession => (StatusCode::CONFLICT, "unknown-session", "Unknown session"),
+            Self::Compacted => (StatusCode::GONE, "compacted", "Revision compacted"),
             Self::PreconditionFailed => (
                 StatusCode::PRECONDITION_FAILED,
                 "precondition-failed",
@@ -295,16 +263,8 @@ impl ProblemKind {
                 "headers-too-large",
                 "Request headers too large",
             ),
-            Self::NoLeader => (
-                StatusCode::SERVICE_UNAVAILABLE,
-                "no-leader",
-                "No leader",
-            ),
-            Self::Overloaded => (
-                StatusCode::SERVICE_UNAVAILABLE,
-                "overloaded",
-                "Overloaded",
-            ),
+            Self::NoLeader => (StatusCode::SERVICE_UNAVAILABLE, "no-leader", "No leader"),
+            Self::Overloaded => (StatusCode::SERVICE_UNAVAILABLE, "overloaded", "Overloaded"),
             Self::Unavailable => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "unavailable",

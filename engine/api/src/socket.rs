@@ -89,7 +89,8 @@ impl Switch {
             .get(header::SEC_WEBSOCKET_VERSION)
             .is_none_or(|version| version != "13")
         {
-            let problem = Problem::bad_request("unsupported WebSocket version: only version 13 is supported");
+            let problem =
+                Problem::bad_request("unsupported WebSocket version: only version 13 is supported");
             let version = HeaderValue::from_static("13");
             return problem
                 .with_header(header::SEC_WEBSOCKET_VERSION, version)

@@ -506,8 +506,7 @@ fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
 }
 
 fn read_joined<T: DeserializeOwned>(request: &Value) -> Result<T, Problem> {
-    read_members(request)
-        .map_err(|error| Problem::bad_request(format!("invalid request: {error}")))
+    read_members(request).map_err(|error| Problem::bad_request(format!("invalid request: {error}")))
 }
 
 /// Returns the request target and the JSON body, if any, for calling the operation at `path`.

@@ -26,8 +26,10 @@ const TELL: Duration = Duration::from_secs(5);
 
 /// Back up the data of all services from a running cluster to one file
 #[derive(Debug, Args)]
-#[command(after_help = "The file contains every write acknowledged before the command started. It is verified as it is received, and is renamed into
-place only when complete. It is not encrypted. Requires the `admin` scope. Restore it with `engine restore`.")]
+#[command(
+    after_help = "The file contains every write acknowledged before the command started. It is verified as it is received, and is renamed into
+place only when complete. It is not encrypted. Requires the `admin` scope. Restore it with `engine restore`."
+)]
 pub struct Backup {
     /// Output file, or `-` for standard output. If it is a directory, the file is named after the current time
     file: PathBuf,
@@ -78,9 +80,9 @@ pub async fn run(host: Host, backup: Backup, connection: Connection) -> ExitCode
     finish(
         match first(backup.save(&host, &connection), stop_signal()).await {
             First::One(saved) => saved,
-            First::Other(signal) => {
-                Err(Failure::Incomplete(format!("{signal}: no backup was saved")))
-            }
+            First::Other(signal) => Err(Failure::Incomplete(format!(
+                "{signal}: no backup was saved"
+            ))),
         },
     )
 }
@@ -158,10 +160,7 @@ impl Backup {
 
     /// Converts a write error. A closed pipe is a failure too, because the reader's backup is incomplete.
     fn unwritten(&self, error: io::Error) -> Failure {
-        Failure::Incomplete(format!(
-            "cannot write {}: {error}",
-            self.file.display()
-        ))
+        Failure::Incomplete(format!("cannot write {}: {error}", self.file.display()))
     }
 }
 

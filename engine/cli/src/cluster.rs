@@ -73,9 +73,11 @@ pub struct Replace {
 
 /// The data directory of the surviving node.
 #[derive(Debug, Args)]
-#[command(after_help = "The node must be stopped. Afterwards it is the cluster's only member: data held only by other members is lost. On its next
+#[command(
+    after_help = "The node must be stopped. Afterwards it is the cluster's only member: data held only by other members is lost. On its next
 start it listens for a few seconds, and exits if the other members are still active. Give every other node an empty data
-directory before restarting it, then add it with `engine cluster add`.")]
+directory before restarting it, then add it with `engine cluster add`."
+)]
 pub struct Recover {
     /// The data directory of the node with the most recent data
     #[arg(long, value_name = "FOLDER")]
@@ -137,7 +139,9 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
         }
         Cluster::Lead(Number { node }) => return hand_over(host, &client, node, connection).await,
         Cluster::Remove(Number { node }) => client.remove_member(node).await?,
-        Cluster::Recover(_) | Cluster::Key(_) => unreachable!("these commands do not contact a node"),
+        Cluster::Recover(_) | Cluster::Key(_) => {
+            unreachable!("these commands do not contact a node")
+        }
     };
     let reply = wait(host, &client, reply, connection).await;
     print(connection, &reply)?;

@@ -450,7 +450,8 @@ pub fn time(text: &str) -> Result<String, String> {
     ];
     let full = full.into_iter().find(|text| parse_rfc3339(text).is_some());
     full.ok_or_else(|| {
-        "expected a time between 1970 and 2554, such as 2027-01-31 or 2027-01-31T12:00:00Z".to_owned()
+        "expected a time between 1970 and 2554, such as 2027-01-31 or 2027-01-31T12:00:00Z"
+            .to_owned()
     })
 }
 

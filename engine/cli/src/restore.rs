@@ -21,8 +21,10 @@ use std::{path::PathBuf, process::ExitCode};
 
 /// Create the data directory of a new cluster from a backup
 #[derive(Debug, Args)]
-#[command(after_help = "The new cluster has one member. Start it, then start the others with empty directories and run `engine cluster add` for each.
-Restore only once: two restored directories are two clusters. The whole backup is verified before anything is written.")]
+#[command(
+    after_help = "The new cluster has one member. Start it, then start the others with empty directories and run `engine cluster add` for each.
+Restore only once: two restored directories are two clusters. The whole backup is verified before anything is written."
+)]
 pub struct Restore {
     /// A file saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node
     file: PathBuf,

@@ -105,7 +105,11 @@ impl Client {
                 .await
             {
                 Err(_) => return Ok(Err("the transfer timed out".to_owned())),
-                Ok(Some(Err(_))) => return Ok(Err("the transfer was interrupted; see the node's log".to_owned())),
+                Ok(Some(Err(_))) => {
+                    return Ok(Err(
+                        "the transfer was interrupted; see the node's log".to_owned()
+                    ));
+                }
                 Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
                 Ok(None) => {
                     let whole = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));

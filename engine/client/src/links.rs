@@ -142,7 +142,8 @@ impl LinksReport {
     /// [`ClientError::Unknown`] if the stream is interrupted. The data received so far is incomplete.
     pub async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
         let client = &self.client;
-        let broken = |detail: &str| ClientError::Unknown(format!("the report was interrupted: {detail}"));
+        let broken =
+            |detail: &str| ClientError::Unknown(format!("the report was interrupted: {detail}"));
         loop {
             let frame = self.opened.body.frame();
             let frame = client
@@ -226,7 +227,8 @@ impl Stream {
         let unknown = |detail: String| ClientError::Unknown(detail);
         let frame = self.opened.body.frame().await;
         let frame = frame.ok_or_else(|| unknown("the event stream ended".to_owned()))?;
-        let frame = frame.map_err(|error| unknown(format!("the event stream was interrupted: {error}")))?;
+        let frame =
+            frame.map_err(|error| unknown(format!("the event stream was interrupted: {error}")))?;
         if let Some(data) = frame.data_ref() {
             if self.buffer.len() + data.len() > MAX_EVENT_BYTES {
                 let detail = format!("an event exceeds {MAX_EVENT_BYTES} bytes");

@@ -122,8 +122,11 @@ impl Watch {
                     return Ok(WatchItem::Progress { revision });
                 }
                 WatchLine::Compacted { compact_revision } => {
-                    let problem = Problem::new(ProblemKind::Compacted, "the requested events have been compacted")
-                        .with("compact_revision", compact_revision);
+                    let problem = Problem::new(
+                        ProblemKind::Compacted,
+                        "the requested events have been compacted",
+                    )
+                    .with("compact_revision", compact_revision);
                     return Err(ClientError::Refused(problem));
                 }
                 WatchLine::Closing { detail } => return Err(ClientError::Unknown(detail)),

@@ -163,7 +163,9 @@ fn peers_by_number<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<u64, Str
         .into_iter()
         .map(|(id, address)| {
             let number: u64 = id.parse().map_err(|_| {
-                de::Error::custom(format!("a peer's key must be its node ID, which is a number, not `{id}`"))
+                de::Error::custom(format!(
+                    "a peer's key must be its node ID, which is a number, not `{id}`"
+                ))
             })?;
             // `1` and `01` would be two keys for one node, and one of the addresses would be lost.
             if number.to_string() != id {

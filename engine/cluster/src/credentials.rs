@@ -325,9 +325,8 @@ impl Credentials {
         let all = self.known();
         let faults = all.iter().filter_map(|known| known.fault.as_ref());
         warnings.extend(
-            faults.map(|fault| {
-                format!("{fault}. The node keeps using the previously loaded files")
-            }),
+            faults
+                .map(|fault| format!("{fault}. The node keeps using the previously loaded files")),
         );
         warnings
     }

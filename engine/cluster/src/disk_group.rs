@@ -159,7 +159,9 @@ impl DiskStart {
     fn remedy(&self, starter: &Starter) -> &'static str {
         match starter.first.cluster().borrow().members.len() {
             0 | 1 => self.spec.remedy,
-            _ => "Start this node with an empty data directory: the other members will replicate the data to it",
+            _ => {
+                "Start this node with an empty data directory: the other members will replicate the data to it"
+            }
         }
     }
 

@@ -252,7 +252,9 @@ impl Identity {
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// Another process holds the lock.
-    #[error("the data directory {folder} is in use by another process: each node needs its own directory")]
+    #[error(
+        "the data directory {folder} is in use by another process: each node needs its own directory"
+    )]
     InUse {
         /// The data directory.
         folder: PathBuf,
@@ -306,7 +308,9 @@ pub enum FolderError {
         folder: PathBuf,
     },
     /// The directory has been used before, but part of it is missing.
-    #[error("the data directory {folder} has been used before, but its `{part}` is missing or empty")]
+    #[error(
+        "the data directory {folder} has been used before, but its `{part}` is missing or empty"
+    )]
     PartLost {
         /// The data directory.
         folder: PathBuf,

@@ -50,7 +50,9 @@ impl Founding {
                     .await
                 {
                     Ok(Ok(met)) if met.version < self.since => {
-                        return Err(format!("node {member} runs a version that does not support it"));
+                        return Err(format!(
+                            "node {member} runs a version that does not support it"
+                        ));
                     }
                     Ok(Ok(_)) => {}
                     _ => continue,

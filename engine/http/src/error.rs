@@ -152,7 +152,9 @@ pub enum FetchError {
         limit: u64,
     },
     /// The body exceeds the maximum compression ratio and is treated as a decompression bomb.
-    #[error("decompression bomb: {encoded} bytes of the body expand by a factor of more than {ratio}")]
+    #[error(
+        "decompression bomb: {encoded} bytes of the body expand by a factor of more than {ratio}"
+    )]
     Bomb {
         /// The number of encoded bytes read so far.
         encoded: u64,

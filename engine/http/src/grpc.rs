@@ -216,7 +216,10 @@ impl Channel {
             let reply = replies.message().await?;
             match (reply, replies.message().await?) {
                 (Some(reply), None) => Ok(reply),
-                _ => Err(Status::new(Status::INTERNAL, "expected exactly one response message")),
+                _ => Err(Status::new(
+                    Status::INTERNAL,
+                    "expected exactly one response message",
+                )),
             }
         })
     }

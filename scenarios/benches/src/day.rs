@@ -26,9 +26,8 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let host = tokio_host::scratch_host(folder.path().to_owned(), runtime.handle().clone());
     let path = folder.path().to_owned();
     let on_disk = runtime.block_on(host.blocking(move |disk| live(disk, &path)))?;
-    let note = format!(
-        "one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; peak usage"
-    );
+    let note =
+        format!("one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; peak usage");
     Ok(vec![
         alone(
             "one key rewritten for a day: memory",
@@ -36,7 +35,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "MB",
             &note,
         ),
-        alone("one key rewritten for a day: disk", on_disk as f64 / 1e6, "MB", &note),
+        alone(
+            "one key rewritten for a day: disk",
+            on_disk as f64 / 1e6,
+            "MB",
+            &note,
+        ),
     ])
 }
 

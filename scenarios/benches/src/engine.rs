@@ -84,5 +84,8 @@ pub fn peak_of(process: u32) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let peak = peak.and_then(|text| text.split_whitespace().next());
-    Ok(peak.ok_or("VmHWM not found in the process status")?.parse::<f64>()? * 1024.0)
+    Ok(peak
+        .ok_or("VmHWM not found in the process status")?
+        .parse::<f64>()?
+        * 1024.0)
 }

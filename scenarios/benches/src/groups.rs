@@ -134,5 +134,8 @@ fn resident() -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let number = line.and_then(|text| text.split_whitespace().next());
-    Ok(number.ok_or("VmRSS not found in the process status")?.parse::<f64>()? * 1024.0)
+    Ok(number
+        .ok_or("VmRSS not found in the process status")?
+        .parse::<f64>()?
+        * 1024.0)
 }

@@ -115,7 +115,10 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
             return Err(format!("got {results} results, but the job reports {said}").into());
         }
         count = results;
-        let note = format!("{} pages, including JSON encoding and loopback transfer", times.len());
+        let note = format!(
+            "{} pages, including JSON encoding and loopback transfer",
+            times.len()
+        );
         rows.extend(spread(&format!("page of {limit} results"), &times, &note));
     }
     let mut times = Vec::new();

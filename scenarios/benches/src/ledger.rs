@@ -78,7 +78,10 @@ fn postgres() -> Result<f64> {
     command.args(numbers.map(|number| number.to_string()));
     let output = command.stderr(Stdio::null()).output()?;
     let rate = String::from_utf8(output.stdout)?;
-    Ok(rate.trim().parse().map_err(|_| "PostgreSQL cannot run on this machine")?)
+    Ok(rate
+        .trim()
+        .parse()
+        .map_err(|_| "PostgreSQL cannot run on this machine")?)
 }
 
 fn rules() -> BenchRow {

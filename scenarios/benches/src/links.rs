@@ -195,7 +195,12 @@ impl Served {
             .stdout(Stdio::piped())
             .spawn()?;
         let input = child.stdin.take();
-        let mut output = BufReader::new(child.stdout.take().ok_or("the site's stdout is not piped")?);
+        let mut output = BufReader::new(
+            child
+                .stdout
+                .take()
+                .ok_or("the site's stdout is not piped")?,
+        );
         let site = line(&mut output)?;
         Ok(Served {
             site,

@@ -81,9 +81,13 @@ impl Case {
         runtime.block_on(host.blocking(move |disk| log.close(disk)))?;
         let name = match self.group {
             1 => format!("append and sync, {} bytes", self.record_bytes),
-            group => format!("append, {group} records per sync, {} bytes", self.record_bytes),
+            group => format!(
+                "append, {group} records per sync, {} bytes",
+                self.record_bytes
+            ),
         };
-        let what = format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, wall-clock time");
+        let what =
+            format!("medians of {ROUNDS} rounds of {TURN:?} each, one writer, wall-clock time");
         let (ours, unit) = (median(ours), "records/s");
         let sqlite = format!(
             "{what}; SQLite {} in WAL mode with synchronous=FULL, {} per transaction, one prepared INSERT, including \

@@ -220,7 +220,9 @@ fn network(
     };
     settings.config.rates = RateLimits::NONE;
     let handle = runtime.block_on(Dht::start(host, settings))?;
-    handle.join(vec![handle.addresses(0)[0].ok_or("the node has no address")?])?;
+    handle.join(vec![
+        handle.addresses(0)[0].ok_or("the node has no address")?,
+    ])?;
     joined(runtime, host, &handle, least_known(nodes))?;
     Ok(handle)
 }
@@ -286,7 +288,10 @@ fn resident() -> Result<f64> {
         .lines()
         .find_map(|line| line.strip_prefix("RssAnon:"));
     let kilobytes = line.and_then(|line| line.split_whitespace().next());
-    Ok(kilobytes.ok_or("RssAnon not found in the process status")?.parse::<f64>()? * 1_024.0)
+    Ok(kilobytes
+        .ok_or("RssAnon not found in the process status")?
+        .parse::<f64>()?
+        * 1_024.0)
 }
 
 /// A process that runs libtorrent's nodes.
@@ -297,7 +302,11 @@ struct Theirs {
 
 impl Theirs {
     fn ask(&mut self, order: &Value) -> Result<Value> {
-        let orders = self.process.stdin.as_mut().ok_or("the child process has no stdin")?;
+        let orders = self
+            .process
+            .stdin
+            .as_mut()
+            .ok_or("the child process has no stdin")?;
         writeln!(orders, "{order}")?;
         let mut line = String::new();
         self.answers.read_line(&mut line)?;
@@ -319,7 +328,12 @@ fn theirs(home: &Path) -> Result<Measured> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
-    let answers = BufReader::new(process.stdout.take().ok_or("the child process has no stdout")?);
+    let answers = BufReader::new(
+        process
+            .stdout
+            .take()
+            .ok_or("the child process has no stdout")?,
+    );
     let mut theirs = Theirs { process, answers };
     let start = |theirs: &mut Theirs, number: u8, nodes: usize| {
         let address = |n: usize| format!("127.0.{number}.{n}:0");
@@ -330,7 +344,9 @@ fn theirs(home: &Path) -> Result<Measured> {
         let end = Instant::now() + PATIENCE;
         loop {
             let known = theirs.ask(&json!({"do": "known"}))?;
-            let counts = known["counts"].as_array().ok_or("the response has no `counts`")?;
+            let counts = known["counts"]
+                .as_array()
+                .ok_or("the response has no `counts`")?;
             let enough = |count: &Value| count.as_u64() >= Some(least_known(nodes) as u64);
             if counts.iter().all(enough) {
                 return Ok::<_, Box<dyn std::error::Error + Send + Sync>>(());

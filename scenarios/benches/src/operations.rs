@@ -53,7 +53,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         beside("backup", saved, "s", copied, &note),
         beside("restore", restored, "s", copied, &note),
         alone("startup time of the restored node", ready, "s", &note),
-        alone("memory of the restored node", engine.peak()? / 1e6, "MB", &note),
+        alone(
+            "memory of the restored node",
+            engine.peak()? / 1e6,
+            "MB",
+            &note,
+        ),
     ])
 }
 

@@ -80,7 +80,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "ms",
             &note,
         ),
-        alone("edit propagation latency, p99", percentile(measured.sights, 99), "ms", ""),
+        alone(
+            "edit propagation latency, p99",
+            percentile(measured.sights, 99),
+            "ms",
+            "",
+        ),
         alone("node CPU time", measured.node, "s", &waited),
         alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
     ])
@@ -92,7 +97,9 @@ fn cores() -> Result<(String, String)> {
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
-    let list = line.ok_or("Cpus_allowed_list not found in the process status")?.trim();
+    let list = line
+        .ok_or("Cpus_allowed_list not found in the process status")?
+        .trim();
     let ends = (
         list.split([',', '-']).next(),
         list.split([',', '-']).next_back(),

@@ -123,10 +123,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             ),
         ),
         seed("fast lane, five-node seed, mean", mean(&costs)),
-        seed(
-            "fast lane, five-node seed, median",
-            median(costs.clone()),
-        ),
+        seed("fast lane, five-node seed, median", median(costs.clone())),
         seed(
             "fast lane, five-node seed, p90",
             percentile(costs.clone(), 90),

@@ -39,8 +39,8 @@ const MARKS: &[&str] = &[
 pub fn info() -> ScenarioInfo {
     ScenarioInfo {
         name: NAME.into(),
-        description: "documents: replicas with the same edits converge, regardless of delivery order"
-            .into(),
+        description:
+            "documents: replicas with the same edits converge, regardless of delivery order".into(),
         finds: ["divergent replicas", "lost or resurrected edits"]
             .map(String::from)
             .into(),
@@ -328,14 +328,20 @@ impl World {
             let fault =
                 |property, message: String| Err(Violation::new(property, message).at(at as u32));
             if live.document.waiting().next().is_some() {
-                return fault("convergence", "an update is still waiting for its dependencies".to_owned());
+                return fault(
+                    "convergence",
+                    "an update is still waiting for its dependencies".to_owned(),
+                );
             }
             let told = numbers(&live.document);
             let mut found = told.clone();
             found.sort_unstable();
             let wanted = (0..self.number).filter(|number| !self.taken.contains(number));
             if !found.iter().copied().eq(wanted) {
-                return fault("exactly-once", format!("unexpected array contents: {told:?}"));
+                return fault(
+                    "exactly-once",
+                    format!("unexpected array contents: {told:?}"),
+                );
             }
             if let Some(message) = self.shared.judge(&live.document) {
                 return fault("intention", message);

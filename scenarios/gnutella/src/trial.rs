@@ -249,7 +249,10 @@ impl Trial {
         if let Some(late) = late {
             return Err(Violation::new(
                 "search-ends",
-                format!("the search for `{}` did not finish in time", late.wanted.words),
+                format!(
+                    "the search for `{}` did not finish in time",
+                    late.wanted.words
+                ),
             )
             .at(late.node));
         }

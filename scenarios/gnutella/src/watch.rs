@@ -62,7 +62,9 @@ impl Seen {
                 );
                 Err((
                     "lifetime",
-                    format!("a query {came}, and was forwarded with TTL {ttl} and hop count {hops}"),
+                    format!(
+                        "a query {came}, and was forwarded with TTL {ttl} and hop count {hops}"
+                    ),
                 ))
             }
             Some(search) if search.has_enough() => Err((
@@ -366,8 +368,8 @@ impl Watch {
         header: Header,
         payload: &[u8],
     ) -> Result<(), Broken> {
-        let hit =
-            QueryHit::read(payload).map_err(|error| ("well-formed", format!("sent a malformed hit: {error}")))?;
+        let hit = QueryHit::read(payload)
+            .map_err(|error| ("well-formed", format!("sent a malformed hit: {error}")))?;
         if header.ttl > MAX_LIFE || header.hops > MAX_LIFE {
             return Err((
                 "lifetime",
@@ -381,7 +383,10 @@ impl Watch {
         let Some(seen) = self.seen[node as usize].get_mut(&header.id) else {
             return Err((
                 "unasked-answer",
-                format!("sent a hit for query {}, which it never received", header.id),
+                format!(
+                    "sent a hit for query {}, which it never received",
+                    header.id
+                ),
             ));
         };
         if header.hops == 0 && *seen.answered.get_or_insert(self.turn) != self.turn {
@@ -402,8 +407,8 @@ impl Watch {
     }
 
     fn check_bye(&mut self, to: u32, payload: &[u8]) -> Result<(), Broken> {
-        let bye =
-            Bye::read(payload).map_err(|error| ("well-formed", format!("sent a malformed Bye: {error}")))?;
+        let bye = Bye::read(payload)
+            .map_err(|error| ("well-formed", format!("sent a malformed Bye: {error}")))?;
         let mark = match bye.code {
             200 => "left-politely",
             201 => "neighbour-evicted",

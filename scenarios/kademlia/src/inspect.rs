@@ -200,8 +200,7 @@ impl Inspector {
                 && question.transaction == transaction
         });
         let Some(question) = question else {
-            let message =
-                format!("sent an unsolicited response of {bytes} bytes to {to}");
+            let message = format!("sent an unsolicited response of {bytes} bytes to {to}");
             self.fail(at, from, "unasked-answer", message);
             return;
         };
@@ -268,7 +267,10 @@ impl Watch for Inspector {
                     None => REPLY_LIMIT_BYTES,
                 };
                 if datagram.len() > limit {
-                    let message = format!("a reply of {} bytes exceeds the limit of {limit}", datagram.len());
+                    let message = format!(
+                        "a reply of {} bytes exceeds the limit of {limit}",
+                        datagram.len()
+                    );
                     self.fail(at, from, "reply-length", message);
                 }
                 self.check_answer(at, from, to, transaction, (datagram.len(), true));
@@ -365,7 +367,9 @@ impl Watch for Inspector {
             && !self.is_black_box
             && let Some(room) = has_room_for(core, address, id)
         {
-            let message = format!("{id} at {address} responded and {room}, but it is not in the routing table");
+            let message = format!(
+                "{id} at {address} responded and {room}, but it is not in the routing table"
+            );
             self.fail(at, node, "entry", message);
         }
     }
@@ -446,8 +450,9 @@ fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Opt
         false => config.room(bucket as usize),
     };
     let has_room = there < room && of_network < config.per_network && id != own;
-    has_room
-        .then(|| format!("its bucket has {there} of {room} contacts ({of_network} from its subnet)"))
+    has_room.then(|| {
+        format!("its bucket has {there} of {room} contacts ({of_network} from its subnet)")
+    })
 }
 
 fn id_word(id: Id) -> u64 {

@@ -169,7 +169,8 @@ impl Tally {
         let recall = self.recall / count;
         let least = expected.recall - 6.0 * 0.2 / count.sqrt();
         if expected.recall > 0.0 && recall < least {
-            let message = format!("recall of the closest nodes is {recall:.3}, expected at least {least:.3}");
+            let message =
+                format!("recall of the closest nodes is {recall:.3}, expected at least {least:.3}");
             return Err(Violation::new("recall", message));
         }
         if let Some(mean) = expected.hops {
@@ -181,7 +182,10 @@ impl Tally {
             }
             let most = allowed(self.ended, 0.01);
             if self.long > most {
-                let message = format!("{} of {} lookups took too many hops; at most {most} allowed", self.long, self.ended);
+                let message = format!(
+                    "{} of {} lookups took too many hops; at most {most} allowed",
+                    self.long, self.ended
+                );
                 return Err(Violation::new("hops", message));
             }
         }
@@ -212,7 +216,10 @@ impl Tally {
 pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Result<(), Violation> {
     let config = world.config();
     if end.steps.len() > config.lookup_queries {
-        let message = format!("a lookup sent {} queries, exceeding its budget", end.steps.len());
+        let message = format!(
+            "a lookup sent {} queries, exceeding its budget",
+            end.steps.len()
+        );
         return Err(Violation::new("lookup-budget", message).at(node));
     }
     if end.closest.len() > config.k {
@@ -263,7 +270,11 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         let ids: BTreeSet<Id> = asked.iter().map(|asked| asked.1).collect();
         let answered: BTreeSet<Id> = asked.iter().filter(|a| a.3).map(|a| a.1).collect();
         if ids.len() > 2 || answered.len() > 1 {
-            let message = format!("a lookup queried {} different ids at {}", ids.len(), asked[0].0);
+            let message = format!(
+                "a lookup queried {} different ids at {}",
+                ids.len(),
+                asked[0].0
+            );
             return Err(Violation::new("lookup-result", message).at(node));
         }
     }
@@ -388,7 +399,10 @@ impl Depths {
 /// One that was split off since is as fresh as the one that it was part of.
 pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
     let now = world.now();
-    assert!(now - then.0 >= REFRESHED_WITHIN, "enough time must have passed for a refresh");
+    assert!(
+        now - then.0 >= REFRESHED_WITHIN,
+        "enough time must have passed for a refresh"
+    );
     for (node, core) in world.nodes() {
         let Some(depth) = then.1.get(&node) else {
             continue;

@@ -470,7 +470,8 @@ impl Storage {
         self.histories.told(at, *target, value, version)?;
         let sequence = version.map(|(sequence, _)| sequence);
         if found.is_some_and(|before| before >= sequence) {
-            let message = format!("{target} was reported with sequence number {sequence:?} after {found:?}");
+            let message =
+                format!("{target} was reported with sequence number {sequence:?} after {found:?}");
             return Err(Violation::new("never-put", message));
         }
         *found = Some(sequence);
@@ -584,7 +585,10 @@ impl Storage {
         self.check_asked(end)?;
         let count = end.closest.len();
         if self.is_calm && !is_mutable && (end.stored as usize != count || count == 0) {
-            let message = format!("{} was stored on only {} of {count} nodes", end.target, end.stored);
+            let message = format!(
+                "{} was stored on only {} of {count} nodes",
+                end.target, end.stored
+            );
             return Err(Violation::new("put-stores", message));
         }
         Ok(())
@@ -595,7 +599,10 @@ impl Storage {
         let refused: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
         let (asked, count) = ((end.stored + refused) as usize, end.closest.len());
         if asked * 2 < count && !self.histories.has_liars {
-            let message = format!("only {asked} of {count} nodes responded to the put of {}", end.target);
+            let message = format!(
+                "only {asked} of {count} nodes responded to the put of {}",
+                end.target
+            );
             return Err(Violation::new("put-stores", message));
         }
         Ok(())

@@ -332,7 +332,8 @@ impl Run {
         for node in were {
             sometimes!(self.marks, MARKS, "table-deserted");
             if deserted(&self.world, node) {
-                let message = "the network is reachable again, but the node has no live contacts".to_owned();
+                let message =
+                    "the network is reachable again, but the node has no live contacts".to_owned();
                 self.fail(Violation::new("rejoin", message).at(node));
             }
         }

@@ -21,8 +21,9 @@ pub const NAME: &str = "raft-kv";
 pub fn info() -> ScenarioInfo {
     ScenarioInfo {
         name: NAME.into(),
-        description: "replicated key-value store: linearizable, with exactly-once commands, under any faults"
-            .into(),
+        description:
+            "replicated key-value store: linearizable, with exactly-once commands, under any faults"
+                .into(),
         finds: [
             "lost acknowledged writes",
             "stale reads",

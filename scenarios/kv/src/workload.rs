@@ -161,7 +161,10 @@ impl Generator {
 
     /// The same with values of these lengths.
     pub fn with_lengths(self, lengths: Lengths) -> Self {
-        assert!(lengths.longest < LENGTH_UNIT, "the length is too large to encode in a value");
+        assert!(
+            lengths.longest < LENGTH_UNIT,
+            "the length is too large to encode in a value"
+        );
         Generator { lengths, ..self }
     }
 

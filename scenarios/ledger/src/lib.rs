@@ -70,12 +70,9 @@ pub fn info() -> ScenarioInfo {
         name: NAME.to_owned(),
         description: "double-entry ledger on a cluster, accessed through the TigerBeetle protocol"
             .to_owned(),
-        finds: [
-            "lost or duplicated transfers",
-            "inconsistent balances",
-        ]
-        .map(str::to_owned)
-        .to_vec(),
+        finds: ["lost or duplicated transfers", "inconsistent balances"]
+            .map(str::to_owned)
+            .to_vec(),
         lanes: vec![LaneInfo {
             lane: Lane::Fast,
             default_seeds: 300,
@@ -338,7 +335,10 @@ impl World {
     fn stop(&mut self, books: &Books, error: &DiskMachineError) -> Result<bool, Violation> {
         let is_noted = books.damage().is_some() || self.profile.sync_error > 0.0;
         if error.0.contains("is corrupt") && !is_noted && !self.machine.disk.power_failed() {
-            broken("recovery", format!("{error}, but the corruption was not recorded for repair"))?;
+            broken(
+                "recovery",
+                format!("{error}, but the corruption was not recorded for repair"),
+            )?;
         }
         Ok(self.fail())
     }

@@ -135,17 +135,17 @@ impl History {
             let is_written =
                 |write: &Write| write.value == Some(*value) && write.called < read.returned;
             if !of_key().any(is_written) {
-                return broken(
-                    "never-put",
-                    format!("has {value}, which was never written"),
-                );
+                return broken("never-put", format!("has {value}, which was never written"));
             }
             let replaces = |write: &Write| {
                 let is_over = write.returned.is_some_and(|at| at < read.called);
                 is_over && write.seen.contains(value)
             };
             if of_key().any(replaces) {
-                return broken("read-after-put", format!("has {value}, which was overwritten"));
+                return broken(
+                    "read-after-put",
+                    format!("has {value}, which was overwritten"),
+                );
             }
         }
         for write in of_key() {
@@ -161,7 +161,9 @@ impl History {
             if !of_key().any(may_replace) {
                 return broken(
                     "recall",
-                    format!("is missing {value}, although no client that read it has written since"),
+                    format!(
+                        "is missing {value}, although no client that read it has written since"
+                    ),
                 );
             }
         }

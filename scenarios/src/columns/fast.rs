@@ -192,9 +192,11 @@ impl World {
                     continue;
                 }
                 Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {
-                    return Err(
-                        Violation::new("storage", format!("failure without an injected disk fault: {why}")).at(0),
-                    );
+                    return Err(Violation::new(
+                        "storage",
+                        format!("failure without an injected disk fault: {why}"),
+                    )
+                    .at(0));
                 }
                 Ok(()) | Err(Stop::Failed(_)) => {}
             }

@@ -237,9 +237,7 @@ impl World {
             Ok(done) if done.is_replayed && done.version == version => Ok(()),
             other => Err(Stop::Broken(
                 "exactly-once",
-                format!(
-                    "a retry of the transaction of version {version} ended with {other:?}"
-                ),
+                format!("a retry of the transaction of version {version} ended with {other:?}"),
             )),
         }
     }

@@ -35,7 +35,10 @@ pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
         let (site, name) = (&web.sites[asked.site], url(asked.site, &asked.path));
         let is_robots = asked.path == "/robots.txt";
         if !is_robots && (site.robots == Robots::Broken || asked.path.starts_with("/private")) {
-            return Err(("robots-obeyed", format!("{name} was requested although disallowed")));
+            return Err((
+                "robots-obeyed",
+                format!("{name} was requested although disallowed"),
+            ));
         }
         let Some(before) = last.insert(asked.site, asked) else {
             match is_robots {

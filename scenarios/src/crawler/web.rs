@@ -293,7 +293,10 @@ impl Handler for Serving {
             let Some(prefix) = name.strip_suffix("web.test") else {
                 web.world.fail(
                     "scope",
-                    format!("{name} received an out-of-scope request for {}", request.uri()),
+                    format!(
+                        "{name} received an out-of-scope request for {}",
+                        request.uri()
+                    ),
                     None,
                 );
                 return Response::new(ReplyBody::Full(None));

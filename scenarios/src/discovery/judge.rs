@@ -230,16 +230,21 @@ impl Judge {
             let kept: BTreeMap<Id, Option<u32>> =
                 kept.map(|one| (one.target, one.stored)).collect();
             if let Some(unsaid) = has.iter().find(|key| !kept.contains_key(key)) {
-                let message = format!("long {when}, the node has {unsaid} but does not announce it");
+                let message =
+                    format!("long {when}, the node has {unsaid} but does not announce it");
                 self.fail("announces-what-it-has", message, Some(door.node));
             }
             if let Some(untrue) = kept.keys().find(|key| !has.contains(key)) {
-                let message = format!("long {when}, the node announces {untrue} but does not have it");
+                let message =
+                    format!("long {when}, the node announces {untrue} but does not have it");
                 self.fail("announces-what-it-has", message, Some(door.node));
             }
             // It is the same by the store's own account.
             if member.blobs.blobs().list(None, usize::MAX).len() != listed.len() {
-                let message = format!("the node lists {} blobs, but its store has a different number", listed.len());
+                let message = format!(
+                    "the node lists {} blobs, but its store has a different number",
+                    listed.len()
+                );
                 self.fail("blob-list", message, Some(door.node));
             }
         }

@@ -107,11 +107,16 @@ fn inspect(stage: &Stage, node: u32, member: &MemberDoor) {
     let fail = |message: String| stage.world.fail("blob-quota", message, Some(node));
     if taken.bytes > limits.store_bytes {
         let most = limits.store_bytes;
-        fail(format!("blobs use {} bytes, exceeding the limit of {most}", taken.bytes));
+        fail(format!(
+            "blobs use {} bytes, exceeding the limit of {most}",
+            taken.bytes
+        ));
     }
     let (blobs, drafts) = (taken.blobs, taken.drafts.len());
     if blobs > limits.blobs || drafts > MAX_DRAFTS {
-        fail(format!("too many files on disk: {blobs} blobs and {drafts} temporary files"));
+        fail(format!(
+            "too many files on disk: {blobs} blobs and {drafts} temporary files"
+        ));
     }
 }
 

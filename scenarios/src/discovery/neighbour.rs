@@ -124,7 +124,10 @@ impl Downloader {
         if let Err(error) = self.check_downloads().await
             && self.stage.disk_errors(self.node) == errors
         {
-            self.fail("download", format!("cannot access the fetched files: {error}"));
+            self.fail(
+                "download",
+                format!("cannot access the fetched files: {error}"),
+            );
         }
         let pause = self.stage.chosen.pause.as_nanos() as u64 * 2;
         loop {
@@ -184,7 +187,10 @@ impl Downloader {
                 }
             }
             Err(FetchError::InUse { target }) => {
-                let message = format!("{} is reported as in use, but no download is using it", target.display());
+                let message = format!(
+                    "{} is reported as in use, but no download is using it",
+                    target.display()
+                );
                 self.fail("download", message);
             }
             Err(FetchError::Nobody(_) | FetchError::TimedOut { .. }) => {}

@@ -280,7 +280,9 @@ impl Person {
             StatusCode::OK | StatusCode::PARTIAL_CONTENT => {
                 if response.body != right {
                     let bytes = response.body.len();
-                    let message = format!("range {from} to {to} of {id} returned the wrong content ({bytes} bytes)");
+                    let message = format!(
+                        "range {from} to {to} of {id} returned the wrong content ({bytes} bytes)"
+                    );
                     self.fail("blob-bytes", message, member);
                 }
                 if !self.stage.ledger().was_put(member, blob) {
@@ -356,7 +358,11 @@ impl Person {
                     && self.stage.ledger().was_put(member, blob)
             });
             if !is_right {
-                self.fail("never-put", format!("the node lists an unexpected blob: {one:?}"), member);
+                self.fail(
+                    "never-put",
+                    format!("the node lists an unexpected blob: {one:?}"),
+                    member,
+                );
             }
         }
         Some(listed)

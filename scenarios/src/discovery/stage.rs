@@ -248,7 +248,10 @@ impl Stage {
         // What it could not save it need not know after a start.
         let must_know = before.start == start || before.errors_before == errors;
         if must_know && sequence < before.sequence {
-            let message = format!("the list's sequence number went back from {:?} to {sequence:?}", before.sequence);
+            let message = format!(
+                "the list's sequence number went back from {:?} to {sequence:?}",
+                before.sequence
+            );
             fail("list-goes-back", message);
         }
     }
@@ -257,13 +260,17 @@ impl Stage {
     pub(super) fn stranger(&self, roster: &Roster) -> Option<String> {
         let numbers = roster.members().keys().copied();
         if !numbers.eq(1..=u64::from(self.chosen.count())) {
-            return Some(format!("which has the wrong members {:?}", roster.members().keys()));
+            return Some(format!(
+                "which has the wrong members {:?}",
+                roster.members().keys()
+            ));
         }
         let seen = self.seen();
         roster.members().iter().find_map(|(member, addresses)| {
             let peer = addresses.peer.as_ref()?;
             let is_his = seen.addresses[member].contains(peer);
-            (!is_his).then(|| format!("in which member {member} has address {peer}, which it never had"))
+            (!is_his)
+                .then(|| format!("in which member {member} has address {peer}, which it never had"))
         })
     }
 

@@ -261,8 +261,11 @@ impl Person {
             return Some(message(&[0, 1], &self.document.encode(&known)));
         }
         if let Err(error) = self.document.apply(body) {
-            self.world
-                .fail("refusal", format!("cannot apply an update from a node: {error}"), None);
+            self.world.fail(
+                "refusal",
+                format!("cannot apply an update from a node: {error}"),
+                None,
+            );
         }
         None
     }

@@ -153,7 +153,10 @@ impl Guest {
                     self.is_known && covers(&key(READABLE.start), &key(READABLE.end), &pair.key);
                 let is_fine = may_read || pair.mod_revision <= self.open_until;
                 self.client.check(is_fine, "permissions", || {
-                    format!("node {} sent the guest an unauthorized event for {pair:?}", node + 1)
+                    format!(
+                        "node {} sent the guest an unauthorized event for {pair:?}",
+                        node + 1
+                    )
                 })?;
             }
         }

@@ -159,7 +159,10 @@ impl History<'_> {
         let has_cause = cause.is_some_and(|cause| only_deletes || spent.insert(cause));
         self.world.mark("unanswered-write-happened");
         ensure(has_cause, "never-put", || {
-            format!("no request that may have succeeded produces {}", words(told))
+            format!(
+                "no request that may have succeeded produces {}",
+                words(told)
+            )
         })
     }
 
@@ -272,7 +275,9 @@ impl History<'_> {
                 "one-holder",
                 || {
                     let (key, revision) = (&turn.key, turn.revision);
-                    format!("{key:?} became the holder at revision {revision}, but {first:?} was first in the queue")
+                    format!(
+                        "{key:?} became the holder at revision {revision}, but {first:?} was first in the queue"
+                    )
                 },
             )?;
             let before = first.and_then(|own| self.states.at(own.create_revision - 1));
@@ -286,7 +291,9 @@ impl History<'_> {
                 .at(*revision)
                 .and_then(|keys| first_in(keys, ELECTION));
             ensure(first == Some(told), "one-holder", || {
-                format!("{told:?} was reported as leader at revision {revision}, expected {first:?}")
+                format!(
+                    "{told:?} was reported as leader at revision {revision}, expected {first:?}"
+                )
             })?;
         }
         Ok(())

@@ -106,7 +106,9 @@ async fn agreed(client: &mut Client) -> Result<i64, String> {
         |one: &(i64, Option<i64>, Option<i64>)| *one == (revision, Some(revision), compacted);
     match compacted.is_some() && all.iter().all(is_same) {
         true => Ok(revision),
-        false => Err(format!("the nodes disagree on revision or compaction: {all:?}")),
+        false => Err(format!(
+            "the nodes disagree on revision or compaction: {all:?}"
+        )),
     }
 }
 

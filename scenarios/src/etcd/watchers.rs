@@ -106,7 +106,9 @@ impl Stream {
             return self.note_cancellation(client, answer);
         }
         let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
-        client.check(is_known, "watch", || format!("unexpected watch response: {answer:?}"))?;
+        client.check(is_known, "watch", || {
+            format!("unexpected watch response: {answer:?}")
+        })?;
         if answer.created {
             let request = self.wanted.get_mut(&id)?;
             if request.start_revision == 0 {

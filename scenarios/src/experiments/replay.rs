@@ -172,7 +172,10 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
         report.metrics.pop();
         let first = first.get_or_insert_with(|| report.metrics.clone());
         person.check(*first == report.metrics, "same-report", || {
-            format!("the report on node {} differs from that on node 1", node + 1)
+            format!(
+                "the report on node {} differs from that on node 1",
+                node + 1
+            )
         })?;
     }
     Some(())

@@ -98,10 +98,15 @@ impl Scenario for Flags {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "feature flags: all nodes assign a user the same variant and see changes in time".to_owned(),
-            finds: ["disabled features that stay on", "users who lose a feature during its rollout"]
-                .map(str::to_owned)
-                .to_vec(),
+            description:
+                "feature flags: all nodes assign a user the same variant and see changes in time"
+                    .to_owned(),
+            finds: [
+                "disabled features that stay on",
+                "users who lose a feature during its rollout",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 40, MARKS)],
         }
     }
@@ -236,7 +241,9 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
         let known = client.ask::<Show>(&show(None)).await;
         let (version, known) = match &known {
             Ok(known) => (known.version, serde_json::from_str(&known.definition)),
-            Err(error) if error.to_string().contains("flag set `default` not found") => (0, Ok(json!({}))),
+            Err(error) if error.to_string().contains("flag set `default` not found") => {
+                (0, Ok(json!({})))
+            }
             Err(_) => continue,
         };
         let known: Value = known.expect("an editor has written it");

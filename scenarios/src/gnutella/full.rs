@@ -264,7 +264,10 @@ impl Stage {
                 SourceState::Lied if is_honest(&source.address) => {
                     self.world.fail(
                         "honest-blamed",
-                        format!("honest source {} was wrongly flagged as malicious", source.address),
+                        format!(
+                            "honest source {} was wrongly flagged as malicious",
+                            source.address
+                        ),
                         Some(node),
                     );
                 }

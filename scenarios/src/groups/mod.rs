@@ -79,9 +79,8 @@ impl Scenario for Groups {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description:
-                "multiple Raft groups on the same nodes, which quiesce when idle"
-                    .to_owned(),
+            description: "multiple Raft groups on the same nodes, which quiesce when idle"
+                .to_owned(),
             finds: [
                 "lost keys",
                 "keys in the wrong group",
@@ -294,7 +293,10 @@ async fn judge(
                 .iter()
                 .map(|(node, store)| (node, store.revision()))
                 .collect();
-            let message = format!("group {} has not converged long after the last fault: {told:?}", NAMES[group]);
+            let message = format!(
+                "group {} has not converged long after the last fault: {told:?}",
+                NAMES[group]
+            );
             return world.fail("liveness", message, None);
         }
         host.sleep(ATTEMPT / 10).await;

@@ -203,7 +203,11 @@ fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
             .get(&told.id)
             .map(|it| (&it.number, it.totals.total));
         holds(now == Some((&told.number, told.total)), "numbering", || {
-            format!("{} with total {} changed to {now:?}", told.name(), told.total)
+            format!(
+                "{} with total {} changed to {now:?}",
+                told.name(),
+                told.total
+            )
         })?;
     }
     Ok(())
@@ -442,7 +446,10 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
             let is_owed =
                 mail.reminder.is_none() && task.state == TaskState::Done && task.reason.is_none();
             holds(has_arrived || !is_owed, "recall", || {
-                format!("{} is marked as sent, but the mail server did not receive it", task.id)
+                format!(
+                    "{} is marked as sent, but the mail server did not receive it",
+                    task.id
+                )
             })?;
             if has_arrived && mail.reminder.is_some() {
                 world.mark("reminder-mailed");

@@ -186,7 +186,8 @@ impl Outside {
         if let Some(&owed) = owed.get(invoice_of(intent))
             && intent["amount"].as_i64() > Some(owed)
         {
-            let message = format!("a charge was confirmed for more than the outstanding {owed}: {intent}");
+            let message =
+                format!("a charge was confirmed for more than the outstanding {owed}: {intent}");
             self.world.fail("still-owed", message, None);
         }
         if intent["status"] != "requires_confirmation" {

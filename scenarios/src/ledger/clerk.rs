@@ -262,7 +262,11 @@ async fn ask<T: Typed>(
                 return None;
             }
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::BadRequest => {
-                world.fail("refusal", format!("an HTTP client's request was rejected: {problem}"), None);
+                world.fail(
+                    "refusal",
+                    format!("an HTTP client's request was rejected: {problem}"),
+                    None,
+                );
                 return None;
             }
             Err(_) => host.sleep(PATIENCE / 4).await,

@@ -283,7 +283,11 @@ impl Banker<'_> {
                 AccountStatus::Created | AccountStatus::Exists
             );
             if !is_there {
-                world.fail("register", format!("account creation returned {:?}", result.status), None);
+                world.fail(
+                    "register",
+                    format!("account creation returned {:?}", result.status),
+                    None,
+                );
             }
         }
         let mean = banker.draws.magnitude(5, 1_000);
@@ -364,8 +368,7 @@ impl Banker<'_> {
         let ran_out = status == TransferStatus::PendingTransferExpired
             && self.passing.contains_key(&transfer.pending_id);
         if !is_created && !ran_out && (ends || status != TransferStatus::ExceedsCredits) {
-            let message =
-                format!("a valid transfer returned {status:?}: {transfer:?}");
+            let message = format!("a valid transfer returned {status:?}: {transfer:?}");
             return self.world.fail("register", message, None);
         }
         self.books
@@ -452,10 +455,7 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
         }
         let [debits, credits, reserved, _] = found.0;
         if account.id != BANK && debits + reserved > credits {
-            return Err(format!(
-                "account {} is overdrawn: {found:?}",
-                account.id
-            ));
+            return Err(format!("account {} is overdrawn: {found:?}", account.id));
         }
     }
     let ids: Vec<u128> = books.transfers.keys().copied().collect();

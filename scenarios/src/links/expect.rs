@@ -202,7 +202,10 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             && is_bounded
             && *depth > question.options.max_depth
         {
-            return Err(("scope", format!("{page} is at depth {depth}, beyond the maximum")));
+            return Err((
+                "scope",
+                format!("{page} is at depth {depth}, beyond the maximum"),
+            ));
         }
         let mut expected: Vec<String> = expected.iter().map(|target| name(target)).collect();
         there.sort_unstable();
@@ -217,7 +220,10 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
             truth.is_some_and(|truth| truth.verdicts.is_empty())
         };
         if let Some(decoy) = less(&there, &expected).iter().find(is_decoy) {
-            return Err(("each-link-once", format!("{decoy} on {page} was reported but is not a link")));
+            return Err((
+                "each-link-once",
+                format!("{decoy} on {page} was reported but is not a link"),
+            ));
         }
     }
     Ok(())

@@ -92,7 +92,10 @@ impl Conditions<'_> {
         match crowds.iter().find(is_too_large) {
             Some(crowd) => {
                 let (most, origin) = (crowd.under_way, &self.web.origins()[crowd.origin]);
-                let message = format!("one node has {most} requests in flight to {}", origin.base());
+                let message = format!(
+                    "one node has {most} requests in flight to {}",
+                    origin.base()
+                );
                 Err(("polite-concurrency", message))
             }
             None => Ok(()),
@@ -197,7 +200,8 @@ impl Conditions<'_> {
             let cap = traps.find(|(b, _)| b == begin).map_or(0, |(_, cap)| *cap);
             let cap = cap + self.explained as usize;
             if requests > cap {
-                let message = format!("{requests} requests to crawler trap {begin}, more than {cap}");
+                let message =
+                    format!("{requests} requests to crawler trap {begin}, more than {cap}");
                 return Err(("bounded-requests", message));
             }
         }

@@ -98,12 +98,13 @@ impl Scenario for Operations {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description:
-                "backups, compaction and cluster key rotation under write load"
-                    .to_owned(),
-            finds: ["backups that miss writes", "untrusted peers that are accepted"]
-                .map(str::to_owned)
-                .to_vec(),
+            description: "backups, compaction and cluster key rotation under write load".to_owned(),
+            finds: [
+                "backups that miss writes",
+                "untrusted peers that are accepted",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 20, MARKS)],
         }
     }

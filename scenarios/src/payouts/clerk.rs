@@ -272,7 +272,8 @@ impl Clerk {
         if self.draws.chance(0.05) {
             request["id"] = id.to_lowercase().into();
             if self.ask::<Create>(request).await.is_ok() {
-                let message = format!("{id} was acknowledged again in lower case, but is paid only once");
+                let message =
+                    format!("{id} was acknowledged again in lower case, but is paid only once");
                 self.bank.lock().world.fail("durability", message, None);
             }
         }

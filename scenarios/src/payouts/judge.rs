@@ -149,7 +149,9 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
         ));
     }
     if !is_bank_done || !bank.lock().is_done() {
-        return Ok(format!("the bank has not finished processing. Alarms: {troubles}"));
+        return Ok(format!(
+            "the bank has not finished processing. Alarms: {troubles}"
+        ));
     }
     let lines = all::<Unmatched, _>(client).await?;
     for line in &lines {
@@ -256,7 +258,10 @@ async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(),
         .map_err(unanswered)?
         .reservations;
     holds(reserved.is_empty(), "books-agree", || {
-        format!("{} reservations are open, but no payout is open", reserved.len())
+        format!(
+            "{} reservations are open, but no payout is open",
+            reserved.len()
+        )
     })?;
     let accounts = ask::<LedgerAccounts>(client, json!({}))
         .await

@@ -98,7 +98,10 @@ async fn read_pages(client: &Client, keys: KeySet) -> Result<Answer, ClientError
     loop {
         let page = client.range(&query).await?;
         let first = *revision.get_or_insert(page.revision);
-        assert_eq!(page.revision, first, "all pages must have the same revision");
+        assert_eq!(
+            page.revision, first,
+            "all pages must have the same revision"
+        );
         all.extend(page.kvs.iter().map(found));
         query.cursor = page.next;
         if query.cursor.is_none() {

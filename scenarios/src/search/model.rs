@@ -288,9 +288,7 @@ impl History {
                     *exact = (*score).into()
                 }
                 Some((_, exact)) => {
-                    return wrong(format!(
-                        "{id} has score {score}, expected {exact}"
-                    ));
+                    return wrong(format!("{id} has score {score}, expected {exact}"));
                 }
                 None => {
                     return wrong(format!(
@@ -320,9 +318,7 @@ impl History {
         if found == wanted {
             Ok(())
         } else {
-            wrong(format!(
-                "the pages contain {found:?}, expected {wanted:?}"
-            ))
+            wrong(format!("the pages contain {found:?}, expected {wanted:?}"))
         }
     }
 }

@@ -126,7 +126,10 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
     /// # Panics
     /// Panics if the range is empty.
     pub fn random(&self, range: Range<u64>) -> u64 {
-        assert!(!range.is_empty(), "cannot draw a random number from an empty range");
+        assert!(
+            !range.is_empty(),
+            "cannot draw a random number from an empty range"
+        );
         let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
         // The modulo bias is negligible for ranges of practical size.
         range.start + random.next_u64() % (range.end - range.start)

@@ -475,7 +475,10 @@ impl Registers {
             _ => return Ok(()),
         };
         let Some(token) = reply.token else {
-            return broken("token", format!("node {} was issued no token for {of}", due.from));
+            return broken(
+                "token",
+                format!("node {} was issued no token for {of}", due.from),
+            );
         };
         let period = at / TOKEN_PERIOD;
         if self.tokens.len() >= MOST {
@@ -530,11 +533,13 @@ impl Registers {
         told.sort_unstable();
         let is_told = |peer: &SocketAddrV4| live.binary_search(peer).is_ok();
         if let Some(peer) = told.iter().find(|peer| !is_told(peer)) {
-            let message = format!("{peer} was returned, but is not a peer of {info_hash}: {live:?}");
+            let message =
+                format!("{peer} was returned, but is not a peer of {info_hash}: {live:?}");
             return broken("peers-told", message);
         }
         if live.len() <= ROOM_FOR_PEERS && told != live {
-            let message = format!("peers returned for {info_hash} were {told:?}, expected {live:?}");
+            let message =
+                format!("peers returned for {info_hash} were {told:?}, expected {live:?}");
             return broken("peers-told", message);
         }
         self.seen.peers += told.len() as u64;
@@ -563,7 +568,8 @@ impl Registers {
             }
         };
         if !is_right {
-            let message = format!("the Bloom filters of {info_hash} do not match its {count} peers");
+            let message =
+                format!("the Bloom filters of {info_hash} do not match its {count} peers");
             return broken("peers-told", message);
         }
         self.seen.scrapes += u64::from(count > 0);
@@ -572,7 +578,10 @@ impl Registers {
 
     fn check_sample(&mut self, at: u64, due: &Due, reply: &Reply<'_>) -> Result<(), Broken> {
         let Some(samples) = reply.samples else {
-            return broken("samples", format!("the response to node {} has no samples", due.from));
+            return broken(
+                "samples",
+                format!("the response to node {} has no samples", due.from),
+            );
         };
         // Expired entries are removed once a minute.
         let lives = |since: u64| {
@@ -591,7 +600,10 @@ impl Registers {
             && told <= SAMPLE_LIMIT
             && (told > 0) == (samples.total > 0);
         if !is_right {
-            let message = format!("{told} samples of a reported {} torrents, but {least} are live", samples.total);
+            let message = format!(
+                "{told} samples of a reported {} torrents, but {least} are live",
+                samples.total
+            );
             return broken("samples", message);
         }
         let mut known: Vec<Id> = lives(at.saturating_sub(SWEEP_INTERVAL)).collect();

@@ -69,11 +69,7 @@ impl fmt::Display for CutCounts {
             .collect();
         match words.is_empty() {
             true => f.write_str("the power cut loses no written data"),
-            false => write!(
-                f,
-                "the power cut loses unsynced data: {}",
-                words.join(", ")
-            ),
+            false => write!(f, "the power cut loses unsynced data: {}", words.join(", ")),
         }
     }
 }

@@ -177,7 +177,9 @@ impl<W: Workload> Client<W> {
                 pending.attempts_left = 0;
                 None
             }
-            Some(Reply::Nonsense(_)) => panic!("a mismatched reply must be reported as a violation"),
+            Some(Reply::Nonsense(_)) => {
+                panic!("a mismatched reply must be reported as a violation")
+            }
             None => None,
         };
         self.node += 1;

@@ -363,8 +363,9 @@ impl<W: Workload> Cluster<W> {
             // The leader quiesces last.
             Event::Rests if self.leader() == Some(node) => self.mark("all-rested"),
             Event::Contradiction { index } => {
-                let message =
-                    format!("entry {index} was committed on this node, but the leader has a different entry");
+                let message = format!(
+                    "entry {index} was committed on this node, but the leader has a different entry"
+                );
                 self.violate(Violation::new("committed-entries", message).at(node));
             }
             Event::SnapshotWanted

@@ -97,7 +97,10 @@ impl<W: Workload> Cluster<W> {
                 until: Some(until),
                 lanes: vec![node],
                 fault: "cut_candidates".into(),
-                detail: format!("node {} is isolated after receiving its first vote", node + 1),
+                detail: format!(
+                    "node {} is isolated after receiving its first vote",
+                    node + 1
+                ),
             });
         });
     }

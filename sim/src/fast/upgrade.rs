@@ -73,8 +73,7 @@ impl<W: Workload> Cluster<W> {
         };
         match self.is_old(node) && entries.iter().any(tells_able) {
             true => {
-                let message =
-                    "membership changes were enabled while a member still runs version 1";
+                let message = "membership changes were enabled while a member still runs version 1";
                 Err(Violation::new("upgrade", message).at(node))
             }
             false => Ok(()),

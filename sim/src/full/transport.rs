@@ -250,7 +250,10 @@ impl Core {
         if receiver.arrived == before {
             return self.send_receipt(key, at, true);
         }
-        assert!(receiver.unread <= WINDOW, "the sender must respect the window");
+        assert!(
+            receiver.unread <= WINDOW,
+            "the sender must respect the window"
+        );
         let reader = receiver.reader.take();
         let news = receiver.arrived - receiver.told.arrived;
         let urgent = news >= ACK_AT_ONCE || receiver.fin_received;
@@ -295,7 +298,10 @@ impl Core {
         let side = self.held_side(key, end);
         side.heard_at = now;
         if receipt.arrived > side.acked {
-            assert!(receipt.arrived <= side.sent, "unsent data must not be acknowledged");
+            assert!(
+                receipt.arrived <= side.sent,
+                "unsent data must not be acknowledged"
+            );
             side.acked = receipt.arrived;
             side.progress_at = now;
             side.retries = 0;

@@ -50,7 +50,9 @@ impl History {
     ) -> Result<(), (&'static str, String)> {
         let durable = self.applied.entry(node).or_default();
         if applied < *durable {
-            let message = format!("{when:?}: the tables are at entry {applied}, although entry {durable} had been applied");
+            let message = format!(
+                "{when:?}: the tables are at entry {applied}, although entry {durable} had been applied"
+            );
             return Err(("tables-durable", message));
         }
         *durable = applied;

@@ -145,7 +145,8 @@ impl Replicas {
         written.sort_unstable();
         told.sort_unstable();
         if written != told {
-            let message = format!("the acknowledged changes are {told:?}, but the audit log has {written:?}");
+            let message =
+                format!("the acknowledged changes are {told:?}, but the audit log has {written:?}");
             self.world.fail("audit", message, None);
         }
     }
@@ -167,7 +168,8 @@ impl Replicas {
             }
             if self.world.now() >= deadline {
                 let applied: Vec<u64> = looks.iter().map(|look| look.applied).collect();
-                let message = format!("{nodes} replicas did not converge; applied indexes: {applied:?}");
+                let message =
+                    format!("{nodes} replicas did not converge; applied indexes: {applied:?}");
                 self.world.fail("convergence", message, None);
                 return None;
             }

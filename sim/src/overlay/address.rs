@@ -30,7 +30,10 @@ impl Addresses {
     /// # Panics
     /// Panics if `host_bits` exceeds [`MAX_NETWORK_BITS`].
     pub fn new(host_bits: u32) -> Self {
-        assert!(host_bits <= MAX_NETWORK_BITS, "too many host bits: a network has only 254 hosts");
+        assert!(
+            host_bits <= MAX_NETWORK_BITS,
+            "too many host bits: a network has only 254 hosts"
+        );
         Addresses { host_bits }
     }
 
@@ -45,7 +48,11 @@ impl Addresses {
     /// Panics if the index is not below [`count`](Addresses::count).
     #[inline]
     pub fn address(&self, index: u32) -> SocketAddrV4 {
-        assert!(index < self.count(), "index out of range: there are {} addresses", self.count());
+        assert!(
+            index < self.count(),
+            "index out of range: there are {} addresses",
+            self.count()
+        );
         let host = index & ((1 << self.host_bits) - 1);
         let network = scatter(index >> self.host_bits);
         let [_, high, middle, low] = network.to_be_bytes();

@@ -374,7 +374,10 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Panics if the node is not dead.
     pub fn come_back(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        assert!(matches!(peer.who, Who::Dead), "only a dead node can be restarted");
+        assert!(
+            matches!(peer.who, Who::Dead),
+            "only a dead node can be restarted"
+        );
         peer.incarnation += 1;
         peer.is_mute = false;
         self.live(node);

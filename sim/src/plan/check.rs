@@ -216,7 +216,10 @@ impl FaultPlan {
         demand(
             self.faults.len() <= MAX_FAULTS,
             "faults",
-            format!("{} faults, but the maximum is {MAX_FAULTS}", self.faults.len()),
+            format!(
+                "{} faults, but the maximum is {MAX_FAULTS}",
+                self.faults.len()
+            ),
         )?;
         let mut ids = BTreeSet::new();
         let mut latest = 0;

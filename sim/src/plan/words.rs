@@ -34,11 +34,9 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             Disturbance::OneWay { from, to } => {
                 format!("packets from {} to {} are dropped", names(from), names(to))
             }
-            Disturbance::Hold { from, to, .. } => format!(
-                "messages from {} to {} are delayed",
-                names(from),
-                names(to)
-            ),
+            Disturbance::Hold { from, to, .. } => {
+                format!("messages from {} to {} are delayed", names(from), names(to))
+            }
             Disturbance::Loss {
                 from,
                 to,

@@ -17,9 +17,11 @@ const NOTICES: &str = "THIRD-PARTY-NOTICES";
 
 /// Build the fully optimised binary and package it as a .deb and a tarball in target/dist
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Both contain the engine, its systemd unit, a sample configuration and third-party licence notices.
+#[command(
+    after_help = "Both contain the engine, its systemd unit, a sample configuration and third-party licence notices.
 See engine/deploy/README.md for installation instructions.
-The Debian package is skipped if dpkg-deb is not installed.")]
+The Debian package is skipped if dpkg-deb is not installed."
+)]
 pub struct Arguments {
     /// Print the file paths as JSON
     #[arg(long)]

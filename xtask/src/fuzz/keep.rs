@@ -27,7 +27,9 @@ pub fn merge(
     corpus: &Path,
     kept: &Path,
 ) -> Result<Merged, XtaskError> {
-    let fewest = tempfile::tempdir().map_err(XtaskError::io("create a directory for the minimised corpus"))?;
+    let fewest = tempfile::tempdir().map_err(XtaskError::io(
+        "create a directory for the minimised corpus",
+    ))?;
     let merging = Command::new(program)
         .arg("-set_cover_merge=1")
         .arg(format!("-use_counters={}", u8::from(counts)))

@@ -348,6 +348,9 @@ mod tests {
             per_second: 10,
         };
         let text = progress(&[status(100, 7, 3), status(200, 6, 4)]);
-        assert_eq!(text, "300 executions, 20/s, 7 edges, 4 inputs in the corpus");
+        assert_eq!(
+            text,
+            "300 executions, 20/s, 7 edges, 4 inputs in the corpus"
+        );
     }
 }

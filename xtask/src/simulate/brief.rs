@@ -125,7 +125,10 @@ impl Brief<'_> {
         let first = first.map(|page| smaller.map_or(&page.page, |smaller| &smaller.page));
         match first {
             Some(page) => {
-                format!("{}  (message-level timeline of the failure)", page.display())
+                format!(
+                    "{}  (message-level timeline of the failure)",
+                    page.display()
+                )
             }
             None => format!(
                 "{}  (statistics and message-level timelines)",

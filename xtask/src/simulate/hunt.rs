@@ -136,9 +136,11 @@ impl<'a> Hunt<'a> {
             (None, None) if self.arguments.gate => gate_seeds(root, place)?,
             (None, None) => place.info.default_seeds,
         };
-        let end = from
-            .checked_add(count)
-            .ok_or_else(|| XtaskError::Usage(format!("{count} seeds starting at {from} exceed the seed range")))?;
+        let end = from.checked_add(count).ok_or_else(|| {
+            XtaskError::Usage(format!(
+                "{count} seeds starting at {from} exceed the seed range"
+            ))
+        })?;
         Ok(Share {
             seeds: self
                 .arguments

@@ -137,8 +137,9 @@ fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let json: serde_json::Value =
         serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))?;
     let name = json.get("scenario").and_then(|name| name.as_str());
-    name.map(String::from)
-        .ok_or_else(|| problem("has no \"scenario\" field: specify the scenario on the command line".into()))
+    name.map(String::from).ok_or_else(|| {
+        problem("has no \"scenario\" field: specify the scenario on the command line".into())
+    })
 }
 
 /// Creates a temporary file for a worker's timeline. It is deleted on drop.

@@ -322,8 +322,9 @@ fn a_simulator_that_comes_along_with_another_crate_is_found() {
     house.depend("engine/host", "wrapper");
     let finding = house.finding();
     assert!(
-        finding
-            .contains("holdfast-host has madsim in its dependency tree: holdfast-host -> wrapper -> madsim"),
+        finding.contains(
+            "holdfast-host has madsim in its dependency tree: holdfast-host -> wrapper -> madsim"
+        ),
         "{finding}"
     );
     assert!(
@@ -345,7 +346,10 @@ fn a_service_that_could_make_up_statements_is_found() {
         let house = House::build();
         house.append("engine/services/kv/src/lib.rs", &format!("{code}\n"));
         let finding = house.finding();
-        assert!(finding.contains("`leak`; SQL statements must be static"), "{finding}");
+        assert!(
+            finding.contains("`leak`; SQL statements must be static"),
+            "{finding}"
+        );
     }
 }
 
@@ -409,11 +413,9 @@ fn conventions_are_kept() {
         "sim/Cargo.toml",
         "[dev-dependencies]\nwrapper = { path = \"../../others/wrapper\" }\n",
     );
-    assert!(
-        house
-            .finding()
-            .starts_with("sim/Cargo.toml:13: [manifest] the version of wrapper is not inherited from the workspace")
-    );
+    assert!(house.finding().starts_with(
+        "sim/Cargo.toml:13: [manifest] the version of wrapper is not inherited from the workspace"
+    ));
 }
 
 #[test]

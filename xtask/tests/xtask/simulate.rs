@@ -323,11 +323,7 @@ fn mistakes_are_explained() {
         "{error}"
     );
     let run = Run::of(arguments("wrong", Lane::Fast));
-    assert!(
-        run.error().contains(", but fast seed"),
-        "{}",
-        run.error()
-    );
+    assert!(run.error().contains(", but fast seed"), "{}", run.error());
     let run = Run::of(Arguments {
         from: u64::MAX,
         ..arguments("good", Lane::Fast)

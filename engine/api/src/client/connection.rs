@@ -162,7 +162,9 @@ impl Connections {
             } else {
                 Failed::AfterSending(error.into_error().to_string())
             }),
-            Err(_) => Err(Failed::AfterSending("timed out waiting for a response".to_owned())),
+            Err(_) => Err(Failed::AfterSending(
+                "timed out waiting for a response".to_owned(),
+            )),
         }
     }
 
@@ -175,7 +177,9 @@ impl Connections {
         let tls = match (is_secure, &self.tls) {
             (false, _) => None,
             (true, Some(tls)) => Some(tls),
-            (true, None) => return Err("no CA certificates to verify the server (use --ca-file)".to_owned()),
+            (true, None) => {
+                return Err("no CA certificates to verify the server (use --ca-file)".to_owned());
+            }
         };
         let addresses = self.host.network.resolve(&name, port).await;
         let addresses = addresses.map_err(|error| error.to_string())?;

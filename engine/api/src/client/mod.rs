@@ -239,7 +239,10 @@ impl Client {
     /// # Panics
     /// Panics if there are no endpoints.
     pub fn new(host: &Host, config: ClientConfig) -> Self {
-        assert!(!config.endpoints.is_empty(), "a client needs at least one endpoint");
+        assert!(
+            !config.endpoints.is_empty(),
+            "a client needs at least one endpoint"
+        );
         let mut rng = host.rng("client");
         // Start at a random endpoint to spread clients across the nodes.
         let rotation = rng.next_u32() as usize % config.endpoints.len();

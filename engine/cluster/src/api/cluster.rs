@@ -70,7 +70,8 @@ impl State {
         let number = std::str::from_utf8(&number)
             .ok()
             .and_then(|n| n.parse().ok());
-        let node = number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
+        let node =
+            number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
         self.regroup(GroupCommand::Remove { node }).await
     }
 
@@ -153,10 +154,9 @@ fn reply(status: &Status) -> ClusterReply {
         waiting: match &status.waiting {
             _ if status.is_outside => Some("it was removed from the cluster".to_owned()),
             Some(waiting) => Some(explain(waiting)),
-            None if status.leader.is_none() => Some(
-                "no leader: election in progress or no quorum"
-                    .to_owned(),
-            ),
+            None if status.leader.is_none() => {
+                Some("no leader: election in progress or no quorum".to_owned())
+            }
             None => None,
         },
     }

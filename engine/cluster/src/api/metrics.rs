@@ -163,7 +163,11 @@ fn write_store(page: &mut Page, store: &Kv, quota: u64) {
             "Number of store files; 0 while the store is entirely in memory.",
             files,
         ),
-        ("holdfast_kv_file_bytes", "Total size of the store files.", file_bytes),
+        (
+            "holdfast_kv_file_bytes",
+            "Total size of the store files.",
+            file_bytes,
+        ),
     ];
     for (name, help, value) in gauges {
         page.gauge(name, help, value as f64);
@@ -320,9 +324,11 @@ fn write_groups(page: &mut Page, groups: &[(String, Status)]) {
             page.sample(&[("group", group)], value(status) as f64);
         }
     };
-    write("holdfast_group_term", "The current term of a group.", &|status| {
-        status.term
-    });
+    write(
+        "holdfast_group_term",
+        "The current term of a group.",
+        &|status| status.term,
+    );
     write(
         "holdfast_group_leader",
         "The node ID of a group's leader; 0 if unknown.",

@@ -101,9 +101,7 @@ pub enum BackupError {
     )]
     Later(String),
     /// The backup is corrupt.
-    #[error(
-        "the backup is corrupt at byte {at}: {why}. Use another copy or an earlier backup"
-    )]
+    #[error("the backup is corrupt at byte {at}: {why}. Use another copy or an earlier backup")]
     Damaged {
         /// The offset of the corrupt frame.
         at: u64,

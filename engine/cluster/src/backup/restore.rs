@@ -364,9 +364,7 @@ impl Reader<'_> {
         }
         match hash.finalize()[..] == written[..] {
             true => Ok(()),
-            false => Err(self
-                .decoder
-                .damaged("the trailing SHA-256 does not match")),
+            false => Err(self.decoder.damaged("the trailing SHA-256 does not match")),
         }
     }
 

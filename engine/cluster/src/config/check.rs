@@ -9,7 +9,9 @@ impl Config {
     pub fn check_members(&self) -> Option<String> {
         let members = self.members();
         if members.contains_key(&0) {
-            return Some("node.id and the keys of cluster.peers start at 1; 0 is not a valid node ID".into());
+            return Some(
+                "node.id and the keys of cluster.peers start at 1; 0 is not a valid node ID".into(),
+            );
         }
         if !members.contains_key(&self.node.id) {
             let listed: Vec<String> = members.keys().map(u64::to_string).collect();

@@ -22,7 +22,9 @@ impl TlsSection {
     #[doc(hidden)]
     pub fn fault(&self) -> Option<String> {
         match (&self.cert, &self.key) {
-            (Some(_), None) => Some("tls.cert requires tls.key, the certificate's private key".into()),
+            (Some(_), None) => {
+                Some("tls.cert requires tls.key, the certificate's private key".into())
+            }
             (None, Some(_)) => Some("tls.key requires tls.cert, the key's certificate".into()),
             _ => None,
         }

@@ -87,7 +87,8 @@ impl Reading {
                 ", and {refused} peer handshakes have failed because of keys or certificates"
             ),
         };
-        let detail = format!("this node has no known leader{handshakes}. See its log for the cause");
+        let detail =
+            format!("this node has no known leader{handshakes}. See its log for the cause");
         status.leader.is_none().then(|| alarm("no-leader", detail))
     }
 
@@ -111,9 +112,7 @@ impl Reading {
             .map(|member| member.id)
             .filter(|node| !is_down(*node));
         let told = |node| {
-            format!(
-                "node {node} is unreachable for `{name}`. Start it with {name}.enabled = true"
-            )
+            format!("node {node} is unreachable for `{name}`. Start it with {name}.enabled = true")
         };
         missing
             .map(|node| alarm("member-down", told(node)))

@@ -63,7 +63,9 @@ impl FromStr for Currency {
         iso_currency::Currency::from_code(&text.trim().to_ascii_uppercase())
             .filter(|currency| currency.exponent().is_some())
             .map(Currency)
-            .ok_or_else(|| format!("`{text}` is not a valid ISO 4217 currency code, such as EUR (BR-CL-04)"))
+            .ok_or_else(|| {
+                format!("`{text}` is not a valid ISO 4217 currency code, such as EUR (BR-CL-04)")
+            })
     }
 }
 

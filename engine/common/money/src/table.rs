@@ -203,7 +203,10 @@ impl Table {
         };
         match (0..names.len()).find(is_twin) {
             Some(twin) => {
-                let cause = format!("duplicates the name of column {}: rename one of them", letters(column));
+                let cause = format!(
+                    "duplicates the name of column {}: rename one of them",
+                    letters(column)
+                );
                 Err(self.error(&self.header, twin, cause))
             }
             None => Ok(()),
@@ -267,7 +270,10 @@ fn find_header(
             ));
         }
         let found = match text.lines().map(str::trim).find(|line| !line.is_empty()) {
-            Some(first) => format!("no header row found (the file begins with {})", quote(first)),
+            Some(first) => format!(
+                "no header row found (the file begins with {})",
+                quote(first)
+            ),
             None => "the file is empty".to_owned(),
         };
         SheetError::of_file(format!("{found}: it needs {}", shape.header))

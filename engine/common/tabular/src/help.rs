@@ -10,10 +10,12 @@ pub const DECIMAL: &str = "The decimal mark, if it cannot be inferred from the n
 /// The values of `decimal`.
 pub const MARKS: &[&str] = &["point", "comma"];
 /// Describes `dates`.
-pub const DATES: &str = "The order of day and month in 1/2/2027, if it cannot be inferred from the dates.";
+pub const DATES: &str =
+    "The order of day and month in 1/2/2027, if it cannot be inferred from the dates.";
 /// The values of `dates`.
 pub const ORDERS: &[&str] = &["dmy", "mdy"];
 /// Describes `columns`.
-pub const COLUMNS: &str = "Maps fields to the file's column names, such as `amount=Total,name=Payee`.";
+pub const COLUMNS: &str =
+    "Maps fields to the file's column names, such as `amount=Total,name=Payee`.";
 /// Describes `sheet`.
 pub const SHEET: &str = "The sheet to read from an .xlsx workbook that has several.";

@@ -127,7 +127,8 @@ impl<R: Read> Read for Gzip<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let invalid = |message| io::Error::new(io::ErrorKind::InvalidData, message);
         let read = self.decoder.read(buffer);
-        let read = read.map_err(|error| invalid(format!("cannot decompress gzip data: {error}")))?;
+        let read =
+            read.map_err(|error| invalid(format!("cannot decompress gzip data: {error}")))?;
 
         self.length += read as u64;
         if self.length > self.limit {

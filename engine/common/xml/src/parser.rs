@@ -212,7 +212,9 @@ impl<'s> Parser<'s> {
             } else if self.scanner.comment_or_instruction()? {
                 continue;
             } else if !self.options.lenient && self.current.last_position > 0 {
-                return Err(malformed("there is content after the end of the root element"));
+                return Err(malformed(
+                    "there is content after the end of the root element",
+                ));
             } else if self.scanner.eat("<!DOCTYPE") || self.scanner.eat("<!doctype") {
                 self.doctype()?;
             } else if self.scanner.eat("<") {

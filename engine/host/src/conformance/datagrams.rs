@@ -68,7 +68,11 @@ impl Beacon {
 async fn a_datagram_arrives_with_its_senders_address(site: Site) {
     let socket = site.host.network.bind(site.any_port()).await.expect("bind");
     let address = socket.local_addr();
-    assert_eq!(address.ip(), site.ip, "local_addr: returns the bound address");
+    assert_eq!(
+        address.ip(),
+        site.ip,
+        "local_addr: returns the bound address"
+    );
     assert_ne!(address.port(), 0, "bind: port 0 picks a free port");
     let beacon = Beacon::start(&site, address, vec![b"hello".to_vec()]).await;
     let mut buffer = [9; 100];
@@ -76,8 +80,15 @@ async fn a_datagram_arrives_with_its_senders_address(site: Site) {
         .within_patience(socket.receive(&mut buffer))
         .await
         .expect("receive");
-    assert_eq!(&buffer[..len], b"hello", "send_to: the datagram arrives intact");
-    assert_eq!(from, beacon.address, "receive: returns the sender's address");
+    assert_eq!(
+        &buffer[..len],
+        b"hello",
+        "send_to: the datagram arrives intact"
+    );
+    assert_eq!(
+        from, beacon.address,
+        "receive: returns the sender's address"
+    );
     assert!(buffer[len..].iter().all(|&byte| byte == 9));
 }
 
@@ -92,10 +103,7 @@ async fn a_datagram_is_cut_to_the_buffer(site: Site) {
             .await
             .expect("receive: a long datagram is not an error");
         assert_eq!(len, 4, "receive: truncates to the buffer's length");
-        assert_eq!(
-            &buffer, b"abcd",
-            "receive: the truncated part is discarded"
-        );
+        assert_eq!(&buffer, b"abcd", "receive: the truncated part is discarded");
     }
 }
 
@@ -129,7 +137,10 @@ async fn the_largest_datagram_arrives_and_a_larger_one_is_refused(site: Site) {
         .within_patience(socket.receive(&mut buffer))
         .await
         .expect("receive");
-    assert!(buffer[..len] == largest, "send_to: the datagram arrives intact: {len}");
+    assert!(
+        buffer[..len] == largest,
+        "send_to: the datagram arrives intact: {len}"
+    );
     socket
         .send_to(&[0; LARGEST + 1], socket.local_addr())
         .await
@@ -193,7 +204,10 @@ async fn a_dropped_receive_leaves_the_socket_working(site: Site) {
     for _ in 0..3 {
         let mut buffer = [0; 100];
         let mut receive = socket.receive(&mut buffer);
-        assert!(once(receive.as_mut()).await.is_pending(), "nothing has been sent yet");
+        assert!(
+            once(receive.as_mut()).await.is_pending(),
+            "nothing has been sent yet"
+        );
     }
     let datagrams = vec![b"now".to_vec()];
     let _beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
@@ -249,7 +263,11 @@ async fn what_is_sent_at_once_arrives(site: Site) {
         received = site.host.timeout(RETRY, receive).await.ok();
     }
     let (len, from) = received.expect("seen above").expect("receive");
-    assert_eq!(&buffer[..len], b"at once", "try_send_to: the datagram arrives intact");
+    assert_eq!(
+        &buffer[..len],
+        b"at once",
+        "try_send_to: the datagram arrives intact"
+    );
     assert_eq!(from, sender.local_addr());
     let error = sender
         .try_send_to(&[0; 65_508], socket.local_addr())

@@ -51,7 +51,11 @@ fn assert_kind<T>(result: io::Result<T>, kind: io::ErrorKind, promise: &str) {
 async fn a_path_is_described(site: Site) {
     with_directory(site, "described", |disk, directory| {
         let path = &directory.join("file");
-        assert_kind(disk.describe(path), io::ErrorKind::NotFound, "the path does not exist");
+        assert_kind(
+            disk.describe(path),
+            io::ErrorKind::NotFound,
+            "the path does not exist",
+        );
         let file = write(disk, path, b"four");
         disk.close(file);
         assert!(
@@ -77,7 +81,11 @@ async fn modes_open_what_they_say(site: Site) {
             "Read and Write do not create the file"
         );
         let made = disk.open(path, Create).expect("Create: makes it");
-        assert_eq!(disk.len(made).expect("len"), 0, "Create: the new file is empty");
+        assert_eq!(
+            disk.len(made).expect("len"),
+            0,
+            "Create: the new file is empty"
+        );
         write_all_at(disk, made, 0, b"kept").expect("Create: for writing");
         let opened = disk.open(path, CreateNew);
         assert_kind(
@@ -138,8 +146,16 @@ async fn a_rename_replaces_in_one_step(site: Site) {
         disk.rename(from, to).expect("rename");
         disk.sync_dir(directory).expect("sync_dir");
         assert_eq!(disk.list(directory).expect("list"), ["to"]);
-        assert_eq!(read(disk, to).expect("read"), b"new", "rename: replaces the target");
-        assert_kind(read(disk, from), io::ErrorKind::NotFound, "rename: removes the source");
+        assert_eq!(
+            read(disk, to).expect("read"),
+            b"new",
+            "rename: replaces the target"
+        );
+        assert_kind(
+            read(disk, from),
+            io::ErrorKind::NotFound,
+            "rename: removes the source",
+        );
 
         let mut bytes = [0; 3];
         crate::read_exact_at(disk, old, 0, &mut bytes).expect("open files stay readable");
@@ -151,7 +167,11 @@ async fn a_rename_replaces_in_one_step(site: Site) {
         assert_eq!(read(disk, to).expect("read"), b"newer");
 
         let missing = disk.rename(from, to);
-        assert_kind(missing, io::ErrorKind::NotFound, "rename: the source does not exist");
+        assert_kind(
+            missing,
+            io::ErrorKind::NotFound,
+            "rename: the source does not exist",
+        );
         assert_eq!(
             read(disk, to).expect("a failed rename does nothing"),
             b"newer"
@@ -205,7 +225,11 @@ async fn a_removed_file_stays_readable_while_open(site: Site) {
         disk.close(second);
         disk.remove(path).expect("remove");
         let again = disk.remove(path);
-        assert_kind(again, io::ErrorKind::NotFound, "remove: the file does not exist");
+        assert_kind(
+            again,
+            io::ErrorKind::NotFound,
+            "remove: the file does not exist",
+        );
     })
     .await;
 }
@@ -232,7 +256,11 @@ async fn names_are_listed_in_order(site: Site) {
             ["hidden", "inner"]
         );
         let missing = disk.list(&directory.join("no"));
-        assert_kind(missing, io::ErrorKind::NotFound, "list: the directory does not exist");
+        assert_kind(
+            missing,
+            io::ErrorKind::NotFound,
+            "list: the directory does not exist",
+        );
         disk.list(&directory.join("a"))
             .expect_err("list: a file is not a directory");
     })

@@ -113,10 +113,7 @@ async fn writing_nothing_does_nothing(site: Site) {
         write_all_at(disk, file, 0, b"ab").expect("write_at");
         for offset in [0, 2, 500] {
             let written = disk.write_at(file, offset, &[]).expect("write_at");
-            assert_eq!(
-                written, 0,
-                "write_at: returns zero for empty input"
-            );
+            assert_eq!(written, 0, "write_at: returns zero for empty input");
         }
         assert_eq!(contents(disk, file), b"ab");
         let written = disk.write_at(file, 2, b"cdef").expect("write_at");
@@ -153,7 +150,10 @@ async fn a_cut_file_grows_again_with_zeros(site: Site) {
         for (cut, grown) in [(8999, 9001), (4097, 8192), (513, 600), (0, 4096)] {
             disk.set_len(file, cut).expect("set_len: cuts the file");
             expected.truncate(cut as usize);
-            assert!(contents(disk, file) == expected, "set_len: truncates to {cut}");
+            assert!(
+                contents(disk, file) == expected,
+                "set_len: truncates to {cut}"
+            );
             disk.set_len(file, grown).expect("set_len: extends");
             expected.resize(grown as usize, 0);
             assert!(

@@ -55,7 +55,11 @@ fn assert_gone(error: &io::Error) {
 
 async fn both_ends_know_their_addresses(site: Site) {
     let (mut listener, address) = listen(&site).await;
-    assert_eq!(address.ip(), site.ip, "local_addr: returns the bound address");
+    assert_eq!(
+        address.ip(),
+        site.ip,
+        "local_addr: returns the bound address"
+    );
     assert_ne!(address.port(), 0, "listen: port 0 picks a free port");
     let (host, _) = site.far();
     let far = on(&host.clone(), async move {
@@ -71,9 +75,15 @@ async fn both_ends_know_their_addresses(site: Site) {
     let (near_local, near_peer) = (stream.local_addr(), stream.peer_addr());
     drop(stream);
     let (far_local, far_peer) = site.within_patience(far).await;
-    assert_eq!(far_peer, address, "peer_addr: returns the address passed to connect");
+    assert_eq!(
+        far_peer, address,
+        "peer_addr: returns the address passed to connect"
+    );
     assert_eq!(near_local, address, "local_addr: returns the local address");
-    assert_eq!(near_peer, far_local, "peer_addr: returns the peer's address");
+    assert_eq!(
+        near_peer, far_local,
+        "peer_addr: returns the peer's address"
+    );
     assert_eq!(from, far_local, "accept: returns the peer's address");
 }
 
@@ -172,7 +182,10 @@ async fn a_dropped_accept_loses_no_connection(site: Site) {
     const CLIENTS: u8 = 12;
     let (mut listener, address) = listen(&site).await;
     let mut accept = listener.accept();
-    assert!(once(accept.as_mut()).await.is_pending(), "no client has connected yet");
+    assert!(
+        once(accept.as_mut()).await.is_pending(),
+        "no client has connected yet"
+    );
     drop(accept);
     let (host, _) = site.far();
     let far = on(&host.clone(), async move {

@@ -154,7 +154,10 @@ fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| TlsError::Pem {
         what: PRIVATE_KEY,
         detail: match text.contains("ENCRYPTED") {
-            true => "it is protected by a passphrase; `openssl pkey -in FILE` prints it without one".to_owned(),
+            true => {
+                "it is protected by a passphrase; `openssl pkey -in FILE` prints it without one"
+                    .to_owned()
+            }
             false => error.to_string(),
         },
     })

@@ -5,8 +5,7 @@ use rustls::{CertificateError, Error};
 use thiserror::Error;
 
 /// The message for a server certificate that is a CA certificate. webpki rejects it before checking any signature.
-const OF_AUTHORITY: &str =
-    "it is a CA certificate, not a server certificate; recreate it with `-addext basicConstraints=CA:FALSE`";
+const OF_AUTHORITY: &str = "it is a CA certificate, not a server certificate; recreate it with `-addext basicConstraints=CA:FALSE`";
 
 /// The reason for a TLS failure.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -19,7 +18,10 @@ pub enum TlsReason {
     #[error("the certificate is not valid yet")]
     NotYetValid,
     /// The certificate is not valid for the requested host.
-    #[error("the certificate is not valid for this host; it covers {}", or_nobody(names))]
+    #[error(
+        "the certificate is not valid for this host; it covers {}",
+        or_nobody(names)
+    )]
     WrongHost {
         /// The names in the certificate, if available.
         names: Vec<String>,

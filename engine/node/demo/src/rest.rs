@@ -99,7 +99,9 @@ impl Rest {
                 return Ok(answer);
             }
             if host.now() > deadline {
-                return Err(Fault::Unanswered(format!("{target} still returns {answer}")));
+                return Err(Fault::Unanswered(format!(
+                    "{target} still returns {answer}"
+                )));
             }
             host.sleep(PAUSE).await;
         }

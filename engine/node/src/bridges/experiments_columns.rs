@@ -75,8 +75,9 @@ fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
             Array::Float(values),
         ] => (times, [a, b, c], Some(values)),
         _ => {
-            return Err(ErrorKind::Exists
-                .because("an experiments table has columns of the wrong type"));
+            return Err(
+                ErrorKind::Exists.because("an experiments table has columns of the wrong type")
+            );
         }
     };
     for (row, time) in times.iter().enumerate() {

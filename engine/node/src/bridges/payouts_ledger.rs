@@ -148,10 +148,7 @@ impl Books for Ledger {
             );
             let results = results.filter(|results| results.len() == transfers.len());
             let results = results.ok_or_else(|| {
-                Problem::new(
-                    ProblemKind::Internal,
-                    "unexpected response from the ledger",
-                )
+                Problem::new(ProblemKind::Internal, "unexpected response from the ledger")
             })?;
             let refusal = |status| {
                 (!matches!(status, TransferStatus::Created | TransferStatus::Exists))

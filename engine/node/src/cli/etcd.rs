@@ -111,7 +111,10 @@ impl Launcher {
             .map_err(|error| flags.fault("log-outputs", &error.to_string()))?;
         let idle = flags.idle();
         if !idle.is_empty() {
-            tracing::info!("these flags have no effect and are ignored: --{}", idle.join(" --"));
+            tracing::info!(
+                "these flags have no effect and are ignored: --{}",
+                idle.join(" --")
+            );
         }
         Ok(Launcher {
             flags,

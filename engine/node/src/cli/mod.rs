@@ -110,7 +110,9 @@ impl Command {
             ),
             #[cfg(feature = "demo")]
             Command::Demo(demo) => os::run(|host| demo.run(host)),
-            Command::Etcd(_) => conflict("`etcd` must be the first argument, and accepts only etcd's flags"),
+            Command::Etcd(_) => {
+                conflict("`etcd` must be the first argument, and accepts only etcd's flags")
+            }
             Command::Status(status) => {
                 os::run(|host| holdfast_cli::status::run(host, status, connection))
             }

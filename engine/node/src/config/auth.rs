@@ -146,7 +146,8 @@ impl AuthSection {
     pub(super) fn fault(&self) -> Option<String> {
         if !self.is_on() && !self.keys.is_empty() {
             return Some(
-                "auth.keys lists keys, but auth.mode is none: no client would be asked for a key".into(),
+                "auth.keys lists keys, but auth.mode is none: no client would be asked for a key"
+                    .into(),
             );
         }
         if self.is_on() && self.keys.is_empty() {
@@ -158,7 +159,8 @@ impl AuthSection {
         }
         if self.cache_ttl > MAX_CACHE_TTL {
             return Some(
-                "auth.cache_ttl must be at most 10m: a revoked key may be accepted for that long".into(),
+                "auth.cache_ttl must be at most 10m: a revoked key may be accepted for that long"
+                    .into(),
             );
         }
         let mut ids = BTreeSet::new();

@@ -49,7 +49,9 @@ impl Setting {
                     value: text[at + 1..].trim().to_owned(),
                 })
             })
-            .ok_or_else(|| "expected section.key=value, such as raft.election_timeout=2s".to_owned())
+            .ok_or_else(|| {
+                "expected section.key=value, such as raft.election_timeout=2s".to_owned()
+            })
     }
 
     /// Parses an environment variable of the form `HOLDFAST_SECTION__KEY`. Returns `None` for other names and for empty

@@ -122,7 +122,8 @@ fn listed<'a>(flags: &'a Flags, config: &NodeConfig) -> Result<BTreeMap<&'a str,
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {
         let parts = member.split_once('=');
-        let (name, url) = parts.ok_or_else(|| fault(format!("expected NAME=URL, not `{member}`")))?;
+        let (name, url) =
+            parts.ok_or_else(|| fault(format!("expected NAME=URL, not `{member}`")))?;
         let url = Url::parse(url).map_err(fault)?;
         if url.is_secure && !config.peer_tls.is_on() {
             return Err(fault(format!(

@@ -238,9 +238,9 @@ fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let (manual, help) = (include_str!("../../../services/kv/flags/README.md"), help());
     for flag in FLAGS {
         let heading = match flag.class {
-            Class::Taken(_) => "Taken",
+            Class::Taken(_) => "Supported",
             Class::Idle(_) => "Accepted",
-            Class::Refused { .. } => "Refused",
+            Class::Refused { .. } => "Rejected",
         };
         let section = manual
             .split("\n#")

@@ -215,7 +215,9 @@ async fn join(
 
 fn announce(config: &NodeConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
-        tracing::warn!("API keys are sent in plaintext, unless a proxy in front of this node terminates TLS");
+        tracing::warn!(
+            "API keys are sent in plaintext, unless a proxy in front of this node terminates TLS"
+        );
     }
     tracing::info!(
         node = config.node.id,

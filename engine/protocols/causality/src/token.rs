@@ -20,9 +20,7 @@ pub enum TokenError {
     #[error("the context came from a read of another key")]
     OtherKey,
     /// The token has an unsupported format version.
-    #[error(
-        "unsupported context format version {0} (expected {VERSION}); read the key again"
-    )]
+    #[error("unsupported context format version {0} (expected {VERSION}); read the key again")]
     Version(u8),
 }
 

@@ -29,7 +29,11 @@ impl Document {
             listed += items as usize;
         }
         let gone = self.items.iter().filter(|(_, item)| item.list == NONE);
-        assert_eq!(self.items.len(), listed + gone.count(), "every item is accounted for");
+        assert_eq!(
+            self.items.len(),
+            listed + gone.count(),
+            "every item is accounted for"
+        );
         let mut held = 0;
         for units in &self.clients {
             let mut clock = 0;

@@ -520,7 +520,9 @@ impl Writer {
                         put_number(&mut head, id.client);
                         put_number(&mut head, id.clock.into());
                     }
-                    Parent::OfNeighbours => unreachable!("a run without origins has an explicit parent"),
+                    Parent::OfNeighbours => {
+                        unreachable!("a run without origins has an explicit parent")
+                    }
                 }
                 if let Some(key) = run.key {
                     put_buffer(&mut head, key.as_bytes());

@@ -183,7 +183,10 @@ struct Levels {
     last: [(u32, u32); DEPTH_LIMIT],
 }
 
-const _: () = assert!(DEPTH_LIMIT <= u32::BITS as usize, "each level needs one bit");
+const _: () = assert!(
+    DEPTH_LIMIT <= u32::BITS as usize,
+    "each level needs one bit"
+);
 
 impl Levels {
     fn open(&mut self, container: Container) {

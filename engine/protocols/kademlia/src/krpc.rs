@@ -204,7 +204,10 @@ impl<'a> Message<'a> {
         let peers = reply.peers.without_last(length - limit).ok_or(too_long)?;
         let body = Body::Reply(Reply { peers, ..reply });
         Message { body, ..*self }.encode(out);
-        assert!(out.len() - start <= limit, "message exceeds the limit after dropping peers");
+        assert!(
+            out.len() - start <= limit,
+            "message exceeds the limit after dropping peers"
+        );
         Ok(())
     }
 

@@ -668,7 +668,10 @@ impl<A: Endpoint> Node<A> {
         );
         let own = self.lookups.iter().filter(|(why, _)| *why != Why::Asked);
         // Allow one more for the join lookup.
-        assert!(own.count() <= MAX_REFRESHES + 1, "too many concurrent refreshes");
+        assert!(
+            own.count() <= MAX_REFRESHES + 1,
+            "too many concurrent refreshes"
+        );
         for (_, lookup) in &self.lookups {
             assert!(
                 lookup.steps.len() <= self.config.lookup_queries,

@@ -560,10 +560,17 @@ impl<A: Endpoint> Table<A> {
                     shared == bucket || (is_last && shared > bucket),
                     "contact is in the wrong bucket"
                 );
-                assert!(entry.contact.id != self.own, "table contains the node's own id");
+                assert!(
+                    entry.contact.id != self.own,
+                    "table contains the node's own id"
+                );
             }
         }
-        assert_eq!(before, self.entries.len(), "buckets do not cover all entries");
+        assert_eq!(
+            before,
+            self.entries.len(),
+            "buckets do not cover all entries"
+        );
         for (place, entry) in self.entries.iter().enumerate() {
             let twin = self.entries[..place].iter().any(|other| {
                 other.contact.id == entry.contact.id
@@ -571,7 +578,10 @@ impl<A: Endpoint> Table<A> {
             });
             assert!(!twin, "duplicate contact");
         }
-        assert!(self.spares.len() <= MAX_SPARES, "replacement cache exceeds its limit");
+        assert!(
+            self.spares.len() <= MAX_SPARES,
+            "replacement cache exceeds its limit"
+        );
     }
 
     /// Returns the heap usage in bytes.

@@ -143,7 +143,10 @@ impl RaftLog {
     /// Truncates the log at the index of the first of `entries` and appends them.
     pub fn replace_from(&mut self, entries: Vec<Entry>) {
         let Some(first) = entries.first() else { return };
-        assert!(first.index > self.commit, "committed entries must not be replaced");
+        assert!(
+            first.index > self.commit,
+            "committed entries must not be replaced"
+        );
         let keep = (first.index - self.first_index()) as usize;
         assert!(keep <= self.entries.len(), "the log must not have a gap");
         self.bytes -= bytes_of(self.entries.range(keep..));

@@ -175,7 +175,9 @@ pub trait DiskMachine: Any + Send {
         target: &Path,
     ) -> Result<(), DiskMachineError> {
         let _ = (disk, now, target);
-        Err(DiskMachineError("this state machine does not support copying".into()))
+        Err(DiskMachineError(
+            "this state machine does not support copying".into(),
+        ))
     }
 
     /// Persists the state and returns a point-in-time image that stays valid while further commands are applied. The

@@ -284,7 +284,11 @@ impl<S: StateMachine> DiskTask<S> {
             [] => Vec::new(),
             new => self.machine.apply(disk, now, new)?,
         };
-        assert_eq!(outcomes.len(), commands.len() - known, "each command must have one outcome");
+        assert_eq!(
+            outcomes.len(),
+            commands.len() - known,
+            "each command must have one outcome"
+        );
         let outcomes = std::iter::repeat_n(None, known).chain(outcomes.into_iter().map(Some));
         let done = commands.iter().zip(requests).zip(outcomes);
         let done = done.map(|((command, request), outcome)| DiskApplied {

@@ -84,7 +84,9 @@ pub enum GroupRefusal {
     #[error("invalid member: expected a node id above zero and an address of the form host:port")]
     Invalid,
     /// The node is already a member.
-    #[error("the node is already a member; to change its address, run `engine cluster add` with the new one")]
+    #[error(
+        "the node is already a member; to change its address, run `engine cluster add` with the new one"
+    )]
     IsMember,
     /// The node is not a member.
     #[error("the node is not a member")]

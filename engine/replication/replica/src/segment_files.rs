@@ -36,7 +36,8 @@ impl SegmentFiles {
             && self.mends
             && note_damage(disk, &self.directory, file).unwrap_or(false)
         {
-            let why = format!("{told}. The file will be fetched from another member at the next start");
+            let why =
+                format!("{told}. The file will be fetched from another member at the next start");
             let _ = self.damage.set(why);
         }
         DiskMachineError(told)

@@ -394,7 +394,9 @@ fn verify(
         return Err(ReadError::corrupt("belongs to another cluster"));
     }
     if head.file.end > content {
-        return Err(ReadError::corrupt("the disk state machine's file is too long"));
+        return Err(ReadError::corrupt(
+            "the disk state machine's file is too long",
+        ));
     }
     let found = SnapshotFile {
         is_whole: head.is_whole(),

@@ -399,7 +399,9 @@ impl<S: StateMachine> State<S> {
         source.read_exact(&mut len).map_err(|e| corrupt(&e))?;
         let len = u32::from_le_bytes(len);
         if len > MAX_PRELUDE_BYTES {
-            return Err(CorruptSnapshot(format!("session table is too large: {len} bytes")));
+            return Err(CorruptSnapshot(format!(
+                "session table is too large: {len} bytes"
+            )));
         }
         let mut prelude = Vec::new();
         source

@@ -379,7 +379,11 @@ impl<S: StateMachine> Store<S> {
             }
             for entry in &entries {
                 // A record's index is implied by its position, so a gap would renumber all later entries.
-                assert_eq!(entry.index, self.log.next(), "appended entries must not leave a gap");
+                assert_eq!(
+                    entry.index,
+                    self.log.next(),
+                    "appended entries must not leave a gap"
+                );
                 self.log
                     .append(KIND_ENTRY, &[&entry.term.to_le_bytes(), &entry.payload])?;
             }
@@ -650,7 +654,10 @@ fn encode(state: &HardState) -> [u8; 24] {
 
 fn decode(bytes: &[u8]) -> Result<HardState, StoreError> {
     let bytes: &[u8; 24] = bytes.try_into().map_err(|_| {
-        StoreError::Inconsistent(format!("invalid hard state: {} bytes, expected 24", bytes.len()))
+        StoreError::Inconsistent(format!(
+            "invalid hard state: {} bytes, expected 24",
+            bytes.len()
+        ))
     })?;
     let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
     Ok(HardState {

@@ -166,7 +166,11 @@ impl Schedule {
 
     /// Doubles the delay after each consecutive error, from `min` to `max`.
     pub fn backoff(mut self, min: Duration, max: Duration) -> Schedule {
-        assert!(min <= max, "the minimum backoff of `{}` exceeds its maximum", self.name);
+        assert!(
+            min <= max,
+            "the minimum backoff of `{}` exceeds its maximum",
+            self.name
+        );
         self.min_backoff = min;
         self.max_backoff = max;
         self

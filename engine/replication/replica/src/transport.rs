@@ -725,7 +725,10 @@ impl Acks {
                 "belongs to a cluster with a different name",
                 "Start both with the same --cluster-name (cluster.name)",
             ),
-            () => ("belongs to a cluster with different initial members", joining),
+            () => (
+                "belongs to a cluster with different initial members",
+                joining,
+            ),
         };
         tracing::warn!(peer = self.peer, "a peer {why}. {advice}");
     }

@@ -99,7 +99,10 @@ pub fn encode<T: Serialize>(body: &T, out: &mut Vec<u8>) {
     let taken = std::mem::take(out);
     *out = postcard::to_extend(body, taken).expect("messages encode");
     let len = out.len() - start - HEADER_BYTES;
-    assert!(len <= MAX_BODY_BYTES, "a message of {len} bytes exceeds the frame size limit");
+    assert!(
+        len <= MAX_BODY_BYTES,
+        "a message of {len} bytes exceeds the frame size limit"
+    );
     let checksum = crc32c::crc32c(&out[start + HEADER_BYTES..]);
     out[start] = VERSION;
     out[start + 1..start + 5].copy_from_slice(&(len as u32).to_le_bytes());

@@ -422,7 +422,11 @@ impl Shift<'_> {
             }
             Some(reply) => {
                 if reply != Reply::Fenced {
-                    tracing::error!(service = self.worker.service, ?reply, "outbox results were rejected");
+                    tracing::error!(
+                        service = self.worker.service,
+                        ?reply,
+                        "outbox results were rejected"
+                    );
                 }
                 false
             }

@@ -116,7 +116,10 @@ fn told(failed: &[(SocketAddr, ProviderError)]) -> String {
         .iter()
         .map(|(provider, error)| format!("{provider}: {error}"));
     let told: Vec<String> = told.collect();
-    format!("failed to fetch the blob from any provider ({})", told.join("; "))
+    format!(
+        "failed to fetch the blob from any provider ({})",
+        told.join("; ")
+    )
 }
 
 /// Fetches a blob to `target` from these providers, asked in this order; what is there of that name is replaced.

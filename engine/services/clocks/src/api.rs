@@ -402,7 +402,8 @@ impl Rule {
             };
             let numbers = all.iter().filter(|one| number(one).is_some()).count();
             if numbers != 0 && numbers != all.len() {
-                let why = "cannot choose the greatest value: some values are numbers and others are not";
+                let why =
+                    "cannot choose the greatest value: some values are numbers and others are not";
                 return Err(Problem::new(P::WrongStatus, why));
             }
             let greatest = all.iter().max_by(|a, b| {
@@ -414,7 +415,9 @@ impl Rule {
         }
         let mut list: Vec<String> = Vec::new();
         for one in all {
-            let no_text = |_| Problem::bad_request("a value is not text, so it cannot be put in a JSON array");
+            let no_text = |_| {
+                Problem::bad_request("a value is not text, so it cannot be put in a JSON array")
+            };
             let text = std::str::from_utf8(&one.bytes).map_err(no_text)?;
             // What is JSON stays as it is written.
             let items = serde_json::from_str::<Vec<&RawValue>>(text);

@@ -431,7 +431,8 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let content_type = given
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok());
-    let content_type = content_type.ok_or_else(|| Problem::bad_request("the Content-Type header is required"))?;
+    let content_type =
+        content_type.ok_or_else(|| Problem::bad_request("the Content-Type header is required"))?;
     let kept = given.iter().filter(|(name, _)| options::is_stored(name));
     let command = Command::Put {
         key: name.clone(),

@@ -63,7 +63,10 @@ fn a_write_replaces_what_its_author_has_read() {
     let refused = engine.refused(&["clocks", "resolve", "bytes", "keep_all"]);
     assert!(refused.1.contains("not text"), "{refused:?}");
     let refused = engine.refused(&["clocks", "resolve", "bytes", "greatest"]);
-    assert!(refused.1.contains("cannot choose the greatest"), "{refused:?}");
+    assert!(
+        refused.1.contains("cannot choose the greatest"),
+        "{refused:?}"
+    );
     put(&["prices", "1.10"]);
     put(&["prices", "007"]);
     engine.out(&["clocks", "resolve", "prices", "keep_all"]);

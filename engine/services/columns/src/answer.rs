@@ -72,10 +72,9 @@ impl Answer {
             .columns
             .job(self.patience.clone(), move |job| {
                 let (mut bytes, mut rows) = (Vec::new(), 0);
-                let encoder = running
-                    .encoder
-                    .as_mut()
-                    .ok_or_else(|| ErrorKind::Internal.because("the result has no output format"))?;
+                let encoder = running.encoder.as_mut().ok_or_else(|| {
+                    ErrorKind::Internal.because("the result has no output format")
+                })?;
                 while bytes.len() < PIECE_BYTES && rows < most {
                     let Some(batch) = running
                         .left
@@ -129,23 +128,29 @@ impl Answer {
             return Ok(ReplyBody::full(first));
         }
         let (sender, pieces) = mpsc::channel(1);
-        self.columns.host().clone().spawn("columns-answer", async move {
-            let mut piece = Ok(first);
-            loop {
-                let is_last = piece.is_err() || self.is_over();
-                let sent = piece.map(Bytes::from).map_err(|error| {
-                    tracing::warn!(%error, "query failed after the response had started");
-                    BrokenOff
-                });
-                if sender.send(sent).await.is_err() || is_last {
-                    return;
+        self.columns
+            .host()
+            .clone()
+            .spawn("columns-answer", async move {
+                let mut piece = Ok(first);
+                loop {
+                    let is_last = piece.is_err() || self.is_over();
+                    let sent = piece.map(Bytes::from).map_err(|error| {
+                        tracing::warn!(%error, "query failed after the response had started");
+                        BrokenOff
+                    });
+                    if sender.send(sent).await.is_err() || is_last {
+                        return;
+                    }
+                    piece =
+                        match holdfast_host::race::first(self.piece(usize::MAX), sender.closed())
+                            .await
+                        {
+                            holdfast_host::race::First::One(piece) => piece,
+                            holdfast_host::race::First::Other(()) => return,
+                        };
                 }
-                piece = match holdfast_host::race::first(self.piece(usize::MAX), sender.closed()).await {
-                    holdfast_host::race::First::One(piece) => piece,
-                    holdfast_host::race::First::Other(()) => return,
-                };
-            }
-        });
+            });
         Ok(ReplyBody::Fallible(pieces))
     }
 }

@@ -44,9 +44,8 @@ impl Job<'_, '_> {
         match self.waiter.strong_count() == 0 || self.patience.is_cancelled.load(Ordering::Relaxed)
         {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
-            false if self.is_late() => Err(ErrorKind::Cancelled.because(
-                "the statement was cancelled because it exceeded statement_timeout",
-            )),
+            false if self.is_late() => Err(ErrorKind::Cancelled
+                .because("the statement was cancelled because it exceeded statement_timeout")),
             false => Ok(()),
         }
     }
@@ -104,9 +103,8 @@ impl Columns {
                     failure: RefCell::default(),
                 };
                 let done = contained(|| work(&job)).unwrap_or_else(|panic| {
-                    Err(ErrorKind::Internal.because(format!(
-                        "internal error or malformed file: {panic}"
-                    )))
+                    Err(ErrorKind::Internal
+                        .because(format!("internal error or malformed file: {panic}")))
                 });
                 drop(turn);
                 (done, job.failure.take())

@@ -26,7 +26,9 @@ impl Lifecycle for CrawlHandle {
 fn stuck(job: &CrawlJob) -> String {
     let id = &job.id;
     let reason = job.reason.as_deref().unwrap_or_default();
-    format!("a crawl job was paused automatically: {reason}. Fix the cause, then run `engine crawl resume {id}`")
+    format!(
+        "a crawl job was paused automatically: {reason}. Fix the cause, then run `engine crawl resume {id}`"
+    )
 }
 
 /// Writes the numbers of the crawl jobs that have not ended.

@@ -106,13 +106,13 @@ impl Options {
         }
         for text in given {
             let target = urls::parse(&address::whole(text.trim())?, URL_BYTES);
-            let target = target.map_err(|problem| format!("`{text}` is not a valid URL: {problem}"))?;
+            let target =
+                target.map_err(|problem| format!("`{text}` is not a valid URL: {problem}"))?;
             let url = target
                 .url()
                 .ok_or_else(|| format!("`{text}` is not an http or https URL"))?;
             if !url.username().is_empty() || url.password().is_some() {
-                let advice =
-                    "send them in a header instead, with --header or `links.sites` in the node's configuration";
+                let advice = "send them in a header instead, with --header or `links.sites` in the node's configuration";
                 return Err(format!("a start URL contains credentials; {advice}"));
             }
             self.urls.push(canonical(url, &self.ignore_parameters));

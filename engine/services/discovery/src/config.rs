@@ -82,7 +82,9 @@ impl DiscoverySection {
             ));
         }
         if self.patience.is_zero() || self.patience > Duration::from_secs(86_400) {
-            return Some("discovery.timeout must be greater than zero and at most one day".to_owned());
+            return Some(
+                "discovery.timeout must be greater than zero and at most one day".to_owned(),
+            );
         }
         let told = [
             (

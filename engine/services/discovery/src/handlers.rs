@@ -22,7 +22,8 @@ pub(crate) async fn dht_publish(call: Call<'_>) -> Result<Response<ReplyBody>, P
 
 fn discovery<'a>(call: &Call<'a>) -> Result<&'a DiscoveryHandle, Problem> {
     call.parts.get().ok_or_else(|| {
-        let detail = "member discovery is disabled on this node: its configuration has no `discovery.key`";
+        let detail =
+            "member discovery is disabled on this node: its configuration has no `discovery.key`";
         Problem::new(ProblemKind::NotFound, detail)
     })
 }

@@ -82,7 +82,9 @@ pub enum RoundError {
     #[error(transparent)]
     List(#[from] SignError),
     /// It has the last number that there is.
-    #[error("the cluster's item has reached the maximum sequence number: the cluster needs a new key")]
+    #[error(
+        "the cluster's item has reached the maximum sequence number: the cluster needs a new key"
+    )]
     Exhausted,
     /// Nobody took it.
     #[error("no node has stored the cluster's item")]

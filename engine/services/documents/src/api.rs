@@ -228,7 +228,8 @@ fn get_or_edit(call: Call<'_>) -> Answering<'_> {
     }
     Box::pin(async move {
         let name = String::from_utf8(call.path.get("name").to_vec());
-        let name = name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))?;
+        let name =
+            name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))?;
         let identity = call.identity.as_ref().expect("it asks for a scope");
         let may_write = identity.check(WRITES).is_ok();
         let rooms = call.parts.get::<Rooms>().expect("the node brings them");

@@ -287,7 +287,9 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
         && known != shape
     {
         let article = if known == Shape::Array { "an" } else { "a" };
-        return Err(format!("wrong type for `{name}`: expected {shape}, found {article} {known}"));
+        return Err(format!(
+            "wrong type for `{name}`: expected {shape}, found {article} {known}"
+        ));
     }
     let place = Place::from(name);
     let length = edit.document().length(&place);

@@ -43,7 +43,10 @@ const MAX_BATCH: usize = 1 << 20;
 const MAX_CLOCK: u32 = u32::MAX / 2;
 /// Farewells after which a client of Yjs does not come back.
 const DAMAGED: Farewell = (4400, "invalid document update");
-const DELETED: Farewell = (4404, "the document was deleted: start again with a new local copy");
+const DELETED: Farewell = (
+    4404,
+    "the document was deleted: start again with a new local copy",
+);
 const FULL: Farewell = (
     4413,
     "too large: the limit is 32 MiB per document and 7 MiB per update (all offline edits form one update)",

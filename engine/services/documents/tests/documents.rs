@@ -131,7 +131,10 @@ fn counters_flags_registers_sets_and_trees_are_changed_and_read() {
             r#"{"place": {"in": "tasks", "id": "home", "under": "call"}}"#,
             "a node cannot be moved under itself",
         ),
-        (r#"{"prune": {"in": "tasks", "id": "tea"}}"#, "node not found"),
+        (
+            r#"{"prune": {"in": "tasks", "id": "tea"}}"#,
+            "node not found",
+        ),
         (
             r#"{"place": {"in": "tasks", "id": "home", "at": 7}}"#,
             "`tasks` has length 1",
@@ -173,7 +176,9 @@ fn versions_are_kept_read_and_compared() {
     );
     let refused = engine.refused(&["documents", "keep", "team/notes", "first draft"]);
     assert!(
-        refused.1.contains("a version with this name already exists"),
+        refused
+            .1
+            .contains("a version with this name already exists"),
         "{refused:?}"
     );
     run(&["keep", "team/notes", "second"]);

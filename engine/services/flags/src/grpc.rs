@@ -240,11 +240,14 @@ impl<const SERVICE: usize> Face<SERVICE> {
         }
         if SERVICE == V1 && answer.value.is_none() {
             // Its clients cannot be told to take their own default in any other way.
-            return Err(Status::not_found(format!("`{flag_key}` has no value for this context")));
+            return Err(Status::not_found(format!(
+                "`{flag_key}` has no value for this context"
+            )));
         }
         let metadata = set.flags.get(&flag_key).map(Flag::metadata);
         let reply = A::new(&answer, versioned(&set, metadata));
-        let reply = reply.ok_or_else(|| Status::invalid_argument("the flag's values have a different type"));
+        let reply = reply
+            .ok_or_else(|| Status::invalid_argument("the flag's values have a different type"));
         reply.map(Response::new)
     }
 

@@ -224,7 +224,10 @@ impl LiveFlags {
             Some(set) if is_enough(set) => Ok(set.clone()),
             Some(set) => Err(Problem::new(
                 P::Unavailable,
-                format!("the requested version is not available: the latest version of the flag set is {}", set.version),
+                format!(
+                    "the requested version is not available: the latest version of the flag set is {}",
+                    set.version
+                ),
             )),
             None => Err(no_set(name)),
         }

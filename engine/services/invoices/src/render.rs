@@ -161,9 +161,20 @@ pub fn file_name(number: &str, format: Format) -> String {
 pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
     let document = read(file)?;
     match format {
-        Format::Ubl | Format::Cii => Err("converting it to another e-invoice format would lose data. Use html or text".to_owned()),
-        Format::Pdf => holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string()),
-        Format::Html | Format::Text => Printable { document, open: None, logo: None, is_void: false }.write(format),
+        Format::Ubl | Format::Cii => Err(
+            "converting it to another e-invoice format would lose data. Use html or text"
+                .to_owned(),
+        ),
+        Format::Pdf => {
+            holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string())
+        }
+        Format::Html | Format::Text => Printable {
+            document,
+            open: None,
+            logo: None,
+            is_void: false,
+        }
+        .write(format),
     }
 }
 

@@ -133,7 +133,9 @@ fn check(new: &NewKey, now: u64) -> Result<(), Fault<Refusal>> {
     match new.expires_at {
         Some(at) if at <= now => Err(invalid("expires_at", "must be in the future")),
         // What SQLite's integers hold; the year 2262.
-        Some(at) if i64::try_from(at).is_err() => Err(invalid("expires_at", "is too far in the future")),
+        Some(at) if i64::try_from(at).is_err() => {
+            Err(invalid("expires_at", "is too far in the future"))
+        }
         _ => Ok(()),
     }
 }

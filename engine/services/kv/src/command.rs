@@ -303,7 +303,9 @@ pub enum KvError {
     )]
     OutcomeTooLarge,
     /// More than [`MAX_DELETED_BYTES`].
-    #[error("the keys that the command deletes exceed {MAX_DELETED_BYTES} bytes; use smaller ranges")]
+    #[error(
+        "the keys that the command deletes exceed {MAX_DELETED_BYTES} bytes; use smaller ranges"
+    )]
     DeletesTooMuch,
 }
 

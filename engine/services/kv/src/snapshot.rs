@@ -198,7 +198,9 @@ fn read_revision(
     }
     let (at, changes) = decode_changes(&part, kv).map_err(corrupt)?;
     if at <= *last || at > revision || changes.is_empty() {
-        return Err(corrupt(format!("invalid revision {at} after {last}, in a snapshot at revision {revision}")));
+        return Err(corrupt(format!(
+            "invalid revision {at} after {last}, in a snapshot at revision {revision}"
+        )));
     }
     *last = at;
     kv.restore(at, changes);

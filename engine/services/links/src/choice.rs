@@ -31,7 +31,9 @@ pub enum InvalidChoice {
         reason: String,
     },
     /// The text is neither a status nor a range of statuses.
-    #[error("invalid status `{0}`: expected an HTTP status such as 403, or a range such as 500-599")]
+    #[error(
+        "invalid status `{0}`: expected an HTTP status such as 403, or a range such as 500-599"
+    )]
     Status(String),
 }
 

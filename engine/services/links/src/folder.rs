@@ -156,8 +156,9 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
     let fault = |kind, text| Err(io::Error::new(kind, text));
     if let Some(at) = is_there.iter().position(|is_there| !is_there) {
         let name = &paths[at].0;
-        let text =
-            format!("file or directory `{name}` not found (files and URLs cannot be checked in the same run)");
+        let text = format!(
+            "file or directory `{name}` not found (files and URLs cannot be checked in the same run)"
+        );
         return fault(io::ErrorKind::NotFound, text);
     }
     let mut folder = Folder {
@@ -179,10 +180,7 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
         }
     }
     if folder.pages.is_empty() {
-        let text = format!(
-            "no HTML or Markdown pages found in `{}`",
-            paths[0].0
-        );
+        let text = format!("no HTML or Markdown pages found in `{}`", paths[0].0);
         return fault(io::ErrorKind::NotFound, text);
     }
     if folder.pages.len() > MAX_PAGES {

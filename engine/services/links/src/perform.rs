@@ -377,7 +377,8 @@ impl Checker {
             {
                 checked.verdict = Verdict::Soft404;
                 checked.reason = "soft_404".into();
-                checked.detail = "the content matches the host's response for nonexistent pages".into();
+                checked.detail =
+                    "the content matches the host's response for nonexistent pages".into();
                 return;
             }
             if !response.is_truncated {

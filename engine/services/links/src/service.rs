@@ -160,7 +160,12 @@ fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<Refusal>> {
                     starts.push(target.url);
                 }
             }
-            Ok(_) => return Err(invalid("start_urls", format!("{start} is not an http or https URL"))),
+            Ok(_) => {
+                return Err(invalid(
+                    "start_urls",
+                    format!("{start} is not an http or https URL"),
+                ));
+            }
             Err(problem) => return Err(invalid("start_urls", format!("{start}: {problem}"))),
         }
     }
@@ -190,7 +195,10 @@ fn check_options(new: &NewJob) -> Result<(), Fault<Refusal>> {
         ),
     ] {
         if value < least || value > most {
-            return Err(invalid(field, format!("must be between {least} and {most}")));
+            return Err(invalid(
+                field,
+                format!("must be between {least} and {most}"),
+            ));
         }
     }
     match &options.path_prefix {

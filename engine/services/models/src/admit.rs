@@ -111,8 +111,7 @@ impl Runtimes {
         }
         if upload.runtime.is_none() && self.named("onnxruntime").is_err() {
             reasons.push(
-                "ONNX Runtime may support it: set `models.onnxruntime` on all nodes"
-                    .to_owned(),
+                "ONNX Runtime may support it: set `models.onnxruntime` on all nodes".to_owned(),
             );
         }
         Err(format!(
@@ -185,9 +184,7 @@ impl Runtimes {
         );
         let columns = upload.columns;
         if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
-            return Err(format!(
-                "the column names exceed {MAX_COLUMN_BYTES} bytes"
-            ));
+            return Err(format!("the column names exceed {MAX_COLUMN_BYTES} bytes"));
         }
         let version = Version {
             file: Blob::of(&upload.file),
@@ -219,7 +216,8 @@ fn check_golden(
     golden: &[Named],
     tolerance: f64,
 ) -> Result<String, String> {
-    let outputs = run(model, inputs).map_err(|why| format!("the model fails on the golden inputs: {why}"))?;
+    let outputs =
+        run(model, inputs).map_err(|why| format!("the model fails on the golden inputs: {why}"))?;
     if golden.is_empty() {
         return Err("the golden file has no `outputs` to compare with".to_owned());
     }
@@ -254,7 +252,9 @@ fn check_golden(
 
 fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
     if rows_of(inputs).is_none_or(|rows| rows == 0) {
-        return Err("sample: all inputs must have the same number of rows, and at least one".to_owned());
+        return Err(
+            "sample: all inputs must have the same number of rows, and at least one".to_owned(),
+        );
     }
     if inputs
         .iter()
@@ -266,7 +266,8 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
             "sample: exceeds {MAX_SAMPLE_BYTES} bytes; 1,000 rows are enough"
         ));
     }
-    let outputs = run(model, inputs).map_err(|why| format!("the model fails on the sample: {why}"))?;
+    let outputs =
+        run(model, inputs).map_err(|why| format!("the model fails on the sample: {why}"))?;
     let (inputs, outputs, mut bytes) = (Packed::of(inputs), Packed::of(&outputs), Vec::new());
     Entry {
         inputs,

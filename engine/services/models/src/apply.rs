@@ -104,7 +104,9 @@ impl From<Refusal> for Problem {
             Refusal::Incomplete => {
                 unavailable("the file was deleted while it was being stored; add it again")
             }
-            Refusal::Unknown => unavailable("a cluster member runs a version that does not support this command"),
+            Refusal::Unknown => {
+                unavailable("a cluster member runs a version that does not support this command")
+            }
         }
     }
 }

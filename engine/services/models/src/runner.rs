@@ -231,9 +231,8 @@ impl Runner {
         let began = self.host.now();
         let outputs = run(&*self.model, inputs);
         self.tally.ran(self.host.now().since(began));
-        outputs.map_err(|why| {
-            Problem::bad_request(format!("the model failed on these inputs: {why}"))
-        })
+        outputs
+            .map_err(|why| Problem::bad_request(format!("the model failed on these inputs: {why}")))
     }
 
     fn run_batch(&self, mut batch: Vec<Waiting<Job>>) {

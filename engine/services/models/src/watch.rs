@@ -394,7 +394,9 @@ impl Server {
         );
         let rows = rows_of(&inputs).filter(|_| runner.version.is_batched);
         let rows = rows.ok_or_else(|| {
-            not_now("only models that accept batches of independent rows can be explained".to_owned())
+            not_now(
+                "only models that accept batches of independent rows can be explained".to_owned(),
+            )
         })?;
         if !(1..=rows).contains(&row) {
             return Err(Problem::bad_request(format!(

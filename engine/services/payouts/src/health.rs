@@ -106,12 +106,10 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             [delivered + 1],
             |row| row.get::<_, i64>(0),
         )?;
-        troubles.extend(next.filter(|next| *next < now - SLOW_HOOK).map(|next| {
-            format!(
-                "webhook `{id}` has undelivered events since {}",
-                time(next)
-            )
-        }));
+        troubles.extend(
+            next.filter(|next| *next < now - SLOW_HOOK)
+                .map(|next| format!("webhook `{id}` has undelivered events since {}", time(next))),
+        );
     }
     Ok(Backlog { waiting, troubles })
 }
@@ -240,7 +238,9 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
     let mut troubles: Vec<String> = suspect
         .map(|(id, why)| {
-            format!("bank statement line {id} does not match: {why}. See `engine payouts unmatched`")
+            format!(
+                "bank statement line {id} does not match: {why}. See `engine payouts unmatched`"
+            )
         })
         .into_iter()
         .collect();

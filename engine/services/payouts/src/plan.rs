@@ -200,7 +200,9 @@ impl<'a> Planner<'a> {
                 .as_ref()
                 .is_some_and(|text| text.len() > ACH_REFERENCE)
         {
-            return Err(format!("limits the reference to {ACH_REFERENCE} characters"));
+            return Err(format!(
+                "limits the reference to {ACH_REFERENCE} characters"
+            ));
         }
         let slot = self
             .timetable

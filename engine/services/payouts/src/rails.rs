@@ -219,7 +219,9 @@ impl Terms {
         };
         let words = match scheme {
             _ if !self.is_enabled() => "is disabled",
-            _ if currency != self.currency => return Some(format!("supports only {}", self.currency)),
+            _ if currency != self.currency => {
+                return Some(format!("supports only {}", self.currency));
+            }
             _ if amount > most => return Some(format!("allows at most {}", currency.show(most))),
             _ if scheme.is_ach() && payee.routing.is_none() => {
                 "needs a `routing` and an `account_number`"

@@ -126,7 +126,9 @@ impl DhtSection {
             }
             // Of this machine alone nobody else thinks anything.
             if !ip.is_loopback() && !known.insert(ip) {
-                return Some(format!("dht: two nodes share the IP address {ip} (dht.also)"));
+                return Some(format!(
+                    "dht: two nodes share the IP address {ip} (dht.also)"
+                ));
             }
         }
         None

@@ -280,9 +280,7 @@ impl Driver {
         if now >= self.alone_at {
             self.alone_at = Nanos::MAX;
             if !self.locals.iter().any(|local| local.is_answered(now)) {
-                tracing::warn!(
-                    "no DHT node has responded; retrying the bootstrap nodes"
-                );
+                tracing::warn!("no DHT node has responded; retrying the bootstrap nodes");
             }
         }
         if now >= self.save_at && self.saving.is_none() {

@@ -27,9 +27,7 @@ pub enum DhtError {
     #[error("the DHT is stopped")]
     Stopped,
     /// Too much is under way.
-    #[error(
-        "too many concurrent DHT requests; raise `dht.lookups` in the node's configuration"
-    )]
+    #[error("too many concurrent DHT requests; raise `dht.lookups` in the node's configuration")]
     Overloaded,
     /// There is no local node of this number.
     #[error("local node {0} not found")]

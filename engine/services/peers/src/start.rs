@@ -216,7 +216,9 @@ impl Start<'_> {
         let local = socket.local_addr();
         let bound = A::of(local).ok_or_else(|| StartError::Bind {
             address,
-            error: io::Error::other(format!("the socket was bound to unexpected address {local}")),
+            error: io::Error::other(format!(
+                "the socket was bound to unexpected address {local}"
+            )),
         })?;
         let now = self.host.now().as_nanos();
         let mut node = Node::new(id, self.config.clone(), now, self.rng);

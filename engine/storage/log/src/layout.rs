@@ -105,7 +105,10 @@ impl Layout {
         let after = self
             .segments
             .partition_point(|segment| segment.first <= position);
-        assert!(after > 0, "position {position} is before the start of the log");
+        assert!(
+            after > 0,
+            "position {position} is before the start of the log"
+        );
         after - 1
     }
 

@@ -482,7 +482,10 @@ impl Scan {
                 writer.push(disk, reader.raw(offset, header))?;
                 Ok(ControlFlow::Continue(()))
             })?;
-            assert_eq!(copied.chain, self.cursor.chain, "rereading the records gives the same checksum");
+            assert_eq!(
+                copied.chain, self.cursor.chain,
+                "rereading the records gives the same checksum"
+            );
             Ok(())
         })?;
         // Remove the old segments only now that the new segment's name is durable. Remove them one at a time in

@@ -47,7 +47,8 @@ fn check(disk: &mut dyn Disk, name: &str, path: &Path) -> Result<(), SegmentsErr
     let file = disk.open(path, OpenMode::Read)?;
     let checked = (|| {
         let segment = Segment::of_file(name, disk.len(file)?);
-        let segment = segment.ok_or_else(|| damaged(name.to_owned(), "it is not a segment file"))?;
+        let segment =
+            segment.ok_or_else(|| damaged(name.to_owned(), "it is not a segment file"))?;
         SegmentReader::within(file, 0, segment).check(disk)?;
         Ok(disk.sync(file)?)
     })();

@@ -52,7 +52,9 @@ pub enum Error {
     #[error("{0} is not a valid UTF-8 path")]
     Path(String),
     /// A newer version of the program has migrated this database.
-    #[error("the schema of {owner} is at migration {found}, but this program supports only up to {known}")]
+    #[error(
+        "the schema of {owner} is at migration {found}, but this program supports only up to {known}"
+    )]
     NewerSchema {
         /// The schema's owner.
         owner: &'static str,

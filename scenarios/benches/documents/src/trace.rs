@@ -82,7 +82,10 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
         }
         let has = &mut seen[edit.agent];
         if known.iter().zip(&*has).any(|(known, has)| known < has) {
-            return Err(format!("edit {number} does not depend on all edits that its author had already seen").into());
+            return Err(format!(
+                "edit {number} does not depend on all edits that its author had already seen"
+            )
+            .into());
         }
         let new = between(&made, has, &known);
         match turns.last_mut() {

@@ -207,7 +207,9 @@ impl Cluster {
         let mut ticks = 0.0;
         for member in &self.members {
             let stat = fs::read_to_string(format!("/proc/{}/stat", member.id()))?;
-            let (_, fields) = stat.rsplit_once(')').ok_or("process name not found in /proc/PID/stat")?;
+            let (_, fields) = stat
+                .rsplit_once(')')
+                .ok_or("process name not found in /proc/PID/stat")?;
             for field in fields.split_whitespace().skip(11).take(2) {
                 ticks += field.parse::<f64>()?;
             }

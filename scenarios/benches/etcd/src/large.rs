@@ -156,9 +156,17 @@ pub async fn round(
     }
     let rate = options.store_megabytes as f64 / timed(fill(&channels, keys)).await?;
     note("write throughput with two members", rate, "MB/s");
-    note("catch-up time of the third member", start_late(cluster).await?, "s");
+    note(
+        "catch-up time of the third member",
+        start_late(cluster).await?,
+        "s",
+    );
     settle(cluster).await?;
-    note("disk usage per member", cluster.disk_megabytes().await?, "MB");
+    note(
+        "disk usage per member",
+        cluster.disk_megabytes().await?,
+        "MB",
+    );
     let channels = cluster.connect(CONNECTIONS).await?;
     let waits = read_many(&channels, keys, time).await?;
     let rate = waits.len() as f64 / time.as_secs_f64();

@@ -121,7 +121,11 @@ async fn saturate(
         ("p50", percentile(waits.clone(), 50), "ms"),
         ("p99", percentile(waits, 99), "ms"),
         ("member CPU time per request", servers * 1e6 / count, "µs"),
-        ("load generator CPU time per request", own * 1e6 / count, "µs"),
+        (
+            "load generator CPU time per request",
+            own * 1e6 / count,
+            "µs",
+        ),
     ])
 }
 

@@ -27,7 +27,10 @@ fn key(round: u16, number: usize) -> Bytes {
 }
 
 async fn next(replies: &mut Replies) -> Result<WatchResponse> {
-    let message = replies.message().await?.ok_or("a watch stream ended unexpectedly")?;
+    let message = replies
+        .message()
+        .await?
+        .ok_or("a watch stream ended unexpectedly")?;
     let response = WatchResponse::decode(message)?;
     match response.canceled {
         true => Err(format!("a watcher was cancelled: {response:?}").into()),
@@ -61,12 +64,19 @@ async fn follow(mut replies: Replies, versions: usize, began: Instant) -> Result
     while delays.len() < seen.len() * versions {
         let response = next(&mut replies).await?;
         let last = seen.get_mut(response.watch_id as usize);
-        let (last, now) = (last.ok_or("response for an unknown watcher")?, began.elapsed());
+        let (last, now) = (
+            last.ok_or("response for an unknown watcher")?,
+            began.elapsed(),
+        );
         for event in response.events {
             let mut pair = event.kv.ok_or("an event has no key")?;
             *last += 1;
             if pair.version != *last {
-                return Err(format!("gap in watch events: got version {}, expected {last}", pair.version).into());
+                return Err(format!(
+                    "gap in watch events: got version {}, expected {last}",
+                    pair.version
+                )
+                .into());
             }
             let sent = Duration::from_nanos(pair.value.try_get_u64()?);
             delays.push(load::milliseconds(now - sent));

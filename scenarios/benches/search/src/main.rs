@@ -100,7 +100,10 @@ fn race(
         let ((ours, our_time), (bare, bare_time)) = (on_cpu(&mut ours), on_cpu(&mut bare));
         let (ours, bare) = (ours?, bare?);
         if ours.abs_diff(bare) > bare / 10 {
-            return Err(format!("{name}: result mismatch: {ours} with Holdfast, {bare} with {RIVAL}").into());
+            return Err(format!(
+                "{name}: result mismatch: {ours} with Holdfast, {bare} with {RIVAL}"
+            )
+            .into());
         }
         rates.0.push(amount.0 / our_time);
         rates.1.push(amount.0 / bare_time);

@@ -41,7 +41,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "ms",
             &note,
         ),
-        alone("flag change notification latency, p99", percentile(heard, 99), "ms", ""),
+        alone(
+            "flag change notification latency, p99",
+            percentile(heard, 99),
+            "ms",
+            "",
+        ),
         alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
     ])
 }
@@ -69,7 +74,9 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let applied = send(address, "PUT", "/v1/flags/definition", &definition).await;
         match applied {
             Ok(answer) if answer.starts_with("HTTP/1.1 200") => break,
-            _ if began.elapsed() > PATIENCE => return Err("timed out waiting for the node to serve requests".into()),
+            _ if began.elapsed() > PATIENCE => {
+                return Err("timed out waiting for the node to serve requests".into());
+            }
             _ => sleep(Duration::from_millis(100)).await,
         }
     }

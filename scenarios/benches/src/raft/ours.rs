@@ -120,14 +120,19 @@ impl Replica {
                 Output::ReadReady { .. } | Output::ReadRefused { .. } => {
                     unreachable!("the benchmark issues no reads")
                 }
-                Output::ProposalRefused { .. } => unreachable!("proposals go to the leader and stay within its limit"),
+                Output::ProposalRefused { .. } => {
+                    unreachable!("proposals go to the leader and stay within its limit")
+                }
                 Output::Event(_) => {}
             }
         }
     }
 
     fn persist(&mut self, persist: Persist, network: &mut VecDeque<Message>) {
-        assert!(persist.snapshot.is_none(), "no replica should need a snapshot");
+        assert!(
+            persist.snapshot.is_none(),
+            "no replica should need a snapshot"
+        );
         if let (Some(new), Some(last)) = (persist.entries.first(), self.stored.last()) {
             assert_eq!(new.index, last.index + 1, "entries should not conflict");
         }

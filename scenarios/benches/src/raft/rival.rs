@@ -108,7 +108,10 @@ impl Replica {
     fn work(&mut self, network: &mut VecDeque<Message>) {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
-            assert!(ready.snapshot().is_empty(), "no replica should need a snapshot");
+            assert!(
+                ready.snapshot().is_empty(),
+                "no replica should need a snapshot"
+            );
             network.extend(ready.take_messages());
             self.applied += commands(&ready.take_committed_entries());
             {

@@ -205,8 +205,9 @@ pub(super) async fn watch(stage: Stage, host: Host) {
                 && before > sequence
                 && now < at + MEMORY
             {
-                let message =
-                    format!("the sequence number of {target} at {address} went from {before} to {sequence}");
+                let message = format!(
+                    "the sequence number of {target} at {address} went from {before} to {sequence}"
+                );
                 stage
                     .world
                     .fail("sequence-goes-back", message, node_at(address));

@@ -280,7 +280,9 @@ impl Judge {
         // It is stored again once an hour: those that had it may have died in between.
         let is_renewed = is_last && self.stage.chosen.last_look > Some(ITEM_INTERVAL + RENEWED);
         if is_renewed && kept.is_some() && kept == newest && found != newest {
-            let message = format!("sequence number {kept:?} of {target} is being republished, but the lookup found {found:?}");
+            let message = format!(
+                "sequence number {kept:?} of {target} is being republished, but the lookup found {found:?}"
+            );
             self.fail("item-kept", message, Some(door.node));
         }
         if found.is_none() {
@@ -427,7 +429,10 @@ impl Judge {
             };
             // What renews what is kept is nobody's wait, and soon over.
             if status.lookups > status.kept {
-                let message = format!("{} lookups are still in flight with no caller", status.lookups);
+                let message = format!(
+                    "{} lookups are still in flight with no caller",
+                    status.lookups
+                );
                 self.fail("lookup-leak", message, Some(door.node));
             }
         }

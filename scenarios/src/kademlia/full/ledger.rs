@@ -223,7 +223,10 @@ impl Ledger {
     pub fn check_peers(&self, stage: &Stage, door: &Door, outcome: &Outcome, lifetime: Duration) {
         for peer in &outcome.peers {
             let fail = |property, what: &str| {
-                let message = format!("{peer} was returned as a peer of {}, {what}", outcome.target);
+                let message = format!(
+                    "{peer} was returned as a peer of {}, {what}",
+                    outcome.target
+                );
                 stage.world.fail(property, message, Some(door.node));
             };
             match self.announced.get(&(outcome.target, *peer)) {

@@ -123,7 +123,10 @@ fn check_start(
     match file {
         TableFile::Whole(saved) => {
             if saved.id != id {
-                let message = format!("the routing table of {} was saved, but the node started as {id}", saved.id);
+                let message = format!(
+                    "the routing table of {} was saved, but the node started as {id}",
+                    saved.id
+                );
                 fail("id-kept", message);
             }
             let known = |contact: &holdfast_peers::NodeContact| {
@@ -134,7 +137,8 @@ fn check_start(
             };
             let stranger = contacts.iter().find(|contact| !known(contact));
             if let Some(stranger) = stranger {
-                let message = format!("the node started with contact {stranger:?}, which it had not saved");
+                let message =
+                    format!("the node started with contact {stranger:?}, which it had not saved");
                 fail("table-taken", message);
             }
             let count = saved.v4.len() + saved.v6.len();
@@ -152,7 +156,8 @@ fn check_start(
         }
         TableFile::None | TableFile::Damaged => {
             if !contacts.is_empty() {
-                let message = format!("the disk has {file}, but the node started with {contacts:?}");
+                let message =
+                    format!("the disk has {file}, but the node started with {contacts:?}");
                 fail("table-torn", message);
             }
             if stage.had_id(node, id) {

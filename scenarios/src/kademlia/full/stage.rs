@@ -302,7 +302,9 @@ impl Stage {
         let families = self.chosen.kinds[door.node as usize].families;
         if outcome.reports.len() != families.iter().filter(|is_in| **is_in).count() {
             let reports = outcome.reports.len();
-            fail(format!("{reports} reports from a node with address families {families:?}"));
+            fail(format!(
+                "{reports} reports from a node with address families {families:?}"
+            ));
         }
         for report in &outcome.reports {
             let distances: Vec<Distance> = report
@@ -329,7 +331,9 @@ impl Stage {
                 number.is_none_or(|number| !seen.ids.contains(&(number, node.id)))
             });
             if let Some(stranger) = stranger {
-                fail(format!("got a response from {stranger:?}, which never existed"));
+                fail(format!(
+                    "got a response from {stranger:?}, which never existed"
+                ));
             }
         }
     }

@@ -91,7 +91,11 @@ impl Scene<'_> {
             recover_alone(disk, Path::new("/data"), seed, false)
         });
         if let Err(error) = &recovered {
-            self.fail("recovery", format!("single-node recovery failed: {error}"), node);
+            self.fail(
+                "recovery",
+                format!("single-node recovery failed: {error}"),
+                node,
+            );
         }
         recovered.is_ok()
     }
@@ -201,7 +205,8 @@ async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
     let client = scene.client(others, Retry::Never);
     let written = client.put(KEY, "left behind", Condition::None).await;
     if written.is_ok() {
-        let message = "members excluded by the recovery accepted a write while the recovered node was down";
+        let message =
+            "members excluded by the recovery accepted a write while the recovered node was down";
         scene.fail("linearizability", message.into(), others[0]);
         return false;
     }
@@ -234,8 +239,9 @@ async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
         }
         let mistaken = scene.client(&[survivor], Retry::Never);
         if let Ok(read) = mistaken.get(KEY, None, Consistency::Linearizable).await {
-            let message =
-                format!("a mistakenly recovered node serves requests alongside the cluster: {read:?}");
+            let message = format!(
+                "a mistakenly recovered node serves requests alongside the cluster: {read:?}"
+            );
             return scene.fail("linearizability", message, survivor);
         }
         host.sleep(scene.election_timeout / 2).await;

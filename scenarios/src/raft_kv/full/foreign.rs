@@ -68,8 +68,9 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     let read = cluster.get(KEY, None, Consistency::Linearizable).await;
     let read = read.map(|read| read.and_then(|reply| reply.pair.value));
     if !matches!(&read, Ok(Some(read)) if *read == Value::from("acknowledged")) {
-        let message =
-            format!("a read returned {read:?} instead of the value acknowledged before an old disk was restored");
+        let message = format!(
+            "a read returned {read:?} instead of the value acknowledged before an old disk was restored"
+        );
         return scene.fail("linearizability", message, member);
     }
     scene.start_empty(member);
@@ -108,7 +109,8 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
         }
         let value = format!("value {look}");
         if let Err(error) = cluster.put(KEY, value.clone(), Condition::None).await {
-            let message = format!("a data directory from another cluster stopped this cluster: {error}");
+            let message =
+                format!("a data directory from another cluster stopped this cluster: {error}");
             return scene.fail("liveness", message, member);
         }
         let stranger = scene.client(&[member], Retry::Never);

@@ -88,7 +88,11 @@ async fn ask_at(
         if !is_answered || took > bound {
             let message = format!(
                 "`{words}` long after the last fault: {} after {:.3} s",
-                if is_answered { "answered" } else { "no response" },
+                if is_answered {
+                    "answered"
+                } else {
+                    "no response"
+                },
                 took.as_secs_f64()
             );
             stage.world.fail("liveness", message, Some(node));
@@ -125,7 +129,10 @@ pub(super) async fn convergence(
             return Some(statuses);
         };
         if stage.world.now() >= deadline {
-            let message = format!("the applied index is {}, but that of node 1 is {first}", statuses[node].applied);
+            let message = format!(
+                "the applied index is {}, but that of node 1 is {first}",
+                statuses[node].applied
+            );
             stage.world.fail("convergence", message, Some(node as u32));
             return None;
         }

@@ -73,8 +73,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     let beside = scene.client(&[member], Retry::Never);
     for _ in 0..LOOKS {
         if beside.put(KEY, "beside", Condition::None).await.is_ok() {
-            let message =
-                "a member that lost its disk accepted a write outside its cluster";
+            let message = "a member that lost its disk accepted a write outside its cluster";
             return scene.fail("linearizability", message.into(), member);
         }
         host.sleep(scene.election_timeout / 2).await;
@@ -143,8 +142,9 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
     world.restart(member);
     let returned = scene.client(&[member], Retry::For(PATIENCE));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {
-        let message =
-            format!("the member cannot reach the others although the cluster sent it their addresses: {error}");
+        let message = format!(
+            "the member cannot reach the others although the cluster sent it their addresses: {error}"
+        );
         return scene.fail("liveness", message, member);
     }
     if scene.converges(&cluster).await {

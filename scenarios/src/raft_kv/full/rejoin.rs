@@ -34,7 +34,11 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
     let cluster = scene.client(&others, Retry::For(scene.bound()));
     let node = u64::from(member) + 1;
     if let Err(error) = cluster.remove_member(node).await {
-        return scene.fail("liveness", format!("cannot remove the member: {error}"), member);
+        return scene.fail(
+            "liveness",
+            format!("cannot remove the member: {error}"),
+            member,
+        );
     }
     let is_done = async |wanted: Option<&str>| {
         let until = host.now().saturating_add(PATIENCE);

@@ -58,13 +58,17 @@ pub fn judge(history: &[Operation], changes: &[Change]) -> Result<(), Violation>
 
 /// What every node holds by itself, which must be the same once all are equally far.
 async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
-    let statuses = wait_for(&nodes.host, "all nodes to reach the same applied index", async || {
-        let all = nodes.digests().await?;
-        let is_level = |s: &&holdfast_node::wire::StatusReply| {
-            s.applied == all[0].applied && s.applied == s.last_index
-        };
-        (all.iter().filter(is_level).count() == all.len()).then_some(all)
-    });
+    let statuses = wait_for(
+        &nodes.host,
+        "all nodes to reach the same applied index",
+        async || {
+            let all = nodes.digests().await?;
+            let is_level = |s: &&holdfast_node::wire::StatusReply| {
+                s.applied == all[0].applied && s.applied == s.last_index
+            };
+            (all.iter().filter(is_level).count() == all.len()).then_some(all)
+        },
+    );
     for pair in statuses.await?.windows(2) {
         if pair[0].digest.is_none() || pair[0].digest != pair[1].digest {
             return Err(Violation::new("equal-state", format!("{pair:?}")));

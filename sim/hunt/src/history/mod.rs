@@ -53,7 +53,10 @@ impl std::str::FromStr for Level {
         let found = Level::NAMES.iter().find(|(known, _)| *known == name);
         found.map(|(_, level)| *level).ok_or_else(|| {
             let names: Vec<_> = Level::NAMES.iter().map(|(name, _)| *name).collect();
-            format!("unknown level `{name}`: expected one of {}", names.join(", "))
+            format!(
+                "unknown level `{name}`: expected one of {}",
+                names.join(", ")
+            )
         })
     }
 }

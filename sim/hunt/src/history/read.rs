@@ -90,7 +90,10 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
             continue;
         };
         let Some(place) = open.remove(&event.process) else {
-            let problem = format!("process {} completes an operation that it did not invoke", event.process);
+            let problem = format!(
+                "process {} completes an operation that it did not invoke",
+                event.process
+            );
             return Err(Malformed::new(line, problem));
         };
         let operation = &mut operations[place];

@@ -175,10 +175,7 @@ fn told(operation: &Operation) -> String {
         ..
     } = operation;
     let (called, ended) = lines;
-    let until = ended.map_or_else(
-        || "no response".to_owned(),
-        |ended| format!("to {ended}"),
-    );
+    let until = ended.map_or_else(|| "no response".to_owned(), |ended| format!("to {ended}"));
     format!("{f} {value} by process {process} (line {called}, {until})")
 }
 

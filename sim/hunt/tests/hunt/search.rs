@@ -42,9 +42,7 @@ fn a_forgotten_promise_is_found_and_told_in_a_few_lines() {
     assert_eq!(found.faults.1, 1, "{found}");
     let story = found.story();
     assert!(
-        story
-            .iter()
-            .any(|line| line.contains("counter: power cut")),
+        story.iter().any(|line| line.contains("counter: power cut")),
         "{found}"
     );
     assert!(

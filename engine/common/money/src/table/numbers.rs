@@ -198,7 +198,11 @@ impl Marks {
             if cell.contains(is_minus) && Currencies::of_sign(&sign).is_some() {
                 return Ok(Some((Number::ZERO, sign)));
             }
-            return Err(table.error(row, column, "is not a valid number, such as 1234.50 or 1.234,50"));
+            return Err(table.error(
+                row,
+                column,
+                "is not a valid number, such as 1234.50 or 1.234,50",
+            ));
         };
         if let Some(mark) = self.requested {
             let cause = "does not use the decimal mark set by `decimal`";

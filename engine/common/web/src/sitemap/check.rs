@@ -275,7 +275,9 @@ impl Checker<'_> {
         if let Ok(origin) = Url::parse(url).map(|url| url.origin().ascii_serialization()) {
             let first = self.origin.get_or_insert_with(|| origin.clone()).clone();
             if origin != first {
-                self.fault(format!("{url} is not on {first}, the origin of the first entry"));
+                self.fault(format!(
+                    "{url} is not on {first}, the origin of the first entry"
+                ));
             }
         }
     }

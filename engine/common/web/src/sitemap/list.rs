@@ -96,8 +96,7 @@ fn read_lines(
         );
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {
-                let why =
-                    "the line has several columns; name them in a header line, such as `url,lastmod`";
+                let why = "the line has several columns; name them in a header line, such as `url,lastmod`";
                 return Err(refusal(number, why));
             }
             each(Listing {
@@ -221,7 +220,12 @@ fn read_table(
         let frequency = frequency.map(|word| serde_json::from_value(word.to_lowercase().into()));
         let priority = priority.map(|number| {
             let read = number.replace(',', ".").parse();
-            read.map_err(|_| refusal(line, format!("the priority `{number}` is not a valid number")))
+            read.map_err(|_| {
+                refusal(
+                    line,
+                    format!("the priority `{number}` is not a valid number"),
+                )
+            })
         });
         each(Listing {
             url,

@@ -48,7 +48,9 @@ impl Iterator for Reader<'_> {
         let read = read_record(self.input.as_mut()?).map_err(|error| {
             self.input = None;
             let why = match error.kind() {
-                io::ErrorKind::UnexpectedEof => "the file ends in the middle of the record".to_owned(),
+                io::ErrorKind::UnexpectedEof => {
+                    "the file ends in the middle of the record".to_owned()
+                }
                 _ => error.to_string(),
             };
             WarcError {

@@ -3,17 +3,11 @@
 
 mod access;
 mod auth;
-mod blobs;
 mod client;
-mod commands;
 mod conventions;
-mod dht;
-mod discovery;
 mod groups;
 mod hostile;
-mod leases;
 mod limits;
-mod links;
 mod manual;
 mod node;
 mod openapi;
@@ -22,4 +16,19 @@ mod proxy;
 mod rate;
 mod schema;
 mod tls;
+
+// Tests of one service are in its directory. They are linked here, so that one test binary contains the node.
+#[path = "../../../../services/blobs/tests/on_node/api.rs"]
+mod blobs;
+#[path = "../../../../services/kv/tests/on_node/api_commands.rs"]
+mod commands;
+#[path = "../../../../services/peers/tests/on_node/api.rs"]
+mod dht;
+#[path = "../../../../services/discovery/tests/on_node/api.rs"]
+mod discovery;
+#[path = "../../../../services/kv/tests/on_node/api_leases.rs"]
+mod leases;
+#[path = "../../../../services/links/tests/on_node/api.rs"]
+mod links;
+#[path = "../../../../services/kv/tests/on_node/api_watches.rs"]
 mod watches;

@@ -1,24 +1,17 @@
 //! The binary `engine` as an operator meets it: how it starts, what it refuses, how it stops, what survives.
 
 mod backup;
-mod blobs;
 mod bounds;
 mod cluster;
 mod curl;
 mod demo;
 mod deploy;
-mod dht;
-mod discovery;
 mod doors;
 mod encryption;
 mod engine;
-mod etcd_flags;
 mod folder;
-mod gnutella;
-mod keys;
 mod large;
 mod life;
-mod links;
 mod load;
 mod members;
 mod people;
@@ -27,3 +20,19 @@ mod released;
 mod schemathesis;
 mod service;
 mod tasks;
+
+// Tests of one service are in its directory. They are linked here, so that one test binary contains the node.
+#[path = "../../../../services/blobs/tests/on_node/process.rs"]
+mod blobs;
+#[path = "../../../../services/peers/tests/on_node/process.rs"]
+mod dht;
+#[path = "../../../../services/discovery/tests/on_node/process.rs"]
+mod discovery;
+#[path = "../../../../services/kv/tests/on_node/process_etcd_flags.rs"]
+mod etcd_flags;
+#[path = "../../../../services/gnutella/tests/on_node/process.rs"]
+mod gnutella;
+#[path = "../../../../services/keys/tests/on_node/process.rs"]
+mod keys;
+#[path = "../../../../services/links/tests/on_node/process.rs"]
+mod links;

@@ -34,7 +34,11 @@ pub fn patch(old: Option<&Table>, new: &Table, width: Width) -> Vec<Vec<u8>> {
     let after = new.bitmap();
     let mut flips = after.to_vec();
     if let Some(old) = old {
-        assert_eq!(old.bits(), new.bits(), "changing the table size requires a reset");
+        assert_eq!(
+            old.bits(),
+            new.bits(),
+            "changing the table size requires a reset"
+        );
         flips
             .iter_mut()
             .zip(&*old.bitmap())

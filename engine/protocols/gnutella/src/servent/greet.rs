@@ -165,7 +165,11 @@ impl Servent {
         }
         if head.status() != Some(200) {
             let said = head.line.split_once(' ').map_or("", |(_, said)| said);
-            self.close(turn, id, &format!("the peer rejected the handshake: {}", printable(said)));
+            self.close(
+                turn,
+                id,
+                &format!("the peer rejected the handshake: {}", printable(said)),
+            );
             return Ok(());
         }
         let reader = match head.get("Content-Encoding") {

@@ -85,7 +85,10 @@ fn a_stranger_cannot_point_a_servent_at_its_own_site() {
     let mut rig = Rig::new(Role::Leaf);
     let link = rig.call("7.7.7.7:7");
     rig.give(link, b"GNUTELLA/0.6 503 Full\r\nX-Try-Ultrapeers: 127.0.0.1:22,10.0.0.1:80,169.254.1.1:80,0.0.0.0:1,6.6.6.6:0,5.5.5.5:5\r\n\r\n");
-    assert_eq!(rig.end_of(link), Some("the peer rejected the handshake: 503 Full"));
+    assert_eq!(
+        rig.end_of(link),
+        Some("the peer rejected the handshake: 503 Full")
+    );
     assert_eq!(
         rig.servent.known_hosts(),
         ["5.5.5.5:5", "7.7.7.7:7"].map(address)

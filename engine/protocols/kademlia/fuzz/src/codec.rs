@@ -74,7 +74,11 @@ fn check_bencode(bytes: &[u8]) {
     match Raw::parse(bytes) {
         Ok(raw) => {
             assert!(is_one, "accepted invalid bencode");
-            assert_eq!(raw.is_canonical(), plain.is_canonical, "parsers disagree on canonical form");
+            assert_eq!(
+                raw.is_canonical(),
+                plain.is_canonical,
+                "parsers disagree on canonical form"
+            );
             assert_eq!(raw.bytes(), bytes);
             let tree = Tree::parse(bytes).expect("it is well-formed");
             let mut out = Vec::with_capacity(bytes.len());
@@ -83,7 +87,10 @@ fn check_bencode(bytes: &[u8]) {
         }
         Err(error) => {
             assert!(!is_one, "rejected valid bencode: {error}");
-            assert!(error.offset <= bytes.len(), "error offset is outside the input");
+            assert!(
+                error.offset <= bytes.len(),
+                "error offset is outside the input"
+            );
         }
     }
 }
@@ -97,7 +104,12 @@ fn is_within(part: &[u8], whole: &[u8]) -> bool {
 
 /// Checks that the decoded fields respect their limits and borrow from the datagram.
 fn check_parts(message: &Message<'_>, datagram: &[u8]) {
-    let borrowed = |part: &[u8]| assert!(is_within(part, datagram), "field was copied instead of borrowed");
+    let borrowed = |part: &[u8]| {
+        assert!(
+            is_within(part, datagram),
+            "field was copied instead of borrowed"
+        )
+    };
     borrowed(message.transaction);
     assert!(message.transaction.len() <= TRANSACTION_LIMIT_BYTES);
     if let Some(version) = message.version {
@@ -191,7 +203,10 @@ fn check_shortened(message: &Message<'_>, whole: &[u8]) {
         if let Some(shorter) = message.without_contacts(excess) {
             let mut out = Vec::new();
             shorter.encode(&mut out);
-            assert!(out.len() + excess <= whole.len(), "too few contacts were removed");
+            assert!(
+                out.len() + excess <= whole.len(),
+                "too few contacts were removed"
+            );
         }
     }
     if let Body::Query(_) = message.body {

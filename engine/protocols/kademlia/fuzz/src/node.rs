@@ -546,7 +546,10 @@ impl History {
             self.now = self.now.max(next);
             self.wake();
             wakes += 1;
-            assert!(self.now - began < LONGEST_LOOKUP, "a lookup did not terminate");
+            assert!(
+                self.now - began < LONGEST_LOOKUP,
+                "a lookup did not terminate"
+            );
             assert!(wakes < MAX_LAST_WAKES, "too many wake-ups");
         }
         // Longer than the lifetime of any stored data.

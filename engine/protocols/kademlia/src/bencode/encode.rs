@@ -146,7 +146,11 @@ fn write_bytes_with(out: &mut Vec<u8>, length: usize, fill: impl FnOnce(&mut Vec
     out.push(b':');
     let start = out.len();
     fill(out);
-    assert_eq!(out.len() - start, length, "string length differs from the declared length");
+    assert_eq!(
+        out.len() - start,
+        length,
+        "string length differs from the declared length"
+    );
 }
 
 #[inline]

@@ -188,7 +188,10 @@ impl Raft {
 
     pub(super) fn commit_to(&mut self, index: Index) {
         if index > self.log.commit {
-            assert!(index <= self.log.last_index(), "the commit index must not exceed the last log index");
+            assert!(
+                index <= self.log.last_index(),
+                "the commit index must not exceed the last log index"
+            );
             self.log.commit = index;
         }
     }

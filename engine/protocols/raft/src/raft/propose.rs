@@ -28,7 +28,10 @@ impl Raft {
         now: Nanos,
         payloads: Vec<Bytes>,
     ) -> Result<Proposal, ProposeError> {
-        assert!(!payloads.is_empty(), "a proposal must have at least one payload");
+        assert!(
+            !payloads.is_empty(),
+            "a proposal must have at least one payload"
+        );
         if payloads.iter().any(|p| GroupChange::is_marked(p)) {
             return Err(ProposeError::Reserved);
         }

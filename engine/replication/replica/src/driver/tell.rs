@@ -130,15 +130,10 @@ impl<S: StateMachine> Driver<S> {
                 tracing::info!(group = self.name(), node, "a member is responding again");
             }
             RaftEvent::LostQuorum => {
-                tracing::warn!(
-                    group = self.name(),
-                    "lost quorum: stepping down as leader"
-                );
+                tracing::warn!(group = self.name(), "lost quorum: stepping down as leader");
             }
             RaftEvent::Dismissed => {
-                tracing::warn!(
-                    "this node was removed from the cluster"
-                );
+                tracing::warn!("this node was removed from the cluster");
             }
             RaftEvent::GroupChanged => {
                 let group = self.replica.raft().configuration();
@@ -282,7 +277,9 @@ impl<S: StateMachine> Driver<S> {
         }
         self.tell_waiting_at = Some(now.saturating_add(TELL_WAITING));
         if self.is_outside() {
-            tracing::warn!("this node was removed from the cluster and can be shut down permanently");
+            tracing::warn!(
+                "this node was removed from the cluster and can be shut down permanently"
+            );
             return;
         }
         let Some(waiting) = waiting else {

@@ -64,7 +64,9 @@ impl Head {
             meta: postcard::from_bytes(&bytes[FIXED_BYTES..meta])
                 .map_err(|error| CorruptSnapshot(error.to_string()))?,
             on_disk: word(meta),
-            file: begin..end.ok_or_else(|| CorruptSnapshot("the embedded file's length is out of range".into()))?,
+            file: begin..end.ok_or_else(|| {
+                CorruptSnapshot("the embedded file's length is out of range".into())
+            })?,
         })
     }
 

@@ -163,7 +163,9 @@ fn tell_turned_away(link: &Link, from: SocketAddr, hello: &Hello) {
         () if link.recovery_of(hello).is_some() => {
             "the caller has data from before or after `engine cluster recover`"
         }
-        () => "the caller belongs to another cluster, or was configured with different initial members",
+        () => {
+            "the caller belongs to another cluster, or was configured with different initial members"
+        }
     };
     tracing::warn!(%from, caller, called, founders = ?link.founders, "rejected a peer connection: {why}");
 }
@@ -204,7 +206,9 @@ async fn take_messages(
         }
         let message: Message = wire::decode(&header, &body).map_err(io::Error::other)?;
         if message.from() != hello.from {
-            return Err(io::Error::other("the message's sender does not match the handshake"));
+            return Err(io::Error::other(
+                "the message's sender does not match the handshake",
+            ));
         }
         if link.arrivals.send(Arrival::Message(message)).await.is_err() {
             return Ok(());

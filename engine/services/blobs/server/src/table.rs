@@ -86,7 +86,10 @@ const GET: Operation = Operation {
     types: None,
     parameters: &[
         Parameter::header("Range", "A single byte range, such as `bytes=0-99`."),
-        Parameter::header("If-Range", "Apply the range only if the blob has this `ETag`."),
+        Parameter::header(
+            "If-Range",
+            "Apply the range only if the blob has this `ETag`.",
+        ),
     ],
     request: None,
     reply: Reply {
@@ -117,7 +120,9 @@ const DELETE: Operation = Operation {
     types: None,
     parameters: &[],
     request: None,
-    reply: Reply::nothing("The blob was deleted. Other DHT nodes keep its announcement for 30 minutes."),
+    reply: Reply::nothing(
+        "The blob was deleted. Other DHT nodes keep its announcement for 30 minutes.",
+    ),
     refusals: &[&[P::NotFound, P::Internal]],
     run: |call| Box::pin(handlers::delete_blob(call)),
 };

@@ -215,5 +215,8 @@ pub fn failed(precondition: &Precondition) -> Problem {
         }
         Precondition::Context(_) => (ProblemKind::WrongStatus, "X-Riak-If-Not-Modified"),
     };
-    Problem::new(kind, format!("precondition {name} failed: read the key again"))
+    Problem::new(
+        kind,
+        format!("precondition {name} failed: read the key again"),
+    )
 }

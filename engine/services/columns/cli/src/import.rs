@@ -21,12 +21,14 @@ const MAX_PIPED_BYTES: u64 = 2 << 30;
 
 /// Import CSV, xlsx, JSON, Parquet or Arrow files into a table, creating it if needed
 #[derive(Debug, Args)]
-#[command(after_help = "Each file is imported in one transaction: all rows or none. The delimiter, encoding, header and types are detected, and gzip, zip, zstd
+#[command(
+    after_help = "Each file is imported in one transaction: all rows or none. The delimiter, encoding, header and types are detected, and gzip, zip, zstd
 and LZ4 are decompressed.
 
 Examples:
   engine columns import sales.csv
-  engine columns import 2026-*.csv --table sales --order-by day --type zip=text --on-error skip")]
+  engine columns import 2026-*.csv --table sales --order-by day --type zip=text --on-error skip"
+)]
 pub struct Import {
     /// Files to import; - reads standard input
     #[arg(required = true, value_name = "FILE")]

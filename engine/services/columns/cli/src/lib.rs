@@ -79,7 +79,10 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
     let mut bytes = 0;
     while let Some(frame) = opened.body.frame().await {
         let broken = |_| {
-            Failure::Incomplete("the response was truncated; if the query failed, see the node's log for the cause".into())
+            Failure::Incomplete(
+                "the response was truncated; if the query failed, see the node's log for the cause"
+                    .into(),
+            )
         };
         let piece = frame.map_err(broken)?.into_data().unwrap_or_default();
         out.write_all(&piece)?;

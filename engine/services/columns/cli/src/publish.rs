@@ -18,8 +18,10 @@ const MAX_ENTRY_BYTES: u64 = 256 << 20;
 
 /// Publish a table in Delta Lake format, for Spark, Trino, DuckDB and others
 #[derive(Debug, Args)]
-#[command(after_help = "Run it again to publish the latest version. If rows were only appended, only the new rows are written. Each version \
- becomes visible to readers atomically.")]
+#[command(
+    after_help = "Run it again to publish the latest version. If rows were only appended, only the new rows are written. Each version \
+ becomes visible to readers atomically."
+)]
 pub struct Publish {
     /// Table to publish
     table: String,
@@ -37,7 +39,10 @@ fn read_log(folder: &Path) -> Result<Published, String> {
             Ok(entry) => published.read(&String::from_utf8_lossy(&entry))?,
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.to_string()),
             Err(_) if published.entries == 0 && has_files(&folder.join(LOG)) => {
-                return Err("the first entry of the Delta log is missing; publish to an empty directory".into());
+                return Err(
+                    "the first entry of the Delta log is missing; publish to an empty directory"
+                        .into(),
+                );
             }
             Err(_) => return Ok(published),
         }

@@ -21,12 +21,14 @@ const MAX_TARGET_BYTES: usize = 7000;
 const FORMATS: [&str; 7] = ["table", "csv", "tsv", "json", "jsonl", "arrow", "parquet"];
 
 #[derive(Debug, Args)]
-#[command(after_help = "Multiple statements run in one transaction, and the result of the last one is printed.
+#[command(
+    after_help = "Multiple statements run in one transaction, and the result of the last one is printed.
 
 Examples:
   engine sql 'SHOW TABLES'
   engine sql 'SELECT city, sum(amount) FROM sales GROUP BY city ORDER BY 2 DESC'
-  engine sql 'SELECT * FROM sales VERSION AS OF 3' --output sales.parquet")]
+  engine sql 'SELECT * FROM sales VERSION AS OF 3' --output sales.parquet"
+)]
 pub struct Sql {
     /// SQL statements [default: read from --file or standard input]
     #[arg(allow_hyphen_values = true)]

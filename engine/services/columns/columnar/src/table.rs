@@ -76,8 +76,9 @@ impl Schema {
     pub fn check_name(&self, name: &str) -> Result<()> {
         match name == Self::ROW_NAME || self.columns.iter().any(|column| column.field.name == name)
         {
-            true => Err(ErrorKind::Exists
-                .because(format!("column {} already exists", quote(name)))),
+            true => {
+                Err(ErrorKind::Exists.because(format!("column {} already exists", quote(name))))
+            }
             false if name.is_empty() || name.len() > 255 || name.contains('\0') => {
                 Err(ErrorKind::Invalid
                     .because("a column name must be 1 to 255 bytes long and contain no NUL bytes"))

@@ -139,8 +139,9 @@ fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
         })?;
         Ok((
             name.trim().to_owned(),
-            parse_type(ty)
-                .map_err(|error| Problem::bad_request(format!("invalid type for column {name}: {error}")))?,
+            parse_type(ty).map_err(|error| {
+                Problem::bad_request(format!("invalid type for column {name}: {error}"))
+            })?,
         ))
     };
     let import = Import {

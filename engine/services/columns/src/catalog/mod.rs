@@ -156,9 +156,10 @@ impl Scene {
                     .collect(),
             ),
             Statement::Show(name) => {
-                let value = self.environment.settings.get(name).ok_or_else(|| {
-                    ErrorKind::Invalid.because(format!("unknown setting {name}"))
-                })?;
+                let value =
+                    self.environment.settings.get(name).ok_or_else(|| {
+                        ErrorKind::Invalid.because(format!("unknown setting {name}"))
+                    })?;
                 texts(&[name], vec![vec![value.as_str().into()]])
             }
             Statement::Exists(name) => Table::of(

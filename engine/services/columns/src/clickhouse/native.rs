@@ -82,10 +82,8 @@ impl Encode for NativeWriter {
             if field.nullable {
                 out.extend((0..batch.rows).map(|row| u8::from(array.is_null(row))));
             } else if array.validity().is_some() {
-                return Err(ErrorKind::Internal.because(format!(
-                    "unexpected null in column {}",
-                    quote(&field.name)
-                )));
+                return Err(ErrorKind::Internal
+                    .because(format!("unexpected null in column {}", quote(&field.name))));
             }
             write_column(array, field.ty, out);
         }

@@ -109,7 +109,9 @@ fn constant(value: &str, ty: &str) -> Result<String> {
             .trim()
             .strip_prefix('[')
             .and_then(|list| list.strip_suffix(']'))
-            .ok_or_else(|| ErrorKind::Value.because("an array must be enclosed in square brackets"))?;
+            .ok_or_else(|| {
+                ErrorKind::Value.because("an array must be enclosed in square brackets")
+            })?;
         let (mut items, mut start, mut at) = (Vec::new(), 0, 0);
         while at <= list.len() && !list.trim().is_empty() {
             if list.as_bytes().get(at).is_none_or(|byte| *byte == b',') {

@@ -138,7 +138,8 @@ impl Records for Objects<'_> {
                 b'"' => match serde_json::from_str::<String>(json.get()) {
                     Ok(text) => Cell::String(record.add(&text)),
                     Err(_) => {
-                        record.fault = Some(format!("{} is not a valid string", excerpt(json.get())));
+                        record.fault =
+                            Some(format!("{} is not a valid string", excerpt(json.get())));
                         Cell::Null
                     }
                 },

@@ -345,7 +345,9 @@ pub(super) fn table_layout(
     }
     let is_proven = names_target.is_some() || has_years || (0..width).any(labels_data);
     if has_header && import.has_header.is_none() && !is_proven {
-        report.note("the first line is assumed to be the header; to override, set header=false".into());
+        report.note(
+            "the first line is assumed to be the header; to override, set header=false".into(),
+        );
     }
     syntax.width = Some(names.len());
     Ok(Layout::Table {

@@ -145,8 +145,9 @@ fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
             (_, Ok(bytes)) if to == Type::Uuid => Value::uuid(bytes),
             (Ok(text), _) => to.read(text)?,
             (Err(_), _) => {
-                return Err(ErrorKind::Value
-                    .because("a text value is not valid UTF-8; use a bytea column for arbitrary bytes"));
+                return Err(ErrorKind::Value.because(
+                    "a text value is not valid UTF-8; use a bytea column for arbitrary bytes",
+                ));
             }
         });
     }
@@ -266,9 +267,7 @@ impl Input {
         ) {
             (Some(exchange), ..) => columnar::import(exchange, reader(), budget)?,
             (None, "parquet" | "arrow" | "arrowstream", _) => {
-                return Err(
-                    ErrorKind::Value.because(format!("the file is not in {format} format"))
-                );
+                return Err(ErrorKind::Value.because(format!("the file is not in {format} format")));
             }
             (None, "native", _) => native::read(reader(), budget)?,
             (None, "binary", Some(targets)) => binary::read_copy(

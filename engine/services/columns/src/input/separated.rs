@@ -151,7 +151,8 @@ impl Records for Separated<'_> {
                 line if !self.syntax.has_quotes => self.cut_escaped(line, record),
                 // PostgreSQL and ClickHouse do not take it for the end of a row either.
                 _ if !self.syntax.is_lenient && text.ends_with('\r') => {
-                    record.fault = Some("a value that contains a carriage return must be quoted".into());
+                    record.fault =
+                        Some("a value that contains a carriage return must be quoted".into());
                 }
                 _ => self.take_csv(record),
             }

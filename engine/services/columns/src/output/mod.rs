@@ -106,19 +106,45 @@ pub(crate) fn encoder(
     let exported = |format| Exporter::new(format, &with_unique_names(fields)).map(Box::new);
     let json = |shape| Box::new(json::Json::new(shape, spelling, &with_unique_names(fields)));
     Ok(match bare {
-        "csv" => (Box::new(Separated::csv(fields, spelling, headers)), "text/csv; charset=utf-8"),
-        "tsv" | "tabseparated" => (Box::new(Separated::tsv(fields, spelling, headers)), "text/tab-separated-values; charset=utf-8"),
+        "csv" => (
+            Box::new(Separated::csv(fields, spelling, headers)),
+            "text/csv; charset=utf-8",
+        ),
+        "tsv" | "tabseparated" => (
+            Box::new(Separated::tsv(fields, spelling, headers)),
+            "text/tab-separated-values; charset=utf-8",
+        ),
         "json" if is_ours => (json(json::Shape::Ours), "application/json"),
         "json" => (json(json::Shape::Objects), "application/json"),
         "jsoncompact" => (json(json::Shape::Arrays), "application/json"),
-        "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => (json(json::Shape::Lines), "application/x-ndjson"),
-        "parquet" => (exported(Exchange::Parquet)?, "application/vnd.apache.parquet"),
-        "arrow" if !is_ours => (exported(Exchange::ArrowFile)?, "application/vnd.apache.arrow.file"),
-        "arrow" | "arrowstream" => (exported(Exchange::ArrowStream)?, "application/vnd.apache.arrow.stream"),
-        "native" => (Box::new(NativeWriter::new(fields)), "application/octet-stream"),
+        "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => {
+            (json(json::Shape::Lines), "application/x-ndjson")
+        }
+        "parquet" => (
+            exported(Exchange::Parquet)?,
+            "application/vnd.apache.parquet",
+        ),
+        "arrow" if !is_ours => (
+            exported(Exchange::ArrowFile)?,
+            "application/vnd.apache.arrow.file",
+        ),
+        "arrow" | "arrowstream" => (
+            exported(Exchange::ArrowStream)?,
+            "application/vnd.apache.arrow.stream",
+        ),
+        "native" => (
+            Box::new(NativeWriter::new(fields)),
+            "application/octet-stream",
+        ),
         "null" => (Box::new(Nothing), TEXT),
-        _ if bare == "table" || bare.starts_with("pretty") => (Box::new(table::Table::new(fields)), TEXT),
-        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(format!("unknown format {format} (available: table, json, jsonl, csv, tsv, arrow, parquet)"))),
+        _ if bare == "table" || bare.starts_with("pretty") => {
+            (Box::new(table::Table::new(fields)), TEXT)
+        }
+        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
+            format!(
+                "unknown format {format} (available: table, json, jsonl, csv, tsv, arrow, parquet)"
+            ),
+        )),
         _ => return Err(Error::unsupported(format!("format {format}"))),
     })
 }

@@ -138,9 +138,10 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
     };
     let value = match ty {
         _ if size(ty) > 0 && size(ty) as usize != bytes.len() => {
-            return Err(
-                ErrorKind::Value.because(format!("invalid length for a binary {ty}: {} bytes", bytes.len()))
-            );
+            return Err(ErrorKind::Value.because(format!(
+                "invalid length for a binary {ty}: {} bytes",
+                bytes.len()
+            )));
         }
         Type::Bool => Value::Bool(bytes[0] != 0),
         Type::Float32 => f64::from(f32::from_bits(signed(bytes) as u32)).into(),
@@ -247,10 +248,8 @@ pub(crate) fn read_copy<'a>(
                 u16::MAX => continue,
                 count if usize::from(count) == own.len() => {}
                 count => {
-                    return Err(ErrorKind::Value.because(format!(
-                        "a row has {count} values, expected {}",
-                        own.len()
-                    )));
+                    return Err(ErrorKind::Value
+                        .because(format!("a row has {count} values, expected {}", own.len())));
                 }
             }
             let mut value =

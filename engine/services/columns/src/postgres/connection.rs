@@ -102,10 +102,7 @@ impl Connection {
                 b'Q' => self.query(Fields(&body)).await,
                 b'P' | b'B' | b'D' | b'E' | b'C' => self.extended(kind, Fields(&body)).await,
                 _ => {
-                    return self
-                        .wire
-                        .fatal("08P01", "unsupported message type")
-                        .await;
+                    return self.wire.fatal("08P01", "unsupported message type").await;
                 }
             };
             match done {

@@ -127,9 +127,8 @@ impl Connection {
         );
         let mut statements = self.parse(text).await?;
         if statements.len() > 1 {
-            return Err(
-                ErrorKind::Syntax.because("a prepared statement cannot contain multiple statements")
-            );
+            return Err(ErrorKind::Syntax
+                .because("a prepared statement cannot contain multiple statements"));
         }
         let mut prepared = Prepared {
             request: statements.pop(),

@@ -74,7 +74,9 @@ impl Door {
         });
         Box::pin(async move {
             while let Ok(slot) = slots.clone().acquire_owned().await {
-                let Ok((stream, peer)) = listener.accept().await.inspect_err(|error| tracing::warn!(%error, "failed to accept a PostgreSQL connection")) else {
+                let Ok((stream, peer)) = listener.accept().await.inspect_err(
+                    |error| tracing::warn!(%error, "failed to accept a PostgreSQL connection"),
+                ) else {
                     host.sleep(ACCEPT_PAUSE).await;
                     continue;
                 };
@@ -178,8 +180,9 @@ impl Open {
                     flag.inspect(|flag| flag.store(true, Ordering::Relaxed));
                     return Ok(None);
                 }
-                (_, Some(_)) => Err(ErrorKind::Denied
-                    .because("this node requires TLS; use sslmode=require")),
+                (_, Some(_)) => {
+                    Err(ErrorKind::Denied.because("this node requires TLS; use sslmode=require"))
+                }
                 (version, _) if version >> 16 == 3 => self.log_in(&mut wire, version, fields).await,
                 _ => Err(Error::unsupported("this protocol version")),
             };

@@ -201,7 +201,6 @@ impl<'a> Fields<'a> {
 }
 
 pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
-    str::from_utf8(bytes).map_err(|_| {
-        ErrorKind::Value.because("invalid UTF-8; no other encoding is supported")
-    })
+    str::from_utf8(bytes)
+        .map_err(|_| ErrorKind::Value.because("invalid UTF-8; no other encoding is supported"))
 }

@@ -18,9 +18,10 @@ use std::sync::Arc;
 pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
     let name = name.within(&scene.environment.schema);
     if is_system(&name.schema) {
-        return Err(
-            ErrorKind::Invalid.because(format!("schema {} is reserved for system tables", name.schema))
-        );
+        return Err(ErrorKind::Invalid.because(format!(
+            "schema {} is reserved for system tables",
+            name.schema
+        )));
     }
     match [&name.schema, &name.table]
         .iter()

@@ -99,8 +99,9 @@ pub(super) fn changes(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Re
         Statement::CopyIn(target, _) if let Some(input) = &request.input => {
             load(job, scene, target, input)
         }
-        _ => Err(ErrorKind::Unsupported
-            .because("this statement requires a client that streams rows; use engine columns import")),
+        _ => Err(ErrorKind::Unsupported.because(
+            "this statement requires a client that streams rows; use engine columns import",
+        )),
     }
 }
 

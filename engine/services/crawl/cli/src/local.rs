@@ -276,7 +276,9 @@ impl Local {
                 progress.tell(waits + &job.totals());
             }
             if host.timeout(LOOK, &mut stop).await.is_ok() {
-                eprintln!("waiting for in-flight requests; send the signal again to stop immediately");
+                eprintln!(
+                    "waiting for in-flight requests; send the signal again to stop immediately"
+                );
                 let pause = Command::Pause {
                     job: id.to_owned(),
                     reason: Some(INTERRUPTED.to_owned()),

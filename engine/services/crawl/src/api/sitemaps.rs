@@ -71,7 +71,9 @@ async fn sitemap(
         let url = Url::parse(site)
             .ok()
             .filter(|url| matches!(url.scheme(), "http" | "https"));
-        url.ok_or_else(|| Problem::bad_request(format!("site: `{site}` is not an http or https URL")))
+        url.ok_or_else(|| {
+            Problem::bad_request(format!("site: `{site}` is not an http or https URL"))
+        })
     });
     let (handle, named, is_public) = (
         CrawlHandle::of(parts)?,

@@ -176,9 +176,9 @@ impl Frontier {
                 .flatten()
                 .map(|entry| url_item(&crawl, &key, entry)))
         });
-        found.await?.ok_or_else(|| {
-            Problem::new(ProblemKind::NotFound, "URL not found in the frontier")
-        })
+        found
+            .await?
+            .ok_or_else(|| Problem::new(ProblemKind::NotFound, "URL not found in the frontier"))
     }
 
     /// Passes on the URLs of a queue for as long as `each` returns true.

@@ -87,10 +87,7 @@ impl Archive {
     pub fn append(mut self, disk: &mut dyn Disk, records: &[u8]) -> Result<Archive, String> {
         match self.write(disk, records) {
             Ok(()) => Ok(self),
-            Err(error) => Err(format!(
-                "cannot write {}: {error}",
-                self.path.display()
-            )),
+            Err(error) => Err(format!("cannot write {}: {error}", self.path.display())),
         }
     }
 

@@ -294,9 +294,12 @@ fn analyse(
             inner.to_string_lossy().to_lowercase().starts_with(begin) && !is_hidden
         };
         let found: Vec<&PathBuf> = all.iter().filter(is_named).collect();
-        (!found.is_empty())
-            .then_some(found)
-            .ok_or_else(|| about(folder, format!("has no {sample}; see --help for an example")))
+        (!found.is_empty()).then_some(found).ok_or_else(|| {
+            about(
+                folder,
+                format!("has no {sample}; see --help for an example"),
+            )
+        })
     };
     let design = design(plan.map_or_else(
         || named("plan.", "plan.json").map(|found| found[0].as_path()),

@@ -114,7 +114,10 @@ fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String
     };
     let is_up = metric.better == Direction::Higher;
     let rows = [
-        ("Adjusted p (used for the decision)", one.adjusted_p.map(number)),
+        (
+            "Adjusted p (used for the decision)",
+            one.adjusted_p.map(number),
+        ),
         ("Welch, single look", one.absolute.map(welch)),
         ("Relative, single look", one.relative.map(lift)),
         ("Proportion test, p", one.proportion_p.map(number)),

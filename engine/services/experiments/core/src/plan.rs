@@ -158,9 +158,7 @@ fn variants<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Variant>, D::Error
         .windows(2)
         .any(|two| two[0].1.is_some() != two[1].1.is_some())
     {
-        return Err(D::Error::custom(
-            "set a weight on all variants or on none",
-        ));
+        return Err(D::Error::custom("set a weight on all variants or on none"));
     }
     let variant = |(name, weight): (Value, Option<Value>)| {
         let weight = match weight {

@@ -59,13 +59,19 @@ fn standardised(
     let (baseline, effect) = match (metric.baseline, metric.effect) {
         (None, None) => return Ok(None),
         (Some(baseline), Some(effect)) if baseline != 0.0 && effect.0 > 0.0 => (baseline, effect.0),
-        _ => return Err("sample size planning requires both `baseline` and `effect`, and neither may be 0"),
+        _ => {
+            return Err(
+                "sample size planning requires both `baseline` and `effect`, and neither may be 0",
+            );
+        }
     };
     let change = baseline.abs() * effect;
     let changed = baseline + metric.sign() * change;
     let deviation = match metric.deviation {
         _ if metric.kind == Kind::Quantile => {
-            return Err("the sample size of a quantile metric cannot be planned: set `units` in the plan");
+            return Err(
+                "the sample size of a quantile metric cannot be planned: set `units` in the plan",
+            );
         }
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
@@ -75,9 +81,15 @@ fn standardised(
             (most * one.max(two) + (1.0 - most) * one.min(two)).sqrt()
         }
         None if metric.kind.is_binary() => {
-            return Err("the `baseline` of a proportion must be between 0 and 1, both with and without the effect");
+            return Err(
+                "the `baseline` of a proportion must be between 0 and 1, both with and without the effect",
+            );
         }
-        _ => return Err("sample size planning requires a `deviation` (standard deviation across units) above 0"),
+        _ => {
+            return Err(
+                "sample size planning requires a `deviation` (standard deviation across units) above 0",
+            );
+        }
     };
     Ok(Some(change / deviation))
 }

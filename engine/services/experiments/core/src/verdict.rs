@@ -185,7 +185,11 @@ impl Join {
                 ));
             }
         }
-        doubts.extend(self.tally.miscased.iter().map(|name| format!("`{name}` events are ignored: the name differs in case from the one in the plan.")));
+        doubts.extend(self.tally.miscased.iter().map(|name| {
+            format!(
+                "`{name}` events are ignored: the name differs in case from the one in the plan."
+            )
+        }));
         for (name, [before, after]) in self.design.events.iter().zip(&self.tally.around) {
             if *before > 2 * after + 50 {
                 doubts.push(format!(
@@ -457,7 +461,8 @@ impl Join {
                 (
                     decision,
                     "No units were exposed.".to_owned(),
-                    "Check that exposures are being sent and that their timestamps are correct.".to_owned(),
+                    "Check that exposures are being sent and that their timestamps are correct."
+                        .to_owned(),
                 )
             }
             (_, true) if !has_result => {

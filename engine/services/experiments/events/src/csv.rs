@@ -44,7 +44,9 @@ impl<'a> Csv<'a> {
             .as_ref()
             .is_none_or(|start| start.length == input.text().len());
         if reaches_end && input.ending() == Ending::Open {
-            return Err(Fault::of_file("no header found in the first 4 MiB of the file"));
+            return Err(Fault::of_file(
+                "no header found in the first 4 MiB of the file",
+            ));
         }
         Ok(start.map(|start| {
             input.consume(start.length);

@@ -158,7 +158,10 @@ fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
 }
 
 fn no_number(cell: &str) -> String {
-    format!("{} is not a valid number: expected a format such as 1234.50 or 1.234,50", quote(cell))
+    format!(
+        "{} is not a valid number: expected a format such as 1234.50 or 1.234,50",
+        quote(cell)
+    )
 }
 
 fn currencies(sign: &str) -> Option<Currencies> {

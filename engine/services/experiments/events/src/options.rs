@@ -52,7 +52,9 @@ impl Options {
         for (field, name) in &self.columns {
             if !SETTABLE.contains(&field.as_str()) {
                 let known = SETTABLE.join(", ");
-                return Err(format!("unknown field `{field}` in `columns`: expected one of {known}"));
+                return Err(format!(
+                    "unknown field `{field}` in `columns`: expected one of {known}"
+                ));
             }
             if name.trim().is_empty() {
                 return Err(format!("`columns.{field}` is empty: specify a column name"));

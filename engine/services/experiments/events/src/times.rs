@@ -174,16 +174,16 @@ impl Times {
         let order = if written.separator == Some('.') && self.dates.is_none() {
             if day.order() == Some(DateOrder::MonthFirst) {
                 return Err(
-                    "is separated by dots but does not start with the day: set `dates` to `mdy`".into(),
+                    "is separated by dots but does not start with the day: set `dates` to `mdy`"
+                        .into(),
                 );
             }
             Some(DateOrder::DayFirst)
         } else {
             if let Day::Ordered(_, order) = day {
                 let proved = self.order.prove(order, self.line, "dates");
-                proved.map_err(|source| {
-                    format!("has a day/month order that contradicts {source}")
-                })?;
+                proved
+                    .map_err(|source| format!("has a day/month order that contradicts {source}"))?;
             }
             self.order.choice()
         };

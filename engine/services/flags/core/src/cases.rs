@@ -126,11 +126,19 @@ impl<'a> Reader<'a> {
                     None => "targetingKey",
                     Some(Node::Attribute(attribute)) => match simple(attribute).as_deref() {
                         Some([name]) => name,
-                        _ => return Err("the percentage split is not keyed on a single attribute".to_owned()),
+                        _ => {
+                            return Err("the percentage split is not keyed on a single attribute"
+                                .to_owned());
+                        }
                     },
-                    Some(_) => return Err("the percentage split is not keyed on a single attribute".to_owned()),
+                    Some(_) => {
+                        return Err(
+                            "the percentage split is not keyed on a single attribute".to_owned()
+                        );
+                    }
                 };
-                let shares = shares(self.flag, split, by).ok_or("the percentage split has computed variants or weights")?;
+                let shares = shares(self.flag, split, by)
+                    .ok_or("the percentage split has computed variants or weights")?;
                 self.push(when.clone(), Then::Split(shares))?;
                 self.push(when, Then::Variant(None))
             }

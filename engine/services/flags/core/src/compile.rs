@@ -119,7 +119,9 @@ impl<'t> Compiler<'t> {
             .iter()
             .any(|(name, _)| name.len() > MAX_NAME_BYTES)
         {
-            return Err(fault(format!("a name must be at most {MAX_NAME_BYTES} bytes long")));
+            return Err(fault(format!(
+                "a name must be at most {MAX_NAME_BYTES} bytes long"
+            )));
         }
         let rules = members.0.into_iter();
         self.names = rules
@@ -423,7 +425,10 @@ impl<'t> Compiler<'t> {
             _ => None,
         };
         let Some(range) = range else {
-            return self.nothing(given, format!("the supported operators are {}", Range::NAMES));
+            return self.nothing(
+                given,
+                format!("the supported operators are {}", Range::NAMES),
+            );
         };
         let (one, other) = (self.part("[0]", one)?, self.part("[2]", other)?);
         let known = |node: &Node| match node {

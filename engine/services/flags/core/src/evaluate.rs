@@ -128,10 +128,7 @@ impl fmt::Display for Step {
                 unit,
                 bucket,
                 total,
-            } => write!(
-                f,
-                "`{unit}` is in bucket {bucket} of {total} (zero-based)"
-            ),
+            } => write!(f, "`{unit}` is in bucket {bucket} of {total} (zero-based)"),
         }
     }
 }
@@ -260,7 +257,10 @@ impl Flag {
     pub(crate) fn answer(&self, name: &str, reason: Reason) -> Answer<'_> {
         match self.place(name) {
             Some(place) => self.at(place, reason),
-            None => Answer::failed(ErrorCode::General, format!("the flag has no variant `{name}`")),
+            None => Answer::failed(
+                ErrorCode::General,
+                format!("the flag has no variant `{name}`"),
+            ),
         }
     }
 

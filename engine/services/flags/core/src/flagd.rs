@@ -144,7 +144,11 @@ impl<'t> Reader<'t> {
             let distance = |known: &str| osa_distance(&plain(known), &plain(name));
             let meant = MEMBERS.iter().find(|known| distance(known) <= 2);
             if let Some(meant) = meant {
-                return Err(self.fault(value, field(name), format!("unknown field; did you mean `{meant}`?")));
+                return Err(self.fault(
+                    value,
+                    field(name),
+                    format!("unknown field; did you mean `{meant}`?"),
+                ));
             }
             let reason = format!("has no effect (supported fields: {})", MEMBERS.join(", "));
             let mut doubt = self.fault(value, field(name), reason);
@@ -245,7 +249,8 @@ impl<'t> Reader<'t> {
             };
             let known = *kind.get_or_insert(own);
             if own != known {
-                let reason = format!("all variants must have the same type, and the others are {known}");
+                let reason =
+                    format!("all variants must have the same type, and the others are {known}");
                 return Err(self.fault(value, field, reason));
             }
             variants.push((name.into(), read));

@@ -145,10 +145,7 @@ async fn handle_apply(asked: Asked<'_>, request: ApplyRequest) -> HandlerResult<
 fn show_apply(reply: &InForceReply) -> String {
     let mut text = match reply.is_new {
         true => format!("version {} of `{}` is active", reply.version, reply.set),
-        false => format!(
-            "`{}` is unchanged at version {}",
-            reply.set, reply.version
-        ),
+        false => format!("`{}` is unchanged at version {}", reply.set, reply.version),
     };
     let _ = writeln!(text, ": {} flags", reply.count);
     if !reply.switched_on.is_empty() {
@@ -170,8 +167,9 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
     match (1..=MAX_SET_BYTES).contains(&set.len()) && set.bytes().all(is_right) {
         true => Ok(()),
         false => {
-            let detail =
-                format!("set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`");
+            let detail = format!(
+                "set: must consist of 1 to {MAX_SET_BYTES} letters, digits, `-`, `_` or `.`"
+            );
             Err(Problem::bad_request(detail).with("field", "set"))
         }
     }

@@ -169,10 +169,7 @@ flags:
     assert_eq!(eval("banner", "country=NL"), "true\n");
     assert_eq!(eval("banner", "country=DE"), "false\n");
     engine.out(&["flags", "off", "banner"]);
-    assert_eq!(
-        eval("banner", "country=NL"),
-        "the client's default value\n"
-    );
+    assert_eq!(eval("banner", "country=NL"), "the client's default value\n");
     let growthbook = json!({"features": {"size": {"defaultValue": "small", "rules": [
         {"condition": {"plan": {"$in": ["pro"]}}, "force": "large"}
     ]}}});
@@ -269,7 +266,10 @@ fn somebody_else_approves_a_change_of_a_protected_set() {
     assert!(late.contains("is now at version 2"), "{late}");
     flags(&["withdraw", "2"]);
     let nobody = engine.refused(&["flags", "protect", "default"]).1;
-    assert!(nobody.contains("requires API keys to identify users"), "{nobody}");
+    assert!(
+        nobody.contains("requires API keys to identify users"),
+        "{nobody}"
+    );
 }
 
 #[test]

@@ -57,7 +57,8 @@ impl Get {
         match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
             Some(b"-") => {
                 return Err(Failure::Invalid(
-                    "-o must be a file: the hash can only be verified after the last byte".to_owned(),
+                    "-o must be a file: the hash can only be verified after the last byte"
+                        .to_owned(),
                 ));
             }
             Some([.., b'/']) => {
@@ -112,8 +113,12 @@ impl Get {
 
     fn check(&self, file: &Path) -> Result<(), Failure> {
         let fault = match is_taken(file) {
-            true if real_path(file).is_none() => "is not a regular file: choose another path with -o",
-            true if !self.force => "already exists: choose another path with -o, or overwrite it with --force",
+            true if real_path(file).is_none() => {
+                "is not a regular file: choose another path with -o"
+            }
+            true if !self.force => {
+                "already exists: choose another path with -o, or overwrite it with --force"
+            }
             _ => return Ok(()),
         };
         Err(Failure::Incomplete(format!("{} {fault}", file.display())))
@@ -200,7 +205,9 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
         .open(&Call::new(Method::GET, api::file_path(hash), Effect::Read))
         .await?;
     let broken = || {
-        Failure::Incomplete("the transfer from the node was interrupted: run the command again".to_owned())
+        Failure::Incomplete(
+            "the transfer from the node was interrupted: run the command again".to_owned(),
+        )
     };
     let (mut hasher, mut bytes) = (sha1::Sha1::new(), 0);
     let silence = client.config().attempt_timeout;
@@ -216,7 +223,8 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
         bytes += piece.len() as u64;
     }
     if Sha1(hasher.finalize().into()) != hash {
-        let remedy = format!("run `engine gnutella downloads --remove {hash}` and download it again");
+        let remedy =
+            format!("run `engine gnutella downloads --remove {hash}` and download it again");
         return Err(Failure::Incomplete(format!(
             "the node's copy of the file has changed: {remedy}"
         )));

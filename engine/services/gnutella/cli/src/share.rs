@@ -54,7 +54,8 @@ impl Share {
             (None, Some(blob)) => {
                 let unnamed = || {
                     Failure::Invalid(
-                        "sharing a blob requires --name, the file name that searches match".to_owned(),
+                        "sharing a blob requires --name, the file name that searches match"
+                            .to_owned(),
                     )
                 };
                 let name = self.name.ok_or_else(unnamed)?;
@@ -98,8 +99,9 @@ async fn scanned(node: &Node, mut status: ShareStatus) -> Result<ShareStatus, Fa
         let same = all
             .into_iter()
             .find(|one| (&one.path, &one.blob) == (&status.path, &status.blob));
-        status =
-            same.ok_or_else(|| Failure::Incomplete("the share was removed during the scan".to_owned()))?;
+        status = same.ok_or_else(|| {
+            Failure::Incomplete("the share was removed during the scan".to_owned())
+        })?;
         progress.tell(format_args!(
             "{} left to hash",
             format_bytes(status.unhashed_bytes)

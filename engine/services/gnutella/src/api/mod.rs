@@ -65,8 +65,7 @@ impl From<Error> for Problem {
 }
 
 fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
-    let off =
-        "Gnutella is not enabled on this node: set `gnutella.listen` in its configuration";
+    let off = "Gnutella is not enabled on this node: set `gnutella.listen` in its configuration";
     parts.get().ok_or_else(|| Problem::new(P::NotFound, off))
 }
 

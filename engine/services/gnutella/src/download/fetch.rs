@@ -185,7 +185,9 @@ impl Fetcher {
         };
         let told = text(&head.headers, CONTENT_URN).and_then(|urn| urn.parse::<Sha1>().ok());
         if told.is_some_and(|told| told != self.hash) {
-            return Err(Fault::Gone("offered a file with a different hash".to_owned()));
+            return Err(Fault::Gone(
+                "offered a file with a different hash".to_owned(),
+            ));
         }
         if let Some(total) = total.filter(|total| *total != size) {
             return Err(Fault::Size(total));

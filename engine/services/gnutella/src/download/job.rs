@@ -147,8 +147,10 @@ impl Job {
                     (entry.state, entry.error) = (DownloadState::Failed, Some(error));
                 }
                 Err(Halt::Cancelled) => {
-                    (entry.state, entry.error) =
-                        (DownloadState::Failed, Some("the download was cancelled".to_owned()))
+                    (entry.state, entry.error) = (
+                        DownloadState::Failed,
+                        Some("the download was cancelled".to_owned()),
+                    )
                 }
             }
         });

@@ -114,10 +114,7 @@ fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, 
     }
     let sheet = sheet::read_with(&bytes, options).map_err(about(file))?;
     if !sheet.ignored.is_empty() {
-        eprintln!(
-            "note: ignored columns: {}",
-            sheet.ignored.join(", ")
-        );
+        eprintln!("note: ignored columns: {}", sheet.ignored.join(", "));
     }
     let mut draft = Draft::default();
     draft.add_sheet(sheet);

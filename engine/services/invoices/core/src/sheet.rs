@@ -216,7 +216,8 @@ impl Reader<'_> {
         sign: &str,
     ) -> Result<(), SheetError> {
         let Some(named) = Currencies::of_sign(sign) else {
-            let cause = "is not a valid amount such as 1234.50 or 1.234,50 €, or a currency such as EUR";
+            let cause =
+                "is not a valid amount such as 1234.50 or 1.234,50 €, or a currency such as EUR";
             return Err(self.table.error(record, column.index, cause));
         };
         self.note_currency(record, column, &named)
@@ -229,7 +230,8 @@ impl Reader<'_> {
         named: &Currencies,
     ) -> Result<(), SheetError> {
         let Some(both) = self.currencies.as_ref().unwrap_or(named).and(named) else {
-            let cause = "has a different currency than the preceding cells: an invoice can have only one";
+            let cause =
+                "has a different currency than the preceding cells: an invoice can have only one";
             return Err(self.table.error(record, column.index, cause));
         };
         self.currencies = Some(both);
@@ -265,8 +267,7 @@ impl Reader<'_> {
         match rate.filter(|rate| (Number::ZERO..=100.into()).contains(rate)) {
             Some(rate) => Ok(Some(rate.trimmed().to_string())),
             None => {
-                let cause =
-                    "is not a valid rate such as 19 %: if the column contains amounts, name it `VAT amount`";
+                let cause = "is not a valid rate such as 19 %: if the column contains amounts, name it `VAT amount`";
                 Err(self.table.error(record, column.index, cause))
             }
         }
@@ -336,11 +337,13 @@ impl Reader<'_> {
                 return Err("includes VAT, but the prices do not: enter the price".into());
             }
             let price = price_for(row, total, decimals);
-            row.price =
-                Some(price.ok_or("does not correspond to any unit price at this quantity: enter the price")?);
+            row.price = Some(price.ok_or(
+                "does not correspond to any unit price at this quantity: enter the price",
+            )?);
             return Ok(());
         };
-        let expected = line_total(row, price).ok_or("cannot be checked: the line amount is too large")?;
+        let expected =
+            line_total(row, price).ok_or("cannot be checked: the line amount is too large")?;
         match self.fit(row, total) {
             Some(Prices::Gross) => self.totals_add_tax = true,
             Some(Prices::Net) => {}

@@ -70,9 +70,7 @@ impl ImportStatement {
             "Import a bank statement and match its lines to invoices; lines already imported are skipped",
             "camt.053, camt.054, MT940 or CSV.",
         ],
-        Reply::json::<StatementReply>(
-            "The lines, each matched or with candidate invoices.",
-        ),
+        Reply::json::<StatementReply>("The lines, each matched or with candidate invoices."),
         |call| Box::pin(import(call)),
     );
 }

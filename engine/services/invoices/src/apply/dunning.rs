@@ -26,8 +26,7 @@ impl Desk<'_, '_> {
     }
 
     pub(super) fn check_sender(&self) -> Applied {
-        let fault =
-            "`seller.email`: a sender address is required. Set it with `engine invoices set-seller --email`";
+        let fault = "`seller.email`: a sender address is required. Set it with `engine invoices set-seller --email`";
         self.seller
             .email
             .as_ref()

@@ -159,7 +159,10 @@ impl Desk<'_, '_> {
             return Ok(());
         }
         if it.status == Status::Draft {
-            return Err(conflict(format!("{} is a draft: delete it instead", it.name())));
+            return Err(conflict(format!(
+                "{} is a draft: delete it instead",
+                it.name()
+            )));
         }
         only_standing(it)?;
         if it.paid != it.refunded || it.credited != 0 {
@@ -198,7 +201,9 @@ impl Desk<'_, '_> {
         only_standing(it)?;
         match it.status {
             Status::Uncollectible => return Ok(()),
-            _ if it.open == 0 => return Err(conflict(format!("{} has no outstanding amount", it.name()))),
+            _ if it.open == 0 => {
+                return Err(conflict(format!("{} has no outstanding amount", it.name())));
+            }
             _ => {}
         }
         let description = format!("Invoice {} is written off", it.name());

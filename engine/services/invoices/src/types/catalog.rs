@@ -211,7 +211,8 @@ impl Record for Seller {
             rising_days(text).map(|_| text.to_owned()).ok_or(fault)
         })?;
         tidy("time_zone", &mut self.time_zone, |member, zone| {
-            let fault = format!("`{member}`: `{zone}` is not a valid time zone such as Europe/Berlin");
+            let fault =
+                format!("`{member}`: `{zone}` is not a valid time zone such as Europe/Berlin");
             Date::at(0, zone).map(|_| zone.to_owned()).ok_or(fault)
         })?;
         check_days(self.due_days)
@@ -603,8 +604,9 @@ impl Record for Webhook {
             let url = url::Url::parse(text)
                 .ok()
                 .filter(|url| matches!(url.scheme(), "http" | "https"));
-            url.map(String::from)
-                .ok_or(format!("`{member}` must be a URL such as https://example.org/hooks"))
+            url.map(String::from).ok_or(format!(
+                "`{member}` must be a URL such as https://example.org/hooks"
+            ))
         })
     }
 

@@ -30,7 +30,9 @@ const KEYS_ONLY: &str = "all values in this etcd export are empty, so importing 
 
 /// Export keys and values as JSON lines, from a single revision
 #[derive(Debug, Args)]
-#[command(after_help = "Each line looks like {\"key\":\"a\",\"value\":\"text\"}. Data that is not UTF-8 is written to key_base64 or value_base64 instead.")]
+#[command(
+    after_help = "Each line looks like {\"key\":\"a\",\"value\":\"text\"}. Data that is not UTF-8 is written to key_base64 or value_base64 instead."
+)]
 pub struct Export {
     /// Export only keys with this prefix
     #[arg(default_value = "")]
@@ -39,9 +41,11 @@ pub struct Export {
 
 /// Import keys from a file written by `kv export`
 #[derive(Debug, Args)]
-#[command(after_help = "Also reads the output of `etcdctl get --prefix '' -w json` and `consul kv export`. A JSON value that is not a string is
+#[command(
+    after_help = "Also reads the output of `etcdctl get --prefix '' -w json` and `consul kv export`. A JSON value that is not a string is
 stored verbatim. The whole file is read first, and its largest key and value are checked against the node's limits.
-Keys are then written in batches of up to 1,000 per revision; other keys are left unchanged.")]
+Keys are then written in batches of up to 1,000 per revision; other keys are left unchanged."
+)]
 pub struct Import {
     /// The file to import; `-` reads standard input
     file: PathBuf,

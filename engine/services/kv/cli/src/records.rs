@@ -95,7 +95,10 @@ impl Record<'_> {
         }
         for (field, what) in [
             (self.flags, "flags, which are not imported"),
-            (self.lease, "a lease, which is not imported, so they will never expire"),
+            (
+                self.lease,
+                "a lease, which is not imported, so they will never expire",
+            ),
         ] {
             if field.is_some_and(|json| !["0", "null"].contains(&json.get())) {
                 *parsed.dropped.entry(what).or_default() += 1;
@@ -109,8 +112,7 @@ impl Record<'_> {
         let is_etcd = keys == Keys::Base64;
         if !is_etcd && self.mod_revision.is_some() || !self.kvs.is_empty() {
             return Err(
-                "this is output of `--json` or the REST API, not of `engine kv export`"
-                    .to_owned(),
+                "this is output of `--json` or the REST API, not of `engine kv export`".to_owned(),
             );
         }
         let key = match (self.key, self.key_base64) {
@@ -156,7 +158,9 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
         }) {
             let added = match json.starts_with('{') {
                 true => serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string()),
-                false => Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned()),
+                false => {
+                    Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned())
+                }
             };
             added
                 .and_then(|record| record.add_to(&mut parsed))

@@ -47,7 +47,11 @@ pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
                 has_keys = true;
                 reader.mapping(None)?;
             }
-            _ => return Err(reader.fault("expected a YAML mapping with one `flag: value` line per flag")),
+            _ => {
+                return Err(
+                    reader.fault("expected a YAML mapping with one `flag: value` line per flag")
+                );
+            }
         }
     }
 }
@@ -86,7 +90,11 @@ impl<'a> Reader<'a> {
                 Some((_, prefix)) => match self.next() {
                     Event::MappingStart(..) => self.mapping(Some(prefix))?,
                     Event::Scalar(text, style, ..) if is_null(&text, style) => {}
-                    _ => return Err(self.fault(&format!("`{key}` must be followed by indented keys"))),
+                    _ => {
+                        return Err(
+                            self.fault(&format!("`{key}` must be followed by indented keys"))
+                        );
+                    }
                 },
             }
         }

@@ -95,7 +95,9 @@ impl Flags {
                 flags.warnings.extend_from_slice(&self.warnings);
                 flags.warnings.extend((!others.is_empty()).then(|| {
                     let others = others.join(", ");
-                    format!("as in etcd, these are ignored when a configuration file is used: {others}")
+                    format!(
+                        "as in etcd, these are ignored when a configuration file is used: {others}"
+                    )
                 }));
                 flags
             }

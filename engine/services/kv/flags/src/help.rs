@@ -21,7 +21,9 @@ regardless of the --initial-* flags.
 /// The answer to `--version`.
 pub fn version() -> String {
     let own = env!("CARGO_PKG_VERSION");
-    format!("etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which implements etcd's v3 API.\n")
+    format!(
+        "etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which implements etcd's v3 API.\n"
+    )
 }
 
 /// The answer to `--help`.

@@ -88,7 +88,8 @@ const OWN_CERTIFICATE: &str =
     "this server does not generate certificates: provide one with --cert-file and --key-file";
 const OWN_PEER_CERTIFICATE: &str = "this server does not generate certificates: use --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or a \
  cluster key (HOLDFAST_PEER_TLS__CLUSTER_KEY)";
-const ONE_CERTIFICATE: &str = "each port uses one certificate for both incoming and outgoing connections";
+const ONE_CERTIFICATE: &str =
+    "each port uses one certificate for both incoming and outgoing connections";
 const FIXED_TLS: &str =
     "TLS is fixed: versions 1.2 and 1.3, with forward secrecy and AEAD ciphers only";
 const COMPARISON: &str = "members do not compare their data automatically: run `engine status --digest` or `etcdctl endpoint hashkv`";

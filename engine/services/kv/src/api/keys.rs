@@ -44,8 +44,7 @@ impl KvApi {
         }
         let (Some(pair), Some(tag)) = (found, tag) else {
             return Err(
-                Problem::new(ProblemKind::KeyNotFound, "key not found")
-                    .with("revision", revision),
+                Problem::new(ProblemKind::KeyNotFound, "key not found").with("revision", revision)
             );
         };
         let mut response = match verdict {

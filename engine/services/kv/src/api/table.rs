@@ -93,7 +93,11 @@ const PREFIX: Parameter = Parameter::query(
     Kind::Text,
     "All keys with this prefix. An empty prefix matches every key.",
 );
-const START: Parameter = Parameter::query("start", Kind::Text, "The start of the key range (inclusive).");
+const START: Parameter = Parameter::query(
+    "start",
+    Kind::Text,
+    "The start of the key range (inclusive).",
+);
 const END: Parameter = Parameter::query("end", Kind::Text, "The end of the key range (exclusive).");
 const REVISION: Parameter = Parameter::query(
     "revision",
@@ -153,7 +157,10 @@ const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
 /// What may be wrong with a revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];
 
-const ETAG: (&str, &str) = ("ETag", "The revision of the key's last modification, in quotes.");
+const ETAG: (&str, &str) = (
+    "ETag",
+    "The revision of the key's last modification, in quotes.",
+);
 
 const GET: Operation = Operation {
     method: Method::GET,

@@ -82,7 +82,9 @@ impl EtcdSection {
             }
         }
         if self.progress_interval.is_zero() || self.token_ttl.is_zero() {
-            return Some("etcd.progress_interval and etcd.token_ttl must be greater than zero".into());
+            return Some(
+                "etcd.progress_interval and etcd.token_ttl must be greater than zero".into(),
+            );
         }
         let wrong = self
             .client_urls

@@ -86,7 +86,10 @@ impl Memory {
                     let index = self.keys.get_mut(&change.key);
                     let index = index.expect("a kept change has an index");
                     let oldest = index.past.front().copied().unwrap_or(index.modified);
-                    assert_eq!(oldest, old, "the changes and the index must refer to the same versions");
+                    assert_eq!(
+                        oldest, old,
+                        "the changes and the index must refer to the same versions"
+                    );
                     if index.past.pop_front().is_none() {
                         self.keys.remove(&change.key);
                     }

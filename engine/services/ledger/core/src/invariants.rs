@@ -57,7 +57,9 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "a transfer must be between two different accounts of the same ledger")]
+    #[should_panic(
+        expected = "a transfer must be between two different accounts of the same ledger"
+    )]
     fn a_transfer_between_ledgers_panics() {
         let mut ledger = corrupted(|_| (), |credit| credit.ledger = 2);
         ledger.record([0, 1], Transfer::default(), 3);

@@ -102,7 +102,10 @@ impl<H: History> Ledger<H> {
         })?;
         if start == LIMITED {
             for_each(source, |limits: BalanceLimits| {
-                check(ledger.limit(limits), "balance limits refer to an unknown account")
+                check(
+                    ledger.limit(limits),
+                    "balance limits refer to an unknown account",
+                )
             })?;
         }
         let digest: u64 = take(source)?;
@@ -110,10 +113,7 @@ impl<H: History> Ledger<H> {
             digest == ledger.digest(),
             "checksum mismatch, or the state belongs to a different history",
         )?;
-        check(
-            ledger.accounts.is_balanced(),
-            "debits do not equal credits",
-        )?;
+        check(ledger.accounts.is_balanced(), "debits do not equal credits")?;
         ledger.accounts.finish();
         Ok(ledger)
     }
@@ -174,10 +174,7 @@ impl Memory {
             memory.read_events(source)?;
         }
         let digest: u64 = take(source)?;
-        check(
-            digest == memory.digest(),
-            "history checksum mismatch",
-        )?;
+        check(digest == memory.digest(), "history checksum mismatch")?;
         Ok(memory)
     }
 

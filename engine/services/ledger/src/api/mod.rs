@@ -112,8 +112,7 @@ fn first_code() -> u16 {
 /// The part of the node that keeps the ledger.
 fn ledger<'a>(asked: &'a Asked<'_>) -> Result<&'a LedgerHandle, Problem> {
     let ledger = asked.parts.get::<LedgerHandle>().ok_or_else(|| {
-        let detail =
-            "the ledger is disabled on this node: set `ledger.enabled = true`";
+        let detail = "the ledger is disabled on this node: set `ledger.enabled = true`";
         Problem::new(P::NotFound, detail)
     })?;
     match ledger.fault() {
@@ -176,7 +175,9 @@ fn refused(what: &str, status: &str) -> Problem {
         "debit_account_not_found" => "there is no such debit account",
         "credit_account_not_found" => "there is no such credit account",
         "id_must_not_be_int_max" => "`id` must be less than 2^128 - 1",
-        "timeout_reserved_for_pending_transfer" => "`expires_after` is allowed only for the kind `pending`",
+        "timeout_reserved_for_pending_transfer" => {
+            "`expires_after` is allowed only for the kind `pending`"
+        }
         "exists_with_different_timeout" => "its id has been used with another `expires_after`",
         // The flags hold the kind, and the chain of an order that is made as a whole.
         "exists_with_different_flags" => {

@@ -578,7 +578,10 @@ async fn end_period(
             Err(cause) => return Err(refused_cause(asked, &name, &cause).await),
         }
     }
-    let why = format!("could not book the closing entry for {} after {MAX_ENDINGS} attempts", date(last));
+    let why = format!(
+        "could not book the closing entry for {} after {MAX_ENDINGS} attempts",
+        date(last)
+    );
     Err(Problem::new(P::WrongStatus, why))
 }
 

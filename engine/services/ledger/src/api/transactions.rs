@@ -107,7 +107,9 @@ impl BookRequest {
         let mut names = Vec::new();
         for (side, amounts) in [("debit", &self.debit), ("credit", &self.credit)] {
             if amounts.is_empty() {
-                return Err(Problem::bad_request(format!("`{side}` must list at least one account")));
+                return Err(Problem::bad_request(format!(
+                    "`{side}` must list at least one account"
+                )));
             }
             for (name, amount) in amounts {
                 let wrong = |why: &str| Problem::bad_request(format!("`{side}`, `{name}`: {why}"));

@@ -275,7 +275,10 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
     assert_eq!(shop.tells(&["income-statement"])["income"]["total"], "9");
     assert!(shop.says(&["reverse", "5"]).contains("Reversal of 5"));
     shop.says(&["open", "7"]);
-    shop.refuses(&["trial-balance"], "`--ledger` is required because there are several");
+    shop.refuses(
+        &["trial-balance"],
+        "`--ledger` is required because there are several",
+    );
 }
 
 #[test]

@@ -336,7 +336,10 @@ fn a_node_alone_goes_on_without_a_ledger_that_nobody_can_mend() {
     std::fs::write(&cluster.file, &cluster.whole).expect("written");
     node.restart();
     node.out(&["ledger", "get", "1", "--timeout", "60s"]);
-    assert!(!node.out(&["status"]).contains("intact copy"), "it is mended");
+    assert!(
+        !node.out(&["status"]).contains("intact copy"),
+        "it is mended"
+    );
 }
 
 /// The largest segment in a folder, as soon as there is one with a part of the history.

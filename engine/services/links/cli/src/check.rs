@@ -201,7 +201,8 @@ impl Check {
         }
         let Some(folder) = folder else {
             if self.site.is_some() {
-                let fault = "--site applies only to directories and files, but none were given".to_owned();
+                let fault =
+                    "--site applies only to directories and files, but none were given".to_owned();
                 return Err(Failure::Other(fault));
             }
             let urls = self.sites.iter().map(|site| whole(site));

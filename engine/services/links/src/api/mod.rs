@@ -194,7 +194,9 @@ async fn change_job(
     let caller = call.caller(b"")?;
     let conditions = Conditions::of(&call.head.headers)?;
     if conditions.if_none_match.is_some() {
-        return Err(Problem::bad_request("If-None-Match is only supported on reads"));
+        return Err(Problem::bad_request(
+            "If-None-Match is only supported on reads",
+        ));
     }
     let version = match conditions.if_match {
         None | Some(Tags::Any) => None,

@@ -235,10 +235,7 @@ const CANCEL: Operation = act(
 );
 
 const RESUME: Operation = act(
-    (
-        "linksResumeJob",
-        "Resume a cancelled or failed job",
-    ),
+    ("linksResumeJob", "Resume a cancelled or failed job"),
     "The job was resumed.",
     |call| Box::pin(super::resume_job(call)),
 );
@@ -288,7 +285,10 @@ const REPORT: Operation = Operation {
             json: schema_of::<LinksReport>(),
             others: &REPORTS,
         },
-        headers: &[("Content-Disposition", "A suggested file name for the report.")],
+        headers: &[(
+            "Content-Disposition",
+            "A suggested file name for the report.",
+        )],
         caching: Caching::No,
     },
     refusals: &[STREAMED, &[P::NotAcceptable], READ],

@@ -71,7 +71,9 @@ impl Text {
         let is_good = totals.broken() == 0 && !has_failed;
         let broken = match totals.broken() {
             0 if has_failed => "nothing was checked".to_owned(),
-            0 if !self.unread.is_nothing() => "no broken links in the pages that were read".to_owned(),
+            0 if !self.unread.is_nothing() => {
+                "no broken links in the pages that were read".to_owned()
+            }
             broken => counted(broken, "broken link", "broken links"),
         };
         let style = if is_good { GREEN } else { RED };

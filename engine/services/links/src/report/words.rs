@@ -56,12 +56,8 @@ pub fn meaning(verdict: Verdict) -> &'static str {
         Verdict::Throttled => "The site rate-limited every attempt.",
         Verdict::Flaky => "Some attempts succeeded and others failed.",
         Verdict::FragmentMissing => "The page exists, but the fragment does not.",
-        Verdict::Soft404 => {
-            "The server returned a success status for a page that does not exist."
-        }
-        Verdict::RedirectLoop => {
-            "The redirects form a loop or exceed the redirect limit."
-        }
+        Verdict::Soft404 => "The server returned a success status for a page that does not exist.",
+        Verdict::RedirectLoop => "The redirects form a loop or exceed the redirect limit.",
         Verdict::TlsProblem => {
             "The TLS connection failed, for example because of an invalid certificate."
         }

@@ -131,11 +131,7 @@ impl Parameter {
     /// Returns the value of the parameter `name`, which must be a count.
     pub(crate) fn count(&self, name: &str) -> Result<usize, Malformed> {
         let count = self.as_u64().and_then(|count| count.try_into().ok());
-        count.ok_or_else(|| {
-            Malformed(format!(
-                "parameter `{name}` must be a non-negative integer"
-            ))
-        })
+        count.ok_or_else(|| Malformed(format!("parameter `{name}` must be a non-negative integer")))
     }
 
     /// Returns the value of the parameter `name`, which must be true or false.

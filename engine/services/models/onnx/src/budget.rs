@@ -77,7 +77,9 @@ impl Budget {
     pub fn spend(&self, times: usize, steps: usize) -> Result<(), Fault> {
         let price = (times as u64).saturating_mul(steps as u64);
         let left = self.steps.get().checked_sub(price).ok_or_else(|| {
-            Fault::Value("the run exceeds the compute budget for a model and inputs of this size".into())
+            Fault::Value(
+                "the run exceeds the compute budget for a model and inputs of this size".into(),
+            )
         })?;
         self.steps.set(left);
         Ok(())

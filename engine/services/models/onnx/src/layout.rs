@@ -170,7 +170,8 @@ pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, 
     for other in parts.iter().map(|part| part.shape()) {
         let fits = |at| at == along || first[at] == other[at];
         if other.len() != first.len() || !(0..first.len()).all(fits) {
-            let why = format!("shapes {first:?} and {other:?} differ in an axis other than {along}");
+            let why =
+                format!("shapes {first:?} and {other:?} differ in an axis other than {along}");
             return Err(Fault::Shape(why));
         }
         shape[along] += other[along];

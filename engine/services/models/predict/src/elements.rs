@@ -110,7 +110,9 @@ fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
             all.push(check(bf16_to_f32(bits)).map(|()| bits)?);
         }
         _ if value.is_nan() => return push_missing(data),
-        _ if value.abs() >= EXACT => return Err(format!("{value:e} is too large to be an exact integer")),
+        _ if value.abs() >= EXACT => {
+            return Err(format!("{value:e} is too large to be an exact integer"));
+        }
         _ if value.fract() == 0.0 => return push_integer(data, value as i128),
         _ => {
             return Err(format!(

@@ -76,12 +76,7 @@ impl Survey {
 
     /// Finds the columns that an option names.
     pub fn find_all(&self, names: &[String], option: &str) -> Result<Vec<&Column>, String> {
-        let absent = |name| {
-            format!(
-                "column `{name}` in {option} not found; {}",
-                self.found()
-            )
-        };
+        let absent = |name| format!("column `{name}` in {option} not found; {}", self.found());
         names
             .iter()
             .map(|name| self.find(name)?.ok_or_else(|| absent(name)))

@@ -16,7 +16,10 @@ pub(crate) type File = fs::File;
 pub(crate) fn open(path: &Path) -> Result<File> {
     match fs::metadata(path).at(path)?.is_file() {
         true => File::open(path).at(path),
-        false => Err(Error::at(path, "expected a regular file, not a directory or a pipe")),
+        false => Err(Error::at(
+            path,
+            "expected a regular file, not a directory or a pipe",
+        )),
     }
 }
 

@@ -52,9 +52,7 @@ fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(
     match written {
         _ if fits => Ok(()),
         [] | [_] => Err(format!("found {count} values, but the input is {spec}")),
-        _ => Err(format!(
-            "found shape {written:?}, but the input is {spec}"
-        )),
+        _ => Err(format!("found shape {written:?}, but the input is {spec}")),
     }
 }
 

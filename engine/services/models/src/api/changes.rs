@@ -171,7 +171,11 @@ impl Retuning {
                 1..=256,
                 "the number of instances must be between 1 and 256",
             ),
-            (self.log_bytes, 0..=16 << 30, "the log size must be at most 16GiB"),
+            (
+                self.log_bytes,
+                0..=16 << 30,
+                "the log size must be at most 16GiB",
+            ),
         ];
         let broken = bounds
             .into_iter()

@@ -46,9 +46,7 @@ fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Probl
     let number = || {
         let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
         number.ok_or_else(|| {
-            Problem::bad_request(format!(
-                "config: `{path}` must be a non-negative integer"
-            ))
+            Problem::bad_request(format!("config: `{path}` must be a non-negative integer"))
         })
     };
     match (path, value) {

@@ -142,9 +142,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
             };
             one(request, SMALL_BYTES, answer).await
         }
-        other => {
-            Status::unimplemented(format!("unknown method `{other:.100}`")).into_http()
-        }
+        other => Status::unimplemented(format!("unknown method `{other:.100}`")).into_http(),
     }
 }
 

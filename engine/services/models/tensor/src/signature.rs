@@ -139,7 +139,10 @@ mod tests {
         for (inputs, told) in [
             (vec![], "input `x` is missing"),
             (vec![right.clone(), right], "specified twice"),
-            (vec![given("y", &[], Data::F32(vec![1.0]))], "unknown input `y`"),
+            (
+                vec![given("y", &[], Data::F32(vec![1.0]))],
+                "unknown input `y`",
+            ),
             (vec![given("x", &[1], Data::F32(vec![1.0]))], "shape [1]"),
             (vec![given("x", &[1, 2], Data::I64(vec![1, 2]))], "INT64"),
         ] {

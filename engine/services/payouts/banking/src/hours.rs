@@ -146,7 +146,9 @@ impl Hours {
                 .ok()
                 .is_none_or(|zone| zone.is_unknown())
             {
-                format!("`{zone}` is not a valid time zone such as Europe/Berlin or America/New_York")
+                format!(
+                    "`{zone}` is not a valid time zone such as Europe/Berlin or America/New_York"
+                )
             } else if let Some(time) = self.cut_offs.iter().find(|time| !time.exists()) {
                 format!("`{time}` is not a valid time of day such as 16:45")
             } else if *lead > MAX_LEAD {

@@ -27,7 +27,9 @@ use std::{
 pub enum Payouts {
     Import(Import),
     /// Import bank response files; importing a file again has no effect
-    #[command(after_help = "Exit codes: 0 all files were imported, 1 a file or one of its records was skipped")]
+    #[command(
+        after_help = "Exit codes: 0 all files were imported, 1 a file or one of its records was skipped"
+    )]
     Read {
         /// ACH files, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054; `-` reads standard input
         #[arg(required = true, value_name = "FILE")]

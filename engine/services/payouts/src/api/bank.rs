@@ -178,7 +178,9 @@ async fn take(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<Fi
         }
         Err(conflict(match store::held_in_file(tables, done.place)? {
             Some(attempt) => health::describe_hold(tables, &attempt)?,
-            None => "the file was on hold at the time of this request: send a new request".to_owned(),
+            None => {
+                "the file was on hold at the time of this request: send a new request".to_owned()
+            }
         }))
     })
     .await?;

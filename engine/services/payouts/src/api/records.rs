@@ -224,7 +224,9 @@ const fn setting<T: Typed>(
     let reply = Reply::json::<T::Reply>("The full record.");
     Operation::change::<T>(Method::PATCH, id, scope, summary, reply)
         .refusing(OF_CHANGES)
-        .with_body::<T>("The fields to set. Omitted fields are unchanged, and an empty string clears a field.")
+        .with_body::<T>(
+            "The fields to set. Omitted fields are unchanged, and an empty string clears a field.",
+        )
         .verb(
             verb,
             &[

@@ -120,8 +120,7 @@ pub(super) fn sent(reply: &SendReply) -> String {
         .iter()
         .any(|file| file.state == FileState::Written)
     {
-        text +=
-            "if no member has an outbox, run `engine payouts take ID` to download a file for the bank\n";
+        text += "if no member has an outbox, run `engine payouts take ID` to download a file for the bank\n";
     }
     text
 }

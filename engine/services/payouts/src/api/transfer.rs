@@ -73,11 +73,7 @@ const IMPORT: Operation = upload(
             Kind::Text,
             "A name for this payment run, such as 2027-01. Rows from a different run are paid again.",
         ),
-        Parameter::query(
-            "currency",
-            Kind::Text,
-            "The default currency for rows.",
-        ),
+        Parameter::query("currency", Kind::Text, "The default currency for rows."),
         Parameter::query("rail", Kind::Text, "The default rail for rows."),
         Parameter::query("on", Kind::Text, "The default execution date for rows."),
         Parameter::query("source", Kind::Text, "The ledger account to pay from."),

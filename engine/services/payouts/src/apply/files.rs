@@ -439,7 +439,9 @@ impl Desk<'_, '_> {
                 return Ok(false);
             }
             _ if attempt.status < Status::Batched => {
-                return Err(conflict(format!("{name} has not been sent: cancel it instead")));
+                return Err(conflict(format!(
+                    "{name} has not been sent: cancel it instead"
+                )));
             }
             _ if terms.scheme.is_ach() => {
                 return Err(conflict(

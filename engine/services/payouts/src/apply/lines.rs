@@ -301,7 +301,8 @@ impl Desk<'_, '_> {
 
     /// Matches a line to the file or the payouts that an operator names.
     fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
-        let elsewhere = |name: &str| conflict(format!("{name} does not belong to account `{account}`"));
+        let elsewhere =
+            |name: &str| conflict(format!("{name} does not belong to account `{account}`"));
         if let [name] = names
             && let Some(file) = store::file_by_id(self.tables(), name)?
         {

@@ -116,8 +116,9 @@ impl Desk<'_, '_> {
             .values()
             .filter(|terms| terms.account.id == account.id)
         {
-            Terms::of(terms.rail.clone(), account.clone())
-                .map_err(|why| conflict(format!("it is used by rail `{}`: {why}", terms.rail.id)))?;
+            Terms::of(terms.rail.clone(), account.clone()).map_err(|why| {
+                conflict(format!("it is used by rail `{}`: {why}", terms.rail.id))
+            })?;
         }
         Ok(())
     }
@@ -160,7 +161,10 @@ impl Desk<'_, '_> {
             .values()
             .find(|terms| kind == Account::KIND && terms.account.id == id)
         {
-            return Err(conflict(format!("the account is used by rail `{}`", terms.rail.id)));
+            return Err(conflict(format!(
+                "the account is used by rail `{}`",
+                terms.rail.id
+            )));
         }
         if kind == Webhook::KIND {
             store::delete_note(self.change, kind::DELIVERED, id)?;

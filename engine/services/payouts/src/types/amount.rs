@@ -47,9 +47,7 @@ impl<'de> Deserialize<'de> for Amount {
             type Value = Amount;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(
-                    "an amount as a string in major units, not cents, such as \"12.50\"",
-                )
+                f.write_str("an amount as a string in major units, not cents, such as \"12.50\"")
             }
 
             fn visit_str<E>(self, text: &str) -> Result<Amount, E> {

@@ -101,7 +101,10 @@ impl Payee {
         match is_lost
             || !name.is_empty() && !readable.contains(|letter: char| letter.is_ascii_alphanumeric())
         {
-            true => Err("`name` must be written in Latin letters, because banks accept no others".to_owned()),
+            true => Err(
+                "`name` must be written in Latin letters, because banks accept no others"
+                    .to_owned(),
+            ),
             false => Ok(self),
         }
     }

@@ -184,9 +184,8 @@ impl Handover<'_> {
             .host
             .blocking(|_| formats::inflate(&deflated.unwrap_or_default()))
             .await;
-        let bytes = Bytes::from(
-            bytes.map_err(|error| format!("file {} is corrupt: {error}", file.id))?,
-        );
+        let bytes =
+            Bytes::from(bytes.map_err(|error| format!("file {} is corrupt: {error}", file.id))?);
         let token = format!("{}.{:016x}", file.id, self.random.next_u64());
         let (copy, marker) = paths(&token);
         if let Err(why) = self.outbox.put(&copy, bytes).await {

@@ -216,9 +216,7 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
         for refusal in &reply.refusals {
             let what = match refusal.code {
                 0 => "no response".to_owned(),
-                301 => {
-                    "rejected with 301: compare-and-swap mismatch".to_owned()
-                }
+                301 => "rejected with 301: compare-and-swap mismatch".to_owned(),
                 302 => "rejected with 302: a newer version exists".to_owned(),
                 code => format!("rejected with {code}"),
             };
@@ -283,7 +281,9 @@ async fn next(client: &Client, target: Id, salt: &[u8]) -> Result<(i64, Option<i
         Ok(found) => {
             let sequence = found.sequence.unwrap_or(0);
             let next = sequence.checked_add(1);
-            let next = next.ok_or_else(|| Failure::Invalid("the item already has the maximum sequence number".into()))?;
+            let next = next.ok_or_else(|| {
+                Failure::Invalid("the item already has the maximum sequence number".into())
+            })?;
             Ok((next, Some(sequence)))
         }
         Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {

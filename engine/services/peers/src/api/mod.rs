@@ -99,7 +99,8 @@ impl DhtApi {
         let outcome = self.dht_find(request).await?;
         let Some(item) = outcome.item else {
             let replies: u32 = outcome.reports.iter().map(|report| report.replies).sum();
-            let detail = format!("item {target} not found on any of the {replies} nodes that responded");
+            let detail =
+                format!("item {target} not found on any of the {replies} nodes that responded");
             return Err(Problem::new(ProblemKind::NotFound, detail));
         };
         Ok(json_reply(&DhtItemReply {
@@ -226,8 +227,7 @@ impl DhtApi {
 
     fn dht(&self) -> Result<&DhtHandle, Problem> {
         self.0.as_ref().ok_or_else(|| {
-            let detail =
-                "the DHT is not enabled on this node: set `dht.enabled = true`";
+            let detail = "the DHT is not enabled on this node: set `dht.enabled = true`";
             Problem::new(ProblemKind::NotFound, detail)
         })
     }

@@ -171,7 +171,10 @@ const SAMPLES: Operation = read(
 );
 
 const KEPT: Operation = read(
-    ("dhtListKept", "List the items and announcements that the node republishes"),
+    (
+        "dhtListKept",
+        "List the items and announcements that the node republishes",
+    ),
     &[],
     Reply::json::<DhtKeptReply>("The republished items and announcements."),
     |call| Box::pin(dht(&call).dht_kept(call)),
@@ -191,7 +194,9 @@ const PUT: Operation = Operation {
         limit: BodyLimit::Body,
         about: "The item.",
     }),
-    reply: Reply::json::<DhtStoredReply>("The number of nodes that stored the item, which may be zero."),
+    reply: Reply::json::<DhtStoredReply>(
+        "The number of nodes that stored the item, which may be zero.",
+    ),
     refusals: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_put(call)),
 };
@@ -210,7 +215,9 @@ const ANNOUNCE: Operation = Operation {
         limit: BodyLimit::Body,
         about: "The peer. It is announced at this node's address.",
     }),
-    reply: Reply::json::<DhtStoredReply>("The number of nodes that stored the announcement, which may be zero."),
+    reply: Reply::json::<DhtStoredReply>(
+        "The number of nodes that stored the announcement, which may be zero.",
+    ),
     refusals: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_announce(call)),
 };
@@ -226,7 +233,9 @@ const fn forget((id, summary): (&'static str, &'static str), run: Run) -> Operat
         types: None,
         parameters: &[],
         request: None,
-        reply: Reply::nothing("The entry is no longer republished. Other nodes keep it until it expires."),
+        reply: Reply::nothing(
+            "The entry is no longer republished. Other nodes keep it until it expires.",
+        ),
         refusals: &[NONE, &[P::ReadTimeout, P::Internal]],
         run,
     }

@@ -326,10 +326,7 @@ impl Import<'_> {
             )?;
         }
         if self.skipped > 0 {
-            eprintln!(
-                "non-text files skipped: {}",
-                self.skipped
-            );
+            eprintln!("non-text files skipped: {}", self.skipped);
         }
         match self.refused {
             0 => Ok(()),

@@ -193,7 +193,9 @@ pub fn duration(text: &str) -> Result<i64, String> {
         .into_iter()
         .find_map(read)
         .or((text == "0").then_some(0));
-    length.ok_or_else(|| format!("invalid duration [{text}]: expected a value such as 500ms, 30s, 5m, 2h or 7d"))
+    length.ok_or_else(|| {
+        format!("invalid duration [{text}]: expected a value such as 500ms, 30s, 5m, 2h or 7d")
+    })
 }
 
 fn offset(text: &str) -> Option<TimeZone> {
@@ -278,8 +280,9 @@ impl DateFormat {
             (_, Some((date, steps))) => (self.read(date, zone, Rounding::Down)?, steps),
             _ => return self.read(text, zone, rounding),
         };
-        zone.calculate(date, steps, rounding)
-            .ok_or_else(|| format!("invalid date math [{text}]: expected an expression such as now-1d/d"))
+        zone.calculate(date, steps, rounding).ok_or_else(|| {
+            format!("invalid date math [{text}]: expected an expression such as now-1d/d")
+        })
     }
 
     /// Prints a date.

@@ -10,8 +10,7 @@ use crate::{
 
 const FLAT: &str = "AND and OR have no precedence in the classic syntax: each affects only the adjacent clauses, so `a OR b AND c` \
  requires b and c. Use parentheses or the strict syntax";
-const OR_NOT: &str =
-    "`a OR NOT b` means a without b in the classic syntax. In the strict syntax it also matches every document without b";
+const OR_NOT: &str = "`a OR NOT b` means a without b in the classic syntax. In the strict syntax it also matches every document without b";
 const ONLY_EXCLUDES: &str = "a group that only excludes matches nothing in Lucene. In a search it matches all other documents, as in Elasticsearch";
 const LOWER_CASE: &str =
     "lowercase `and`, `or` and `not` are search terms. Operators must be uppercase";
@@ -321,8 +320,9 @@ impl<'a> Reader<'a> {
         if let (Some(Query::Field(_, Test::Phrase(_))), Some(tilde)) = (&query, tilde)
             && number(tilde).is_some_and(|slop| slop <= -1.0)
         {
-            return Err(Fault::new(tilde.at, "expected a slop of 0 or more")
-                .replacing(tilde.bytes(), ""));
+            return Err(
+                Fault::new(tilde.at, "expected a slop of 0 or more").replacing(tilde.bytes(), "")
+            );
         }
         boosted(query, boost)
     }

@@ -106,10 +106,10 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
         b':' => (Kind::Colon, 1),
         b'[' | b'{' => (Kind::RangeOpen, 1),
         b']' | b'}' => {
-            return Err(
-                fault("expected a word, found a closing range bracket without an opening one")
-                    .escaping(),
-            );
+            return Err(fault(
+                "expected a word, found a closing range bracket without an opening one",
+            )
+            .escaping());
         }
         b'~' => (Kind::Tilde, 1 + word_length(&rest[1..])),
         b'^' => match number_length(&rest[1..]) {
@@ -126,9 +126,7 @@ fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
         b'/' => match enclosed(rest, '/') {
             Some(length) => (Kind::Regexp, length),
             None => {
-                return Err(
-                    fault("expected a closing `/` for this regular expression").escaping(),
-                );
+                return Err(fault("expected a closing `/` for this regular expression").escaping());
             }
         },
         b'\\' if rest.len() == 1 => {

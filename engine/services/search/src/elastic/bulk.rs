@@ -101,9 +101,9 @@ fn read(
         let mut item = read_action(text, line, index)
             .map_err(|fault| format!("Malformed action/metadata line [{line}]: {fault}"))?;
         if item.verb != "delete" {
-            (item.line, text) = lines
-                .next()
-                .ok_or_else(|| format!("the action on line [{line}] is not followed by a document"))?;
+            (item.line, text) = lines.next().ok_or_else(|| {
+                format!("the action on line [{line}] is not followed by a document")
+            })?;
         }
         match read_write(&item, text, routing) {
             Ok(write) => writes.push(write),

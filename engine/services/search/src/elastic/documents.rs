@@ -301,9 +301,7 @@ fn read_wanted(
         .collect::<Result<_, String>>()?;
     match wanted.len() {
         0..=MAX_HITS => body.finish().map(|()| wanted),
-        _ => Err(format!(
-            "[mget] exceeds the limit of {MAX_HITS} documents"
-        )),
+        _ => Err(format!("[mget] exceeds the limit of {MAX_HITS} documents")),
     }
 }
 

@@ -34,7 +34,10 @@ impl Budget {
         self.bytes.update(|spent| spent + bytes);
         match self.bytes.get() {
             0..=MAX_BYTES => Ok(()),
-            _ => Err(format!("the response would exceed the limit of {MAX_BYTES} bytes; request fewer documents").into()),
+            _ => Err(format!(
+                "the response would exceed the limit of {MAX_BYTES} bytes; request fewer documents"
+            )
+            .into()),
         }
     }
 
@@ -46,10 +49,9 @@ impl Budget {
         self.buckets.update(|spent| spent + count);
         match self.buckets.get() {
             0..=MAX_BUCKETS => Ok(()),
-            _ => Err(format!(
-                "the response would exceed the limit of {MAX_BUCKETS} buckets"
-            )
-            .into()),
+            _ => {
+                Err(format!("the response would exceed the limit of {MAX_BUCKETS} buckets").into())
+            }
         }
     }
 }

@@ -253,9 +253,9 @@ impl<'a> Request<'a> {
     /// The query of a body or of the parameter `q`, or `null`.
     pub fn query_of(&self, body: &Options<'_>) -> Result<Value, String> {
         match (self.query_parameter(), body.get("query")) {
-            (Some(_), Some(_)) => {
-                Err("the request has both a [q] parameter and a [query]; specify only one".to_owned())
-            }
+            (Some(_), Some(_)) => Err(
+                "the request has both a [q] parameter and a [query]; specify only one".to_owned(),
+            ),
             (parameter, member) => Ok(parameter.or(member.cloned()).unwrap_or_default()),
         }
     }

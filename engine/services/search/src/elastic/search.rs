@@ -227,7 +227,10 @@ async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Obj
         .as_deref()
         .filter(|names| !matches!(*names, "*" | "_all"))
     {
-        return Err(format!("[pit] already specifies the indexes and cannot be used with [{names}]").into());
+        return Err(format!(
+            "[pit] already specifies the indexes and cannot be used with [{names}]"
+        )
+        .into());
     }
 
     let (id, keep_alive) = read_point(&point)?;

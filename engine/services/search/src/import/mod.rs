@@ -206,8 +206,9 @@ impl Record {
                 .map(String::from)
         };
         let id = match field {
-            Some(field) => value(field)
-                .ok_or_else(|| format!("the id field [{field}] has no value"))?,
+            Some(field) => {
+                value(field).ok_or_else(|| format!("the id field [{field}] has no value"))?
+            }
             None => self
                 .id
                 .or_else(|| value("_id"))

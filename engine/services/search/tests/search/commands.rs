@@ -132,6 +132,7 @@ fn the_commands_of_the_manual_work() {
     let blocks: Vec<&str> = include_str!("../../README.md").split("```").collect();
     let address = format!("127.0.0.1:{}", node.port);
     let script = [blocks[1], blocks[3]]
+        .map(|block| block.trim_start_matches("sh"))
         .concat()
         .replace("engine serve &", "")
         .replace("localhost:7480", &address);

@@ -103,7 +103,8 @@ impl Explorer {
     async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let path = request.uri().path().to_owned();
         if !is_from_here(&request) {
-            let why = "this page is only served to browsers on this machine, at 127.0.0.1 or localhost";
+            let why =
+                "this page is only served to browsers on this machine, at 127.0.0.1 or localhost";
             return reply(StatusCode::FORBIDDEN, "text/plain", why);
         }
         match (request.method(), path.as_str()) {

@@ -40,7 +40,10 @@ impl std::str::FromStr for Workload {
         let found = NAMES.iter().find(|(known, _)| *known == name);
         found.map(|(_, workload)| *workload).ok_or_else(|| {
             let names: Vec<_> = NAMES.iter().map(|(name, _)| *name).collect();
-            format!("unknown workload `{name}`: expected one of {}", names.join(", "))
+            format!(
+                "unknown workload `{name}`: expected one of {}",
+                names.join(", ")
+            )
         })
     }
 }
@@ -110,7 +113,10 @@ impl Workload {
             .filter(|one| matches!(one.answer, Answer::Done(_)))
             .count();
         if done == 0 {
-            return Err(format!("none of the {} operations succeeded", operations.len()));
+            return Err(format!(
+                "none of the {} operations succeeded",
+                operations.len()
+            ));
         }
         let is_read = |one: &&Operation| one.asked["type"] == "read";
         let mut reads = operations.iter().filter(is_read).peekable();
@@ -150,7 +156,10 @@ fn answers<'a>(
 
 fn echoes(operations: &[Operation]) -> Result<String, String> {
     match answers(operations, "echo").find(|(one, body)| body["echo"] != one.asked["echo"]) {
-        Some((one, body)) => Err(format!("request {} got the wrong response {body}", one.asked)),
+        Some((one, body)) => Err(format!(
+            "request {} got the wrong response {body}",
+            one.asked
+        )),
         None => Ok("every echo matches its request".into()),
     }
 }
@@ -160,7 +169,10 @@ fn unique(operations: &[Operation]) -> Result<String, String> {
     for (one, body) in answers(operations, "generate") {
         let id = body["id"].to_string();
         if id == "null" {
-            return Err(format!("response from {} is missing `id`: {body}", node_name(one.node)));
+            return Err(format!(
+                "response from {} is missing `id`: {body}",
+                node_name(one.node)
+            ));
         }
         if let Some(other) = seen.insert(id.clone(), one.node) {
             return Err(format!(
@@ -212,7 +224,10 @@ fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, Stri
     }
     match lasts {
         0 => Err("no node responded to the final read".into()),
-        _ => Ok(format!("{} values, present in the final reads of all nodes", added.len())),
+        _ => Ok(format!(
+            "{} values, present in the final reads of all nodes",
+            added.len()
+        )),
     }
 }
 
@@ -242,8 +257,8 @@ fn counter(operations: &[Operation]) -> Result<String, String> {
 
 fn history(workload: Workload, operations: &[Operation]) -> Result<String, String> {
     let all: Vec<_> = operations.iter().map(operation).collect();
-    let judged = history::judge(&all)
-        .map_err(|malformed| format!("malformed responses: {malformed}"))?;
+    let judged =
+        history::judge(&all).map_err(|malformed| format!("malformed responses: {malformed}"))?;
     let level = match workload {
         Workload::LinKv => Level::Strict,
         _ => Level::Serializable,

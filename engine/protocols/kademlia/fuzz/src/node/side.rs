@@ -134,7 +134,10 @@ impl<A: Family> Side<A> {
                     peers: BTreeSet::new(),
                     told: None,
                 };
-                assert!(self.wanted.insert(id, wanted).is_none(), "lookup id was reused");
+                assert!(
+                    self.wanted.insert(id, wanted).is_none(),
+                    "lookup id was reused"
+                );
             }
             Err(Refused::Busy) => assert!(self.wanted.len() >= self.node.config().lookups),
             Err(Refused::Invalid(_)) => assert!(request.target().is_err()),
@@ -152,7 +155,10 @@ impl<A: Family> Side<A> {
             assert!(!self.node.cancel(LookupId(u64::MAX)));
             return;
         };
-        assert!(self.node.cancel(id), "running lookup could not be cancelled");
+        assert!(
+            self.node.cancel(id),
+            "running lookup could not be cancelled"
+        );
         self.wanted.remove(&id);
     }
 
@@ -235,14 +241,20 @@ impl<A: Family> Side<A> {
         assert!(answers <= 1, "multiple responses to one datagram");
         match cause {
             Cause::Query(from, _, query) => {
-                assert!(queries <= 1, "an incoming query triggered multiple outgoing queries");
+                assert!(
+                    queries <= 1,
+                    "an incoming query triggered multiple outgoing queries"
+                );
                 if answers == 0 {
                     self.may_have_stored(now, from, query);
                 }
             }
             Cause::Malformed(..) | Cause::Noise | Cause::Answer(false) => {
                 assert!(queries == 0, "an ignored datagram triggered a query");
-                assert!(out.events.is_empty(), "an ignored datagram triggered an event");
+                assert!(
+                    out.events.is_empty(),
+                    "an ignored datagram triggered an event"
+                );
             }
             Cause::Answer(true) | Cause::Own => {}
         }
@@ -263,7 +275,10 @@ impl<A: Family> Side<A> {
             "query too large: {length} bytes"
         );
         if let Cause::Query(from, ..) = cause {
-            assert_eq!(to, *from, "an incoming query triggered a query to a third party");
+            assert_eq!(
+                to, *from,
+                "an incoming query triggered a query to a third party"
+            );
             assert_eq!(query.call, Call::Ping);
         }
     }
@@ -292,7 +307,9 @@ impl<A: Family> Side<A> {
                 assert_eq!(message.body, answer.body);
                 *from
             }
-            Cause::Answer(_) | Cause::Noise | Cause::Own => panic!("sent a response without a query"),
+            Cause::Answer(_) | Cause::Noise | Cause::Own => {
+                panic!("sent a response without a query")
+            }
         };
         assert_eq!(to, from, "response sent to the wrong address");
         let has_value = matches!(&message.body, Body::Reply(reply) if reply.item.value.is_some());
@@ -316,11 +333,17 @@ impl<A: Family> Side<A> {
             .flat_map(|contacts| contacts.iter())
         {
             let mut known = self.node.table().contacts();
-            assert!(known.any(|known| known == told), "returned {told:?}, which is not in the routing table");
+            assert!(
+                known.any(|known| known == told),
+                "returned {told:?}, which is not in the routing table"
+            );
             assert_ne!(told.id, query.id, "returned the requester's own contact");
         }
         for peer in reply.peers.iter() {
-            assert!(self.announced.contains(&peer), "returned peer {peer}, which was never announced");
+            assert!(
+                self.announced.contains(&peer),
+                "returned peer {peer}, which was never announced"
+            );
         }
         if let Some(samples) = reply.samples {
             assert!(samples.ids.count() <= SAMPLE_LIMIT);
@@ -355,7 +378,11 @@ impl<A: Family> Side<A> {
                 let target = match put.mutable {
                     Some(mutable) => {
                         let item = MutableItem::of_put(mutable, put.value);
-                        assert_eq!(item.verify(), Ok(()), "stored an item with an invalid signature");
+                        assert_eq!(
+                            item.verify(),
+                            Ok(()),
+                            "stored an item with an invalid signature"
+                        );
                         item.target()
                     }
                     None => immutable_target(put.value),
@@ -486,8 +513,14 @@ impl<A: Family> Side<A> {
             |a: &Contact<A>, b: &Contact<A>| target.distance(a.id) <= target.distance(b.id);
         assert!(finished.closest.is_sorted_by(is_closer));
         for (place, contact) in finished.closest.iter().enumerate() {
-            assert!(answered.contains(contact), "{contact:?} is in the result but never responded");
-            assert!(!finished.closest[..place].contains(contact), "duplicate contact in the result");
+            assert!(
+                answered.contains(contact),
+                "{contact:?} is in the result but never responded"
+            );
+            assert!(
+                !finished.closest[..place].contains(contact),
+                "duplicate contact in the result"
+            );
         }
         assert!(finished.replies as usize <= steps.len());
         assert!(finished.hops as usize <= steps.len());
@@ -511,7 +544,11 @@ impl<A: Family> Side<A> {
         assert!(node.queries() <= MAX_UNDER_WAY);
         assert!(self.wanted.len() <= node.config().lookups);
         assert!(node.lookups() <= self.wanted.len() + OWN_LOOKUPS);
-        assert!(node.bytes() <= MAX_BYTES, "node uses too much memory: {} bytes", node.bytes());
+        assert!(
+            node.bytes() <= MAX_BYTES,
+            "node uses too much memory: {} bytes",
+            node.bytes()
+        );
         assert!(node.items().len() <= node.config().items.items);
         assert!(node.peers().torrent_count() <= node.config().peers.torrents);
         for contact in node.table().contacts() {
@@ -526,12 +563,12 @@ impl<A: Family> Side<A> {
     /// Checks that all state has expired long after the other nodes have left.
     pub fn check_forgotten(&self, now: Nanos) {
         assert_eq!(self.node.items().len(), 0, "items did not expire");
-        assert_eq!(
-            self.node.peers().torrent_count(),
-            0,
-            "peers did not expire"
-        );
+        assert_eq!(self.node.peers().torrent_count(), 0, "peers did not expire");
         assert!(self.node.health(now).spares <= MAX_SPARES);
-        assert_eq!(self.node.health(now).good, 0, "unresponsive contacts are still considered good");
+        assert_eq!(
+            self.node.health(now).good,
+            0,
+            "unresponsive contacts are still considered good"
+        );
     }
 }

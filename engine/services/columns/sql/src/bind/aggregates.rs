@@ -282,7 +282,11 @@ impl<'a> Planner<'a> {
         let share = match self.known(share, Type::Float64)? {
             Value::Null => 0.5,
             share if (0.0..=1.0).contains(&share.float()) => share.float(),
-            _ => return invalid(format!("the fraction argument of {name} must be between 0 and 1")),
+            _ => {
+                return invalid(format!(
+                    "the fraction argument of {name} must be between 0 and 1"
+                ));
+            }
         };
         match name {
             "percentile_disc" | "quantile_disc" => self.folded(
@@ -371,7 +375,10 @@ impl<'a> Planner<'a> {
         let is_outer = !argument.columns().is_empty()
             && !argument.uses(&own)
             && self.scope().early_subqueries.is_empty();
-        refuse([(is_outer, "an aggregate that references only outer query columns")])?;
+        refuse([(
+            is_outer,
+            "an aggregate that references only outer query columns",
+        )])?;
         let call = Aggregate {
             fold,
             argument,

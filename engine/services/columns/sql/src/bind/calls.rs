@@ -41,7 +41,9 @@ pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Ex
     match arguments {
         FunctionArguments::None => Ok(Vec::new()),
         FunctionArguments::List(list) => unnamed(&list.args),
-        FunctionArguments::Subquery(_) => Err(Error::unsupported("an array constructed from a subquery")),
+        FunctionArguments::Subquery(_) => {
+            Err(Error::unsupported("an array constructed from a subquery"))
+        }
     }
 }
 
@@ -55,9 +57,7 @@ pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
 }
 
 pub(super) fn wrong_count(name: &str, count: usize) -> Error {
-    ErrorKind::NoFunction.because(format!(
-        "function {name} does not take {count} arguments"
-    ))
+    ErrorKind::NoFunction.because(format!("function {name} does not take {count} arguments"))
 }
 
 impl<'a> Planner<'a> {
@@ -128,9 +128,7 @@ impl<'a> Planner<'a> {
                 ))
             }
             ("date_part" | "datepart", 2) => match self.known(arguments.remove(0), Type::Text)? {
-                Value::Null => Err(Error::unsupported(
-                    "date_part with a non-constant unit",
-                )),
+                Value::Null => Err(Error::unsupported("date_part with a non-constant unit")),
                 unit => self.extract(&unit.text(), arguments.remove(0)),
             },
             ("timezone", 2) => self.listed(

@@ -34,9 +34,7 @@ impl Planner<'_> {
             Kind::Parameter(number) if is_open(&expr) => self.parameters[*number] = ty,
             Kind::Literal(Value::Null) => {}
             _ if !can_cast(expr.ty, ty) => {
-                return Err(
-                    ErrorKind::Type.because(format!("cannot cast {} to {ty}", expr.ty))
-                );
+                return Err(ErrorKind::Type.because(format!("cannot cast {} to {ty}", expr.ty)));
             }
             Kind::Literal(value) => {
                 return Ok(Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?));

@@ -476,9 +476,7 @@ impl<'a> Planner<'a> {
             return self.compare(comparison, left, right);
         };
         if left.len() != right.len() || left.is_empty() || left.len() > 32 {
-            return invalid(
-                "compared rows must have the same number of values, at most 32",
-            );
+            return invalid("compared rows must have the same number of values, at most 32");
         }
         let mut result =
             self.compare_written(comparison, &left[left.len() - 1], &right[right.len() - 1])?;

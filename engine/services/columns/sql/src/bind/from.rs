@@ -31,9 +31,9 @@ impl From {
     fn join(mut self, kind: JoinKind, mut right: From, on: Vec<Expr>) -> Result<From> {
         let tables = self.tables + right.tables;
         if tables > MAX_JOINED {
-            return Err(
-                ErrorKind::Limit.because(format!("a FROM clause can join at most {MAX_JOINED} tables"))
-            );
+            return Err(ErrorKind::Limit.because(format!(
+                "a FROM clause can join at most {MAX_JOINED} tables"
+            )));
         }
         let padded = |side: &mut From| {
             side.entries

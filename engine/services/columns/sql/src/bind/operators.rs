@@ -108,9 +108,7 @@ impl Planner<'_> {
             (_, Syntax::LikeIgnoringCase(Some('\\'))) => ":ilike",
             _ if pattern.columns().is_empty() => return Ok(Expr::null(Type::Bool)),
             _ => {
-                return Err(Error::unsupported(
-                    "ESCAPE with a non-constant pattern",
-                ));
+                return Err(Error::unsupported("ESCAPE with a non-constant pattern"));
             }
         };
         self.call(name, vec![text, pattern])

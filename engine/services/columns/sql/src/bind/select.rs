@@ -271,7 +271,9 @@ impl<'a> Planner<'a> {
         let mut bound = self.select_from(plan, late.items);
         if select.distinct == Some(ast::Distinct::Distinct) {
             if bound.columns.len() > shown {
-                return invalid("for SELECT DISTINCT, ORDER BY expressions must appear in the select list");
+                return invalid(
+                    "for SELECT DISTINCT, ORDER BY expressions must appear in the select list",
+                );
             }
             bound = bound.distinct();
         }
@@ -616,7 +618,8 @@ fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {
     match sets.len() <= MAX_SETS {
         true => Ok(sets),
         false => {
-            Err(ErrorKind::Limit.because(format!("a query can have at most {MAX_SETS} grouping sets")))
+            Err(ErrorKind::Limit
+                .because(format!("a query can have at most {MAX_SETS} grouping sets")))
         }
     }
 }

@@ -64,10 +64,8 @@ impl Expr {
             }
             Kind::Literal(value) => return Ok(Array::of(self.ty, [value])),
             Kind::Parameter(number) => {
-                return Err(ErrorKind::Invalid.because(format!(
-                    "no value supplied for parameter ${}",
-                    number + 1
-                )));
+                return Err(ErrorKind::Invalid
+                    .because(format!("no value supplied for parameter ${}", number + 1)));
             }
             Kind::Call(op, arguments) => (op, arguments),
         };

@@ -107,8 +107,7 @@ fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
         match letter {
             _ if Some(letter) == escape => {
                 letter = letters.next().ok_or_else(|| {
-                    ErrorKind::Value
-                        .because("LIKE pattern must not end with the escape character")
+                    ErrorKind::Value.because("LIKE pattern must not end with the escape character")
                 })?
             }
             '%' => {

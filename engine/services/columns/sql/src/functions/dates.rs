@@ -278,8 +278,8 @@ fn to_char(call: &mut Call) -> Result<Value> {
                     field(&named.get(..length)?.to_ascii_uppercase(), call.int(0))?,
                 ))
             });
-            let (name, (text, width)) = found
-                .ok_or_else(|| Error::unsupported(format!("to_char format \"{rest}\"")))?;
+            let (name, (text, width)) =
+                found.ok_or_else(|| Error::unsupported(format!("to_char format \"{rest}\"")))?;
             let width = if named.len() < rest.len() { 0 } else { width };
             result += &match text.starts_with(|first: char| first.is_ascii_digit()) {
                 true => format!("{text:0>width$}"),

@@ -163,9 +163,9 @@ fn count(text: &str) -> i64 {
 fn bounded(bytes: usize) -> Result<()> {
     match bytes <= MAX_BYTES {
         true => Ok(()),
-        false => {
-            Err(ErrorKind::Limit.because(format!("the resulting string would exceed {MAX_BYTES} bytes")))
-        }
+        false => Err(ErrorKind::Limit.because(format!(
+            "the resulting string would exceed {MAX_BYTES} bytes"
+        ))),
     }
 }
 

@@ -272,9 +272,7 @@ impl Reader<'_> {
                 ColumnOption::ForeignKey(key) => check_foreign_key(key)?,
                 ColumnOption::Unique(_) => {}
                 other => {
-                    return Err(Error::unsupported(format!(
-                        "column option {other}"
-                    )));
+                    return Err(Error::unsupported(format!("column option {other}")));
                 }
             }
         }

@@ -464,8 +464,9 @@ impl<'a> Reader<'a> {
         while !self.is_at_end() && self.parser.peek_token_ref().token != Token::RParen {
             let option = self.word()?.to_lowercase();
             if given.contains(&option) {
-                return Err(ErrorKind::Syntax
-                    .because(format!("COPY option {option} is specified twice")));
+                return Err(
+                    ErrorKind::Syntax.because(format!("COPY option {option} is specified twice"))
+                );
             }
             given.push(option.clone());
 

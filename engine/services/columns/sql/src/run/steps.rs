@@ -173,8 +173,7 @@ pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<
 }
 
 pub(super) fn several_rows() -> crate::Error {
-    ErrorKind::Cardinality
-        .because("a scalar subquery returned more than one row")
+    ErrorKind::Cardinality.because("a scalar subquery returned more than one row")
 }
 
 impl Apply {

@@ -122,9 +122,7 @@ fn no_header(kind: Kind, nearest: Option<(u64, Layout)>, line: u64, first: &str)
         let (word, names) = (field.word(kind), quote(&layout.names().join(", ")));
         return Fault::of_line(
             line,
-            format!(
-                "the header {names} has no column for the {word}: set `columns.{word}`"
-            ),
+            format!("the header {names} has no column for the {word}: set `columns.{word}`"),
         );
     }
     let (first, name) = (quote(first), Field::Name.word(kind));

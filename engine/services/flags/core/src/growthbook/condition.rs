@@ -40,9 +40,8 @@ impl Groups {
             list.cloned()
         });
         if found.is_none() {
-            self.doubts.push(format!(
-                "group `{id}` not found; it is treated as empty"
-            ));
+            self.doubts
+                .push(format!("group `{id}` not found; it is treated as empty"));
         }
         if found == Some(None) {
             self.doubt(format!(

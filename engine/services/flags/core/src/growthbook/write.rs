@@ -117,6 +117,8 @@ fn operator(range: Range) -> &'static str {
         Range::UpTo => "lte",
         Range::Above => "gt",
         Range::From => "gte",
-        Range::Other | Range::Major | Range::Minor => unreachable!("cases never contain these ranges"),
+        Range::Other | Range::Major | Range::Minor => {
+            unreachable!("cases never contain these ranges")
+        }
     }
 }

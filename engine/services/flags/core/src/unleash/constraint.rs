@@ -199,9 +199,7 @@ impl Constraint {
             }
             ("IN_CIDR", ..) => Test::Network(networks(values.iter().map(String::as_str))),
             (unknown, ..) => {
-                return Err(format!(
-                    "never matches: unknown operator `{unknown}`"
-                ));
+                return Err(format!("never matches: unknown operator `{unknown}`"));
             }
         };
         Ok(Constraint {

@@ -55,8 +55,9 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
                     true => (percent(flag, &shares)?, json!([])),
                     false => {
                         let parts = shares.parts.iter().map(|(name, weight)| {
-                            let (name, value) =
-                                flag.variant(name).ok_or("a rule selects an unknown variant")?;
+                            let (name, value) = flag
+                                .variant(name)
+                                .ok_or("a rule selects an unknown variant")?;
                             Ok(variant(name, value, *weight, by))
                         });
                         (100, parts.collect::<Result<Value, String>>()?)
@@ -120,7 +121,9 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
         return Err("the true variant is not first in the percentage split".to_owned());
     }
     if flag.default.as_deref().is_some_and(value) {
-        return Err("the flag defaults to true for users who lack the bucketing attribute".to_owned());
+        return Err(
+            "the flag defaults to true for users who lack the bucketing attribute".to_owned(),
+        );
     }
     let on = shares.parts.iter().filter(|(name, _)| value(name));
     Ok(on.map(|(_, weight)| weight).sum())
@@ -176,7 +179,9 @@ fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
 fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> {
     let text = |text: &str| match text.trim() == text && !text.is_empty() {
         true => Ok(text.to_owned()),
-        false => Err(format!("`{text}` is empty or has leading or trailing whitespace")),
+        false => Err(format!(
+            "`{text}` is empty or has leading or trailing whitespace"
+        )),
     };
     let (operator, values, value) = match test {
         Test::In(wanted) => {
@@ -231,6 +236,8 @@ fn operator(range: Range) -> &'static str {
         Range::UpTo => "LTE",
         Range::Above => "GT",
         Range::From => "GTE",
-        Range::Other | Range::Major | Range::Minor => unreachable!("cases never contain these ranges"),
+        Range::Other | Range::Major | Range::Minor => {
+            unreachable!("cases never contain these ranges")
+        }
     }
 }

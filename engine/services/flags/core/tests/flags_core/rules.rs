@@ -266,7 +266,10 @@ fn shared_rules_cannot_go_round_or_too_deep() {
     );
     let nested = (0..100).fold(json!(true), |inner, _| json!({"!": inner}));
     let (_, faults) = read(&nested);
-    assert!(faults[0].reason.contains("rules are nested more than"), "{faults:?}");
+    assert!(
+        faults[0].reason.contains("rules are nested more than"),
+        "{faults:?}"
+    );
 }
 
 #[test]
@@ -436,5 +439,8 @@ fn the_deepest_rules_of_the_longest_row_of_flags_are_evaluated() {
     assert_eq!(faults, []);
     assert_eq!(set.evaluate("f0", &json!({}), NOW).variant, Some("on"));
     let (_, faults) = row(60);
-    assert!(faults[0].reason.contains("rules are nested more than"), "{faults:?}");
+    assert!(
+        faults[0].reason.contains("rules are nested more than"),
+        "{faults:?}"
+    );
 }

@@ -34,9 +34,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, ReadError> {
             .flat_map(|path| document.all(path))
             .collect();
         if statements.is_empty() {
-            return Err(
-                root.error("this XML is not a bank statement: expected camt.053 or camt.054".into())
-            );
+            return Err(root
+                .error("this XML is not a bank statement: expected camt.053 or camt.054".into()));
         }
         let mut bookings = Vec::new();
         for statement in statements {

@@ -483,7 +483,8 @@ impl<'a> Reader<'a> {
     fn date(&self, row: &Record) -> Result<Date, SheetError> {
         let wrong = |cause| self.table.error(row, self.date.index, cause);
         let day = row.get(self.date.index).and_then(Day::parse);
-        let day = day.ok_or_else(|| wrong("is not a valid date such as 2027-01-31 or 31.01.2027"))?;
+        let day =
+            day.ok_or_else(|| wrong("is not a valid date such as 2027-01-31 or 31.01.2027"))?;
         day.date(self.order).ok_or_else(|| {
             wrong("may begin with the day or the month, and the other rows do not show which: write dates as 2027-01-31, or \
              export a longer period")
@@ -556,7 +557,10 @@ impl<'a> Reader<'a> {
         let Some((index, cell)) = nearest.and_then(|index| Some((index, row.get(index)?))) else {
             return Ok(None);
         };
-        let unknown = || self.table.error(row, index, "is not a valid currency such as EUR");
+        let unknown = || {
+            self.table
+                .error(row, index, "is not a valid currency such as EUR")
+        };
         Currencies::of_sign(cell).map(Some).ok_or_else(unknown)
     }
 }

@@ -32,7 +32,10 @@ pub(super) fn read(text: &str) -> Result<Vec<Booking>, StatementError> {
         let first = field.lines[0].trim();
         let wrong = |example| StatementError::Mt940 {
             line: field.number,
-            cause: format!("field {} is invalid: expected a value such as `:{0}:{example}`", field.tag),
+            cause: format!(
+                "field {} is invalid: expected a value such as `:{0}:{example}`",
+                field.tag
+            ),
         };
         match field.tag {
             "25" => account = first,

@@ -187,7 +187,11 @@ fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
             "no header row found (the file begins with `Tea,2,4`)",
             "VAT`",
         ),
-        ("PK\u{3}\u{4}", "cannot read the .xlsx", "save the table as CSV"),
+        (
+            "PK\u{3}\u{4}",
+            "cannot read the .xlsx",
+            "save the table as CSV",
+        ),
         (
             "Name,Amount\n,5\nTea,4",
             "row 2: the line has no name",
@@ -337,7 +341,11 @@ fn nothing_among_the_totals_is_an_item() {
             "row 4, column D",
             "correct the totals",
         ),
-        ("Discount 10%,,,20.00", "row 3, column D", "correct the totals"),
+        (
+            "Discount 10%,,,20.00",
+            "row 3, column D",
+            "correct the totals",
+        ),
         ("Deposit,,,20.00", "row 3, column D", "on the invoice"),
         (
             "Subtotal,,,200\nShipping,,,5\nTotal,,,205",

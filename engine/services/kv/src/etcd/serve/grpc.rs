@@ -73,7 +73,10 @@ impl Requests {
     pub async fn only(&mut self) -> Result<Bytes, Error> {
         match (self.next().await?, self.next().await?) {
             (Some(message), None) => Ok(message),
-            _ => Err(Error::new(Code::Internal, "this method expects exactly one message")),
+            _ => Err(Error::new(
+                Code::Internal,
+                "this method expects exactly one message",
+            )),
         }
     }
 }

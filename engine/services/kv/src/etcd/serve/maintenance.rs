@@ -46,9 +46,7 @@ impl Etcd {
         let revision = store.revision();
         match method {
             Method::Defragment => {
-                tracing::info!(
-                    "nothing to defragment: compaction frees space automatically"
-                );
+                tracing::info!("nothing to defragment: compaction frees space automatically");
             }
             Method::MoveLeader => self.move_leader(read(request)?).await?,
             _ => {

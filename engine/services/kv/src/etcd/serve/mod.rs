@@ -320,7 +320,9 @@ impl Etcd {
             .await
         {
             Ok((_, Outcome::Applied(outcome))) => Applied::decode(outcome),
-            Ok((_, other)) => unreachable!("unexpected outcome for a command without a session: {other:?}"),
+            Ok((_, other)) => {
+                unreachable!("unexpected outcome for a command without a session: {other:?}")
+            }
             Err(error) => {
                 self.calls.count_failed_proposal();
                 Err(error)

@@ -152,7 +152,8 @@ impl Runs {
             }
             if reached != end {
                 let (folder, extension) = (folder.display(), kind.extension());
-                let why = format!("{folder} is missing the .{extension} file after revision {reached}");
+                let why =
+                    format!("{folder} is missing the .{extension} file after revision {reached}");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
         }

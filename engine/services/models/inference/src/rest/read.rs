@@ -71,7 +71,9 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
     let (mut reply, mut outputs, mut error) = (Reply::default(), None, None);
     cursor.object("an object with `outputs`", |cursor, member| {
         match member {
-            "model_name" => reply.model_name = cursor.text("a string for `model_name`")?.into_owned(),
+            "model_name" => {
+                reply.model_name = cursor.text("a string for `model_name`")?.into_owned()
+            }
             "model_version" => {
                 reply.model_version = text_or_number(cursor, "a string for `model_version`")?
             }

@@ -221,9 +221,7 @@ fn shape(cursor: &mut Cursor<'_>) -> Result<Vec<i64>, Malformed> {
             return Err(layout::too_many_dimensions());
         }
         let start = *cursor;
-        shape.push(
-            number::integer(cursor).ok_or_else(|| start.expected("an integer in `shape`"))?,
-        );
+        shape.push(number::integer(cursor).ok_or_else(|| start.expected("an integer in `shape`"))?);
         Ok(())
     })?;
     Ok(shape)
@@ -254,19 +252,22 @@ fn zipmap(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
                 "row {index} of `zipmap` {how}; expected the same classes as row 0"
             ))
         };
-        cursor.object("an object that maps classes to probabilities", |cursor, class| {
-            if index == 0 && !columns.contains_key(class) {
-                columns.insert(class.to_owned(), row.len());
-                row.push(None);
-            }
-            let column = columns
-                .get(class)
-                .ok_or_else(|| differs(format!("has the class `{}`", excerpt(class))))?;
-            let start = *cursor;
-            row[*column] =
-                Some(number::single(cursor).ok_or_else(|| start.expected("a probability"))?);
-            Ok(())
-        })?;
+        cursor.object(
+            "an object that maps classes to probabilities",
+            |cursor, class| {
+                if index == 0 && !columns.contains_key(class) {
+                    columns.insert(class.to_owned(), row.len());
+                    row.push(None);
+                }
+                let column = columns
+                    .get(class)
+                    .ok_or_else(|| differs(format!("has the class `{}`", excerpt(class))))?;
+                let start = *cursor;
+                row[*column] =
+                    Some(number::single(cursor).ok_or_else(|| start.expected("a probability"))?);
+                Ok(())
+            },
+        )?;
         if let Some((class, _)) = columns.iter().find(|(_, column)| row[**column].is_none()) {
             return Err(differs(format!("lacks the class `{}`", excerpt(class))));
         }

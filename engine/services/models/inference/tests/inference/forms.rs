@@ -190,7 +190,10 @@ fn a_wrong_body_is_shown_the_right_form() {
             "raw binary requests are not supported",
         ),
         (refusal("{}", Some(3)), "only 2 bytes"),
-        (refusal(&format!("{json}ab"), None), "requires the Inference-Header-Content-Length header"),
+        (
+            refusal(&format!("{json}ab"), None),
+            "requires the Inference-Header-Content-Length header",
+        ),
         (
             refusal(&format!("{json}a"), Some(json.len())),
             "only 1 bytes",

@@ -120,9 +120,8 @@ impl<'a> Game<'a> {
             let shape = [&[self.rows], one.row_shape()].concat();
             inputs.push(Tensor::new(shape, data).map_err(|mismatch| mismatch.0)?);
         }
-        let outputs = (self.model.run(&inputs)).map_err(|failed| {
-            format!("the model failed on background values: {failed}")
-        })?;
+        let outputs = (self.model.run(&inputs))
+            .map_err(|failed| format!("the model failed on background values: {failed}"))?;
         self.values.extend(self.target.read(&outputs, self.rows)?);
         (self.rows, self.bytes) = (0, 0);
         Ok(())

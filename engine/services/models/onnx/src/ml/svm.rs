@@ -46,7 +46,10 @@ impl Vectors {
             _ => (node.floats("support_vectors")?, count),
         };
         if all.is_empty() || !all.len().is_multiple_of(count) {
-            return malformed(format!("{} numbers cannot be divided into {count} vectors", all.len()));
+            return malformed(format!(
+                "{} numbers cannot be divided into {count} vectors",
+                all.len()
+            ));
         }
         let parameters = node.floats("kernel_params")?.first_chunk().copied();
         Ok(Vectors {

@@ -234,7 +234,9 @@ pub fn arithmetic(site: &Site) -> Built {
         "Mod" if site.node.flag("fmod") => {
             Binary(libm::fmod, |a, b| (b != 0).then(|| a.wrapping_rem(b)))
         }
-        "Mod" if datatype.is_float() => return unsupported("a floating-point remainder without `fmod`"),
+        "Mod" if datatype.is_float() => {
+            return unsupported("a floating-point remainder without `fmod`");
+        }
         "Mod" => Binary(libm::fmod, floored_remainder),
         "Pow" => Binary(|a, b| if b == 2.0 { a * a } else { libm::pow(a, b) }, power),
         "PRelu" => Binary(

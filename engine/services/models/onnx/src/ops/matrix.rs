@@ -61,7 +61,11 @@ fn multiply(
 /// Multiplies as NumPy does: vectors count as matrices, and the dimensions before the last two broadcast.
 fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<Tensor, Fault> {
     let (left, right) = (a.shape(), b.shape());
-    let refuse = || Fault::Shape(format!("shapes {left:?} and {right:?} cannot be multiplied"));
+    let refuse = || {
+        Fault::Shape(format!(
+            "shapes {left:?} and {right:?} cannot be multiplied"
+        ))
+    };
     let (a_stack, rows, shared) = match left {
         [stack @ .., rows, shared] => (stack, Some(*rows), *shared),
         _ => (&[][..], None, *left.first().ok_or_else(refuse)?),

@@ -87,7 +87,9 @@ pub fn batch(site: &Site) -> Built {
         let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
         let read = |at| match floats(call.input(at)?.data()) {
             all if all.len() == channels => Ok(all),
-            _ => Err(Fault::Shape(format!("input {at} must have {channels} values"))),
+            _ => Err(Fault::Shape(format!(
+                "input {at} must have {channels} values"
+            ))),
         };
         let (scale, bias, mean, variance) = (read(1)?, read(2)?, read(3)?, read(4)?);
         let factor = |at: usize| scale[at] / (variance[at] + epsilon).sqrt();

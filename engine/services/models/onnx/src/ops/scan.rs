@@ -69,7 +69,11 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
                 Some((shape, all)) if shape == result.shape() => {
                     all.extend_from(result.data(), 0..result.data().len());
                 }
-                Some(_) => return Err(Fault::Value("the body's outputs differ in shape between iterations".into())),
+                Some(_) => {
+                    return Err(Fault::Value(
+                        "the body's outputs differ in shape between iterations".into(),
+                    ));
+                }
             }
         }
     }

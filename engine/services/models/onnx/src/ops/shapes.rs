@@ -93,12 +93,7 @@ pub fn reshape(site: &Site) -> Built {
     let (wanted, keeps_zero) = (site.list("shape", 1)?, site.node.flag("allowzero"));
     Ok(Kernel::one(site.input(0, Types::Any)?, move |call| {
         let (x, wanted) = (call.input(0)?, wanted.get(call)?);
-        let refuse = || {
-            Fault::Shape(format!(
-                "cannot reshape {:?} to {wanted:?}",
-                x.shape()
-            ))
-        };
+        let refuse = || Fault::Shape(format!("cannot reshape {:?} to {wanted:?}", x.shape()));
         let (mut shape, mut open) = (Vec::with_capacity(short(&wanted)?.len()), None);
         for (at, &size) in wanted.iter().enumerate() {
             shape.push(match size {
@@ -176,7 +171,11 @@ pub fn transpose(site: &Site) -> Built {
         let order: Vec<usize> = match order.len() {
             0 => (0..rank).rev().collect(),
             named if named == rank => order.iter().map(|axis| *axis as usize).collect(),
-            named => return Err(Fault::Shape(format!("`perm` has {named} axes, but the input has {rank}"))),
+            named => {
+                return Err(Fault::Shape(format!(
+                    "`perm` has {named} axes, but the input has {rank}"
+                )));
+            }
         };
         Ok(layout::transpose(x, &order, call.budget)?.into_owned())
     }))

@@ -107,13 +107,13 @@ fn a_crash_after_the_rename_is_completed() {
 fn another_job_does_not_take_over_a_checkpoint() {
     type Change = fn(&mut Job, &mut Served);
     let changes: [(Change, &str); 6] = [
-        (
-            |_, model| model.version = 4,
-            "used version 3 of model m",
-        ),
+        (|_, model| model.version = 4, "used version 3 of model m"),
         (|_, model| model.sha256 = "def".into(), "a different file"),
         (|job, _| job.rows = 3, "different options"),
-        (|job, _| job.columns = names(&["b", "a"]), "different options"),
+        (
+            |job, _| job.columns = names(&["b", "a"]),
+            "different options",
+        ),
         (|job, _| job.keep = Some(names(&["a"])), "different options"),
         (
             |job, _| {
@@ -140,7 +140,10 @@ fn an_input_that_changes_during_a_run_gives_no_output() {
     let case = Case::bare("1,2\n");
     let mut change = |_: &Progress| fs::write(&case.job.input, "3,4\n").unwrap();
     let error = case.job.run(&pair(), &mut Ok, &mut change).unwrap_err();
-    assert!(error.0.contains("changed while it was being read"), "{error}");
+    assert!(
+        error.0.contains("changed while it was being read"),
+        "{error}"
+    );
     assert_eq!(case.files(), ["rows"]);
 }
 

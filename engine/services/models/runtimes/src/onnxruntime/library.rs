@@ -31,7 +31,10 @@ pub(super) fn open(place: &Path) -> Result<Environment, String> {
     let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
     match &*opened {
         Some((first, environment)) if *first == file => Ok(environment.clone()),
-        Some((first, _)) => Err(format!("this process has already loaded {}", first.display())),
+        Some((first, _)) => Err(format!(
+            "this process has already loaded {}",
+            first.display()
+        )),
         None => Ok(opened.insert((file.clone(), start(&file)?)).1.clone()),
     }
 }
@@ -78,7 +81,9 @@ fn find(place: &Path) -> Result<PathBuf, String> {
     let files = (folders.into_iter().chain(packages))
         .flat_map(|folder| entries(&folder, "libonnxruntime."));
     let mut libraries = files.filter(|file| is_shared_library(file));
-    let file = libraries.next().ok_or("the directory does not contain libonnxruntime")?;
+    let file = libraries
+        .next()
+        .ok_or("the directory does not contain libonnxruntime")?;
     file.canonicalize().map_err(|error| error.to_string())
 }
 

@@ -395,7 +395,9 @@ impl<'a> Columns<'a> {
                 let name = &self.table.header.cells[best];
                 return Err(self.refusal(
                     *other,
-                    format!("means the same as `{name}`, but has different values: remove one of them"),
+                    format!(
+                        "means the same as `{name}`, but has different values: remove one of them"
+                    ),
                 ));
             }
         }

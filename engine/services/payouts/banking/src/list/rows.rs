@@ -252,7 +252,8 @@ impl<'a> Reader<'a> {
             if let Some(name) = self.joined(row, roles)? {
                 let mut cells = roles.iter().flat_map(|role| self.cells(row, *role));
                 if let Some((column, _)) = cells.find(|(_, text)| is_garbled(text)) {
-                    let cause = "has garbled characters: correct the name, and save the file as UTF-8";
+                    let cause =
+                        "has garbled characters: correct the name, and save the file as UTF-8";
                     return Err(self.table.error(row, column, cause));
                 }
                 return Ok(Some(name));
@@ -295,10 +296,10 @@ None => Ok(()),
     pub fn amount(&self, row: &Record) -> Result<(Number, Option<Currencies>)> {
         let column = self.columns.amount;
         let wrong = |cause: &str| self.table.error(row, column, cause);
-        let text =
-            cell(row, column).ok_or_else(|| wrong("is not a valid amount: enter one, or remove the row"))?;
-        let figure =
-            Figure::parse(text).ok_or_else(|| wrong("is not a valid amount such as 1234.50 or 1.234,50"))?;
+        let text = cell(row, column)
+            .ok_or_else(|| wrong("is not a valid amount: enter one, or remove the row"))?;
+        let figure = Figure::parse(text)
+            .ok_or_else(|| wrong("is not a valid amount such as 1234.50 or 1.234,50"))?;
         if is_scientific(text) && !has_cents(text) {
             return Err(wrong(
                 "is in scientific notation, which may have lost digits: format the column as a number",
@@ -366,8 +367,8 @@ None => Ok(()),
                 .cloned()
                 .flatten()
                 .or_else(|| Currencies::of_sign(sign));
-            let own =
-                own.ok_or_else(|| wrong("contains text that is not a currency such as EUR or USD"))?;
+            let own = own
+                .ok_or_else(|| wrong("contains text that is not a currency such as EUR or USD"))?;
             let both = match named {
                 Some(named) => named.and(&own),
                 None => Some(own),

@@ -133,7 +133,10 @@ fn a_doubtful_header_is_refused_with_its_cause() {
         ),
         ("Name,IBAN,Betrag,Skonto\nAda,@de,100,2", "Amount to pay"),
         ("Employee,IBAN,Gross\nAda,@de,6", "before taxes"),
-        ("Name,IBAN,New IBAN,Amount\nAda,@de,@nl,5", "also contains IBANs"),
+        (
+            "Name,IBAN,New IBAN,Amount\nAda,@de,@nl,5",
+            "also contains IBANs",
+        ),
         ("Name,IBAN,Account,Amount\nAda,@de,@nl,5", "second IBAN"),
         (
             "Recipient id,Name,Account,Amount\na,A,@de,5\nb,B,@de,5",
@@ -149,15 +152,24 @@ fn a_doubtful_row_is_refused_with_its_cause() {
     for (text, cause) in [
         ("Name,IBAN,Amount\nAda,@de,-5", "not greater than 0"),
         ("Name,IBAN,Salary,Bonus\nAda,@de,5,5", "Amount to pay"),
-        ("Name,IBAN,Amount,State\nAda,@de,5,Paid", "does not mark the row as payable"),
+        (
+            "Name,IBAN,Amount,State\nAda,@de,5,Paid",
+            "does not mark the row as payable",
+        ),
         (
             "Name,IBAN,Amount,Memo\nAda,@de,12,50\nBo,@nl,6",
             "next cell",
         ),
-        ("Name,IBAN,Amount\nAda,@de,0.125", "more than the 2 decimals"),
+        (
+            "Name,IBAN,Amount\nAda,@de,0.125",
+            "more than the 2 decimals",
+        ),
         ("Name,IBAN,Amount\nAda,@de,5k", "not a currency"),
         ("Name,IBAN,Amount\nAda,@de,1.23E+03", "scientific"),
-        ("Name,IBAN,Amount\nAda,@de,1.500", "do not resolve the ambiguity"),
+        (
+            "Name,IBAN,Amount\nAda,@de,1.500",
+            "do not resolve the ambiguity",
+        ),
         (
             "Name,IBAN,Amount\nAda,@de,1.500\nBo,@nl,2.50",
             "three decimals",
@@ -167,12 +179,18 @@ fn a_doubtful_row_is_refused_with_its_cause() {
         ("Name,IBAN,Amount\nAda,@de,5\nBo,,5", "no account"),
         ("Name,IBAN,Amount\nAda,@de,5\nBo,,", "not a valid amount"),
         ("Name,IBAN,Amount\n#N/A,@de,5", "formula"),
-        ("Name,IBAN,Amount,Status\nAda,@de,5,On hold", "does not mark the row as payable"),
+        (
+            "Name,IBAN,Amount,Status\nAda,@de,5,On hold",
+            "does not mark the row as payable",
+        ),
         (
             "Name,IBAN,Amount,Paid on\nAda,@de,5,2027-01-01",
             "does not mark the row as payable",
         ),
-        ("Name,IBAN,Amount,Pay?\nAda,@de,5,no", "does not mark the row as payable"),
+        (
+            "Name,IBAN,Amount,Pay?\nAda,@de,5,no",
+            "does not mark the row as payable",
+        ),
         (
             "Name,IBAN,Amount,Zahlungsart\nAda,@de,5,Lastschrift",
             "not paid by bank transfer",
@@ -181,7 +199,10 @@ fn a_doubtful_row_is_refused_with_its_cause() {
             "Name,IBAN,Amount,Date\nAda,@de,5,01/02/2027",
             "day or with the month",
         ),
-        ("Name,IBAN,Amount,Currency\nAda,@de,$5,EUR", "conflicts with"),
+        (
+            "Name,IBAN,Amount,Currency\nAda,@de,$5,EUR",
+            "conflicts with",
+        ),
         (
             "Name,IBAN,Amount,Currency\nAda,@de,5,GBP\nBo,@nl,5,",
             "no currency is given",

@@ -168,12 +168,9 @@ impl Filter {
             language => language,
         };
         let stemmer = Stemmer::try_from_name(language);
-        stemmer.map(Filter::Stem).map_err(|_| {
-            format!(
-                "unknown stemmer [{name}]{}",
-                instead(&name, &languages())
-            )
-        })
+        stemmer
+            .map(Filter::Stem)
+            .map_err(|_| format!("unknown stemmer [{name}]{}", instead(&name, &languages())))
     }
 
     /// True if it changes single characters only.

@@ -67,9 +67,7 @@ impl Tokens {
     /// Fails if the text had more terms than are kept.
     pub fn check(&self) -> Result<(), String> {
         match self.has_overflown {
-            true => Err(format!(
-                "the text exceeds the limit of {MAX_TOKENS} tokens"
-            )),
+            true => Err(format!("the text exceeds the limit of {MAX_TOKENS} tokens")),
             false => Ok(()),
         }
     }

@@ -99,7 +99,10 @@ impl Definition {
                 ("null", None) => continue,
                 ("null", Some(text)) => text.into(),
                 (json, _) if !field.coerces && json.starts_with('"') => {
-                    return Err(refused(field, "the value is a string, but [coerce] is disabled"));
+                    return Err(refused(
+                        field,
+                        "the value is a string, but [coerce] is disabled",
+                    ));
                 }
                 _ => scalar.text().map_err(|fault| refused(field, &fault))?,
             };

@@ -77,9 +77,7 @@ impl<'a> Planner<'a> {
     fn plan(&mut self, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
         let score = boost.unwrap_or(0.0);
         if !(0.0..=MAX_BOOST).contains(&score) {
-            return Err(
-                format!("boost must be between 0 and {MAX_BOOST:e}, not {score}").into(),
-            );
+            return Err(format!("boost must be between 0 and {MAX_BOOST:e}, not {score}").into());
         }
         Ok(match query {
             Query::All => Plan::All(score),

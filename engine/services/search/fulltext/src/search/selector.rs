@@ -75,10 +75,7 @@ impl Selector {
         static BUILDERS: [OnceLock<LevenshteinAutomatonBuilder>; 3] =
             [const { OnceLock::new() }; 3];
         if fuzzy.text.chars().count() > MAX_FUZZY {
-            return Err(format!(
-                "a fuzzy term exceeds the limit of {MAX_FUZZY} characters"
-            )
-            .into());
+            return Err(format!("a fuzzy term exceeds the limit of {MAX_FUZZY} characters").into());
         }
         let edits = fuzzy.edits.min(2);
         let builder = BUILDERS[usize::from(edits)]

@@ -117,7 +117,10 @@ impl<'a> Level<'a> {
             (By::Score, ..) => key.score()?.to_bits().into(),
             (By::Written, Key::Whole(written), _) => (*written).into(),
             (By::Written, ..) => {
-                return Err(format!("[{key}] is not a valid tiebreaker (the last sort value of a hit)").into());
+                return Err(format!(
+                    "[{key}] is not a valid tiebreaker (the last sort value of a hit)"
+                )
+                .into());
             }
             (_, _, Some((field, _))) if field.kind.is_numeric() => {
                 let number = match key {

@@ -12,7 +12,11 @@ pub fn while_wanted<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
 
 pub(super) fn check() -> Result<(), Error> {
     match WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
-        true => Err("the search was cancelled because the caller is no longer waiting".to_owned().into()),
+        true => Err(
+            "the search was cancelled because the caller is no longer waiting"
+                .to_owned()
+                .into(),
+        ),
         false => Ok(()),
     }
 }

@@ -64,7 +64,8 @@ impl Key {
                 keys.push(Key::Text(String::from_utf8_lossy(text).into_owned()))
             })? {
             true => Ok(keys),
-            false => Err(ErrorKind::Storage.because("a column refers to a keyword that is missing from its dictionary")),
+            false => Err(ErrorKind::Storage
+                .because("a column refers to a keyword that is missing from its dictionary")),
         }
     }
 }
@@ -141,7 +142,8 @@ impl<'a> Search<'a> {
                 format!("is a text field; use a field of type [keyword], such as [{name}.keyword]")
             }
             _ if first.slot == 0 => {
-                "is the document id; sort by [_doc], or copy the id to a field of type [keyword]".to_owned()
+                "is the document id; sort by [_doc], or copy the id to a field of type [keyword]"
+                    .to_owned()
             }
             kind if fields.any(|other| {
                 std::mem::discriminant(&other.kind) != std::mem::discriminant(&kind)
@@ -182,9 +184,10 @@ impl<'a> Search<'a> {
             .valued(name)?
             .is_some_and(|field| !field.kind.is_numeric())
         {
-            return Err(
-                format!("field [{name}] is of type [keyword], but a numeric field is required").into(),
-            );
+            return Err(format!(
+                "field [{name}] is of type [keyword], but a numeric field is required"
+            )
+            .into());
         }
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;

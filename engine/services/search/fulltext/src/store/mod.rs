@@ -121,7 +121,8 @@ impl Done {
 }
 
 fn parse(definition: &str) -> Result<Value, String> {
-    serde_json::from_str(definition).map_err(|error| format!("the definition is not valid JSON: {error}"))
+    serde_json::from_str(definition)
+        .map_err(|error| format!("the definition is not valid JSON: {error}"))
 }
 
 impl Store {
@@ -220,7 +221,10 @@ impl Store {
                 if others.fold(note.len(), |bytes, (_, other)| bytes + other.note.len())
                     > MAX_NOTES_BYTES
                 {
-                    return Err(format!("the queries of open scrolls exceed the limit of {MAX_NOTES_BYTES} bytes").into());
+                    return Err(format!(
+                        "the queries of open scrolls exceed the limit of {MAX_NOTES_BYTES} bytes"
+                    )
+                    .into());
                 }
                 let pin = self.common.pin(*pin)?;
                 (pin.until, pin.note) = (pin.until.max(now.saturating_add(*keep)), note.clone());

@@ -171,8 +171,9 @@ impl Store {
                 }
                 check_name(alias)?;
                 if self.indexes.contains_key(alias) {
-                    return Err(ErrorKind::Exists
-                        .because(format!("cannot create alias [{alias}]: an index with that name exists")));
+                    return Err(ErrorKind::Exists.because(format!(
+                        "cannot create alias [{alias}]: an index with that name exists"
+                    )));
                 }
                 if aliases.len() == MAX_ALIASES {
                     return Err(

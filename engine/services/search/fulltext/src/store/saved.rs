@@ -98,8 +98,9 @@ impl Store {
         let reader = self.segments.read(disk, state)?;
         let bytes = reader.read(disk, 0, state.length as usize);
         reader.close(disk);
-        let unreadable =
-            || std::io::Error::other("the indexes were written by a newer version: upgrade this node");
+        let unreadable = || {
+            std::io::Error::other("the indexes were written by a newer version: upgrade this node")
+        };
         let saved: Option<(Common, Vec<SavedIndex>)> = postcard::from_bytes(&bytes?)
             .ok()
             .filter(|_| version.note == FORMAT);

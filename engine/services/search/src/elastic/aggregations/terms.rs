@@ -116,8 +116,7 @@ impl Aggregation<'_> {
             .iter()
             .rev()
         {
-            let (path, direction) =
-                Options::of("order", level)?.other("one key per list item")?;
+            let (path, direction) = Options::of("order", level)?.other("one key per list item")?;
             let is_descending = match direction.as_str().map(str::to_lowercase).as_deref() {
                 Some(direction @ ("asc" | "desc")) => direction == "desc",
                 _ => return Err(self.options.wrong("order", "asc or desc").into()),
@@ -147,8 +146,9 @@ impl Aggregation<'_> {
             "_count" => return Ok(Key::Whole(documents.len() as i64)),
             _ => path.split(['>', '.']),
         };
-        let unknown =
-            || format!("[order] refers to [{path}], which is not a numeric value of a sub-aggregation");
+        let unknown = || {
+            format!("[order] refers to [{path}], which is not a numeric value of a sub-aggregation")
+        };
         let first = names.clone().next().unwrap_or(path);
         let inner = super::of(
             self.scope,

@@ -171,11 +171,9 @@ impl Reader<'_> {
             "query_string" | "simple_query_string" => self.query_string(kind, options)?,
             _ if KNOWN.contains(&kind) => self.matching(kind, field, options)?,
             _ => {
-                return Err(format!(
-                    "query [{kind}] is not supported{}",
-                    instead(kind, &KNOWN)
-                )
-                .into());
+                return Err(
+                    format!("query [{kind}] is not supported{}", instead(kind, &KNOWN)).into(),
+                );
             }
         })
     }

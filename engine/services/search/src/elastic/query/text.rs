@@ -106,9 +106,12 @@ impl Minimum {
             .split_whitespace()
             .map(rule)
             .collect();
-        rules
-            .map(Minimum)
-            .ok_or_else(|| options.wrong("minimum_should_match", "a value such as 2, -1, 75% or 3<90%"))
+        rules.map(Minimum).ok_or_else(|| {
+            options.wrong(
+                "minimum_should_match",
+                "a value such as 2, -1, 75% or 3<90%",
+            )
+        })
     }
 
     pub fn apply(&self, mut query: Query) -> Query {

@@ -13,7 +13,8 @@ fn the_commands_of_the_readme_fetch_a_file() {
     let readme = std::fs::read_to_string(readme).expect("there is a README");
     let block = readme
         .split("```")
-        .find_map(|block| block.strip_prefix("sh"));
+        .filter_map(|block| block.strip_prefix("sh"))
+        .nth(1);
     let ports = "--data one --listen 127.0.0.1:7480 --peer-listen 127.0.0.1:7481";
     let script = block.expect("it has commands").replace("--data one", ports);
     let mut script = format!("export HOLDFAST_ENDPOINT=127.0.0.1:7480\n{script}");
