@@ -177,8 +177,8 @@ fn a_refusal_names_its_cause() {
         ("--name", "needs an argument: --name"),
         ("--pre-vote false", "--flag=false"),
         ("grpc-proxy start", "`etcd grpc-proxy` is not supported"),
-        ("--max-wals many", "--max-wals is `many`: write a whole number"),
-        ("--election-timeout 0", "above zero"),
+        ("--max-wals many", "--max-wals is `many`: expected an integer"),
+        ("--election-timeout 0", "greater than zero"),
         ("ETCD_NAME=a --name a", "conflicting environment variable ETCD_NAME"),
         ("ETCD_CLIENT_CERT_AUHT=true", "did you mean ETCD_CLIENT_CERT_AUTH?"),
         ("ETCD_CLIENT_CERT_AUTH=1", "ETCD_CLIENT_CERT_AUTH is not supported"),
@@ -217,11 +217,11 @@ fn a_file_says_what_flags_say() {
     assert_eq!(of_file, config(line));
     #[rustfmt::skip]
     let faults = [
-        ("name: a\ndata_dir: b", "a.yml:2: `data_dir` is not known. Did you mean data-dir?"),
-        ("name: a\nname: b", "a.yml:2: `name` is there twice"),
-        ("name: a\n---\ncors: b", "a.yml:3: a second document"),
-        ("ETCD_NAME=a", "a.yml:1: write YAML"),
-        ("name: [a", "this is no YAML"),
+        ("name: a\ndata_dir: b", "a.yml:2: unknown key `data_dir`. Did you mean data-dir?"),
+        ("name: a\nname: b", "a.yml:2: duplicate key `name`"),
+        ("name: a\n---\ncors: b", "a.yml:3: unexpected second YAML document"),
+        ("ETCD_NAME=a", "a.yml:1: expected a YAML mapping"),
+        ("name: [a", "invalid YAML"),
         ("client-transport-security:\n  client-cert-auth: yes", "a.yml:2: client-cert-auth is not supported"),
     ];
     for (text, words) in faults {

@@ -163,19 +163,19 @@ fn a_key_that_is_none_is_refused() {
     let late = key(1).reveal().to_owned();
     let forged = key(2).reveal().to_owned();
     for (header, word) in [
-        ("Authorization: Bearer".to_owned(), "begins with hf_"),
-        ("Authorization: Bearer x".to_owned(), "begins with hf_"),
+        ("Authorization: Bearer".to_owned(), "starting with hf_"),
+        ("Authorization: Bearer x".to_owned(), "starting with hf_"),
         (
             "Authorization: Basic aGY6aGY=".to_owned(),
-            "begins with hf_",
+            "starting with hf_",
         ),
         ("Authorization: Digest x".to_owned(), "Bearer"),
         (format!("Authorization: {good}x"), "Bearer"),
-        ("X-Api-Key: \u{e9}".to_owned(), "begins with hf_"),
-        (format!("X-Api-Key: {good}{good}"), "begins with hf_"),
+        ("X-Api-Key: \u{e9}".to_owned(), "starting with hf_"),
+        (format!("X-Api-Key: {good}{good}"), "starting with hf_"),
         (format!("X-Api-Key: {misspelt}"), "checksum"),
-        (format!("X-Api-Key: {unknown}"), "no such"),
-        (format!("X-Api-Key: {forged}"), "no such"),
+        (format!("X-Api-Key: {unknown}"), "unknown API key"),
+        (format!("X-Api-Key: {forged}"), "unknown API key"),
         (format!("X-Api-Key: {late}"), "expired"),
     ] {
         let answer = node.request("PUT", "/v1/kv/keys/a", &[&header], b"v");

@@ -622,7 +622,8 @@ fn the_parameters_that_are_described_are_those_that_are_taken() {
         }
         asked += 1;
         let detail = answer.json()["detail"].as_str().expect("text").to_owned();
-        let (_, taken) = detail.split_once("; this path takes ").expect("it is told");
+        let (_, taken) = detail.split_once(" (supported: ").expect("it is told");
+        let taken = taken.strip_suffix(')').expect("the list is closed");
         let taken: BTreeSet<&str> = taken.split(", ").filter(|name| *name != "none").collect();
         assert_eq!(taken, described, "{} {}", operation.method, operation.path);
     }

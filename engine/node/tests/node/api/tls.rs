@@ -144,7 +144,7 @@ fn whatever_is_no_tls_is_turned_away() {
         // Only HTTP is told why.
         let is_http = bytes.first().is_some_and(u8::is_ascii_uppercase);
         assert_eq!(
-            answer.starts_with("HTTP/1.1 400") && answer.contains("write https://"),
+            answer.starts_with("HTTP/1.1 400") && answer.contains("use an https://"),
             is_http,
             "{answer}"
         );
@@ -237,7 +237,7 @@ fn a_certificate_that_cannot_be_used_is_named() {
         (
             cert.clone(),
             other.file("key.pem"),
-            ["cert.pem", "do not work"],
+            ["cert.pem", "invalid TLS configuration"],
         ),
     ] {
         let error = start_error(&identity.file("data"), &cert, &key);

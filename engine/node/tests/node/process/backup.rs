@@ -290,7 +290,7 @@ fn keys_are_exported_and_imported_as_they_are() {
     }
     let large = format!(r#"{one}{{"key":"b","value":"{}"}}"#, "x".repeat(2 << 20));
     assert!(
-        String::from_utf8_lossy(&import(large.as_bytes()).stderr).contains("`b` cannot be put")
+        String::from_utf8_lossy(&import(large.as_bytes()).stderr).contains("cannot write key `b`")
     );
     assert_eq!(node.kv_out(&["export"]), "");
     let leased = import(br#"{"header":{},"kvs":[{"key":"YQ==","lease":7}]}"#);

@@ -32,7 +32,7 @@ await page.keyboard.press("Enter");
 await sees("Node 1 is the leader.");
 
 await page.getByRole("link", { name: "kv", exact: true }).click();
-const put = await opened("Put a key");
+const put = await opened("Set the value of a key");
 await put.getByLabel("key", { exact: true }).fill("shelf/lamp");
 await put.getByLabel("value", { exact: true }).fill("<b>bright</b>");
 await put.getByRole("button", { name: "Send" }).click();
@@ -46,12 +46,12 @@ await got.getByText("<b>bright</b>").waitFor();
 for (const name of ["red shoes", "red+shoes"]) {
   await put.getByLabel("key", { exact: true }).fill(name);
   await put.getByRole("button", { name: "Send" }).click();
-  await put.getByText("It was put.").waitFor();
+  await put.getByText("The key was written.").waitFor();
 }
-const forget = await opened("Delete many keys");
+const forget = await opened("Delete a range of keys");
 await forget.getByLabel("prefix").fill("red s");
 await forget.getByRole("button", { name: "Send" }).click();
-await forget.getByText("not there any more").waitFor();
+await forget.getByText("no longer exist").waitFor();
 await page.getByRole("button", { name: "List", exact: true }).click();
 await page.getByRole("cell", { name: "red shoes" }).waitFor({ state: "detached" });
 await page.getByRole("cell", { name: "red+shoes" }).waitFor();
@@ -65,7 +65,7 @@ for (const name of ["one", "two"]) {
   await write.getByRole("button", { name: "Send" }).click();
   await write.getByText("context").nth(2).waitFor();
 }
-const keys = await opened("List the keys");
+const keys = await opened("List keys");
 await keys.getByLabel("limit").fill("1");
 await keys.getByRole("button", { name: "Read" }).click();
 await keys.getByText("one", { exact: true }).waitFor();
@@ -77,7 +77,7 @@ await sees("clocksPut");
 
 // Two people write one text.
 await page.getByRole("link", { name: "documents", exact: true }).click();
-await page.getByLabel("Open or begin").fill("team/notes");
+await page.getByLabel("Open or create").fill("team/notes");
 await page.getByRole("button", { name: "Open", exact: true }).click();
 const text = page.getByLabel("Text", { exact: true });
 await text.fill("lamp");
@@ -103,15 +103,15 @@ await friend.close();
 const flags = { new: { state: "ENABLED", variants: { on: true, off: false }, defaultVariant: "off",
   targeting: { if: [{ "==": [{ var: "country" }, "NL"] }, "on", null] } } };
 await page.getByRole("link", { name: "flags", exact: true }).click();
-const apply = await opened("Put a flag file into force");
+const apply = await opened("Apply a flag file");
 await apply.getByLabel("definition", { exact: true }).fill(JSON.stringify({ flags }));
 await apply.getByRole("button", { name: "Send" }).click();
-await apply.getByText("It is in force.").waitFor();
+await apply.getByText("The active version.").waitFor();
 await page.getByRole("button", { name: "Show", exact: true }).click();
 await page.getByRole("link", { name: "new", exact: true }).click();
 await page.getByLabel("User", { exact: true }).fill("ann");
 await page.getByLabel("Other attributes").fill('{"country": "NL"}');
-await page.getByRole("button", { name: "Who gets what" }).click();
+await page.getByRole("button", { name: "Evaluate" }).click();
 await sees("TARGETING_MATCH");
 await sees('country is "NL"');
 await page.getByRole("link", { name: "All flags" }).click();

@@ -2,6 +2,7 @@
 import sys
 
 import grpc
+from google.protobuf.descriptor_pool import DescriptorPool
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 
 address = f"127.0.0.1:{sys.argv[1]}"
@@ -24,6 +25,12 @@ known = ProtoReflectionDescriptorDatabase(channel)
 assert "grpc.health.v1.Health" in known.get_services()
 service = known.FindFileContainingSymbol("grpc.health.v1.Health.Check").service[0]
 assert [method.name for method in service.method] == ["Check", "Watch"]
+for name in ["urlfrontier.URLFrontier", "inference.GRPCInferenceService", "flagd.evaluation.v1.Service"]:
+    assert name in known.get_services(), name
+flagd = DescriptorPool(known).FindServiceByName("flagd.evaluation.v1.Service")
+assert [method.name for method in flagd.methods] == [
+    "ResolveBoolean", "ResolveString", "ResolveFloat", "ResolveInt", "ResolveObject", "EventStream", "ResolveAll"
+]
 
 code = grpc.StatusCode
 assert refused(check, b"\x0a\x04none") == code.NOT_FOUND

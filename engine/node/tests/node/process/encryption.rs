@@ -117,7 +117,7 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
     // The caller checks the other key first, and either end may be the caller.
     let (_, log) = stranger.wait();
     assert!(
-        log.contains("not trusted here") || log.contains("refuses this node's key"),
+        log.contains("key is not trusted") || log.contains("rejected this node's key"),
         "{log}"
     );
     wait_for("an alarm", || {
@@ -126,7 +126,7 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
     nodes.iter().for_each(|node| node.signal("-TERM"));
     let log: String = nodes.into_iter().map(|node| node.wait().1).collect();
     assert!(
-        log.contains("does not encrypt") && log.contains("new leader"),
+        log.contains("does not use TLS") && log.contains("new leader"),
         "{log}"
     );
 }
@@ -224,7 +224,7 @@ fn certificates_and_a_member_are_changed_under_load() {
     first.signal("-TERM");
     let (_, log) = first.wait();
     assert!(
-        log.contains("2060-01-01") && log.contains("its certificate does not fit"),
+        log.contains("2060-01-01") && log.contains("certificate is not acceptable"),
         "{log}"
     );
 }
@@ -279,7 +279,7 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
     );
     let forgotten = nodes[0].kv(&["get", "a"]);
     assert!(
-        String::from_utf8_lossy(&forgotten.stderr).contains("write https://"),
+        String::from_utf8_lossy(&forgotten.stderr).contains("use an https://"),
         "{forgotten:?}"
     );
     // Neither an expired certificate nor half a renewal changes anything.
@@ -291,7 +291,7 @@ fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
     assert!(code == Some(2) && words.contains("expired"), "{words}");
     site.write("cert.pem", &signed(&authority("new"), "localhost", 2060));
     wait_for("an alarm", || {
-        status().contains("belongs to another certificate")
+        status().contains("does not match the certificate")
     });
 }
 
@@ -308,7 +308,7 @@ fn a_weak_cluster_key_is_refused() {
     ]
     .concat());
     assert!(
-        code == Some(1) && words.contains("line 2 is no key") && !words.contains("secret"),
+        code == Some(1) && words.contains("line 2 is not a valid key") && !words.contains("secret"),
         "{words}"
     );
 }

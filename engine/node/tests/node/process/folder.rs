@@ -73,7 +73,7 @@ fn damage_in_the_middle_of_the_log_is_named_and_nothing_is_deleted() {
         assert_eq!(code, Some(1), "{stderr}");
         // An election's empty entry comes first, then the puts: key-07 is the ninth record.
         assert!(
-            stderr.contains("records 9 to 9 are damaged"),
+            stderr.contains("records 9 to 9 are corrupt"),
             "the record is named: {stderr}"
         );
         assert!(

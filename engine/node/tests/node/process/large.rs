@@ -69,5 +69,5 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
         }
     }
     let (_, told) = refused_start(&data, &[]);
-    assert!(told.contains("lacks the .keys file"), "{told}");
+    assert!(told.contains("is missing the .keys file"), "{told}");
 }

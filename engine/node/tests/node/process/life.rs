@@ -42,7 +42,7 @@ fn the_command_line_reads_and_changes_keys() {
     assert_eq!(missing.status.code(), Some(1));
     assert_eq!(
         String::from_utf8_lossy(&missing.stderr),
-        "error: no such key: a/1\n"
+        "error: key not found: a/1\n"
     );
     let not = engine.kv(&["put", "a/2", "three", "--if-revision", "2"]);
     assert_eq!(not.status.code(), Some(1), "{not:?}");

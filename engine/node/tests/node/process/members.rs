@@ -208,10 +208,7 @@ fn data_that_a_cluster_went_on_without_are_not_served() {
     alone.kv_out(&[&["put", "a", "alone"], &LONG[..]].concat());
     for node in 1..=2 {
         let words = place.refusal(node, &[1, 2, 3]);
-        assert!(
-            words.contains("went on without this folder's data"),
-            "{words}"
-        );
+        assert!(words.contains("without this directory's data"), "{words}");
     }
     // Together they would be a majority while the other one is away.
     alone.stop();
@@ -270,7 +267,7 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
     let refused = third.kv(&[&["put", "a", "2"], &patience[..]].concat());
     let words = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
-        words.contains("no member of the cluster any more"),
+        words.contains("no longer a member of the cluster"),
         "{words}"
     );
     let table = told(&cluster(&[&third], &["status"]));
@@ -389,7 +386,7 @@ fn a_node_without_a_leader_says_more_than_one_that_is_down() {
     let told = told.expect("the binary runs");
     let words = String::from_utf8_lossy(&told.stderr);
     assert_eq!(told.status.code(), Some(1), "{words}");
-    assert!(words.contains("error: No leader is known"), "{words}");
+    assert!(words.contains("error: No leader"), "{words}");
 }
 
 #[test]
@@ -492,7 +489,7 @@ fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
         // Beside the head, that is a minute of progress.
         let last = lines.take(20).last().expect("a line");
         assert!(
-            last.contains("closing") && last.contains("knows no leader"),
+            last.contains("closing") && last.contains("no leader: this node is partitioned"),
             "{last}"
         );
     }

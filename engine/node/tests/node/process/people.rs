@@ -315,11 +315,12 @@ fn what_was_not_read_is_told_first() {
     });
     let output = engine(Path::new("."), &[&site]);
     let shown = text(&output);
-    let first = "not read: 1 link that robots.txt forbids, 1 link to pages that want a password";
+    let first =
+        "not read: 1 link disallowed by robots.txt, 1 link to pages that require authentication";
     for part in [
         first,
         "slowed down: robots.txt",
-        "no broken links in what was read",
+        "no broken links in the pages that were read",
     ] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
@@ -354,8 +355,8 @@ fn links_are_left_out_and_let_through_as_asked() {
     let of_both = broken(&["--config", file, "--accept", "404"]);
     assert_eq!(of_both, (Some(0), Vec::new()));
     for (wrong, says) in [
-        (["--exclude", "("], "no regular expression"),
-        (["--accept", "ok"], "no status"),
+        (["--exclude", "("], "not a valid regular expression"),
+        (["--accept", "ok"], "invalid status"),
         (["--header", "Host: x"], "host"),
         (["--header", "x"], "NAME: VALUE"),
         (["--config", "/nowhere"], "/nowhere"),
@@ -507,10 +508,10 @@ fn what_is_typed_is_what_is_meant() {
     finds_gone(&[&format!("localhost:{port}")]);
     finds_gone(&[&format!("127.0.0.1:{port}/")]);
     for (typed, says) in [
-        ("README.md", "there is no file `README.md`"),
-        ("./public", "there is no file or folder"),
-        ("htp://a.test", "write http://a.test"),
-        ("https//a.test", "write https://a.test"),
+        ("README.md", "file `README.md` not found"),
+        ("./public", "file or directory `./public` not found"),
+        ("htp://a.test", "did you mean http://a.test"),
+        ("https//a.test", "did you mean https://a.test"),
     ] {
         let folder = tempfile::tempdir().expect("a folder");
         let output = engine(folder.path(), &[typed]);

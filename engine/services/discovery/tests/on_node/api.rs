@@ -66,7 +66,7 @@ fn what_is_no_list_of_the_members_is_not_taken_and_not_overwritten() {
 
     let others = "d1:mlli1e13:10.0.0.1:74810:eli2e13:10.0.0.2:74810:ee1:vi1ee";
     for (value, reason) in [
-        ("5:hello", "no list of members"),
+        ("5:hello", "not a valid member list"),
         (others, "lists the members {1, 2}"),
     ] {
         let salt = name().salt;

@@ -74,7 +74,7 @@ fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
     assert_refused(
         &one,
         &["share", &within(&folder, "one/replica")],
-        "data folder",
+        "data directory",
     );
     let peers: Value =
         serde_json::from_str(&one.out(&["gnutella", "peers", "--json"])).expect("JSON");
@@ -103,7 +103,7 @@ fn a_blob_is_found_by_its_name_and_mistakes_are_explained() {
     two.out(&["gnutella", "peers", "--add", address]);
     let found = two.out(&["gnutella", "search", "notes"]);
     let hash = found.trim().rsplit('\t').next().expect("a hash");
-    assert_refused(&two, &["search", "elephant"], "nothing was found");
+    assert_refused(&two, &["search", "elephant"], "no results");
     std::fs::write(&copy, "mine").expect("written");
     assert_refused(&two, &["get", hash, "-o", &copy], "--force");
     two.out(&[

@@ -221,7 +221,11 @@ fn a_protected_set_of_flags_changes_when_two_people_agree() {
     refused(ann, &["flags", "apply", file], "is protected");
     refused(ann, &["flags", "rollback", "1"], "is protected");
     done(bo, &["flags", "propose", file, "--note", "again"]);
-    refused(bo, &["flags", "approve", "1"], "somebody else");
+    refused(
+        bo,
+        &["flags", "approve", "1"],
+        "a user other than its author",
+    );
     done(ann, &["flags", "approve", "1"]);
     // What must be off is off at once.
     done(bo, &["flags", "off", "a"]);
@@ -241,7 +245,7 @@ fn scopes_that_are_joined_by_a_comma_make_no_key() {
         let with = |scope| run(&[command, &["--scope", scope]].concat());
         let (code, words) = with("kv:read:a/,kv:write:b/");
         assert!(
-            code != Some(0) && words.contains("a comma does not join"),
+            code != Some(0) && words.contains("cannot be comma-separated"),
             "{words}"
         );
         assert_eq!(with("kv:read:a,b/").0, Some(0));

@@ -279,7 +279,7 @@ fn what_cannot_be_understood_is_refused() {
         ("/v1/kv/range?prefix=a&key=b", "only one"),
         ("/v1/kv/range?prefix=a&limit=-1", "limit"),
         ("/v1/kv/range?prefix=a&keys_only=maybe", "keys_only"),
-        ("/v1/kv/range?prefix=a&prefix=b", "twice"),
+        ("/v1/kv/range?prefix=a&prefix=b", "duplicate"),
         ("/v1/kv/watch?prefix=a&from=1", "from"),
         ("/v1/status?verbose", "verbose"),
     ] {

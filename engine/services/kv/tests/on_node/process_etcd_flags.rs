@@ -191,7 +191,7 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
     assert!(
         member
             .log()
-            .contains("ignored beside a configuration file: --data-dir")
+            .contains("ignored when a configuration file is used: --data-dir")
     );
 }
 
@@ -357,7 +357,7 @@ fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_program
     assert_eq!(second.expect("it runs").status.code(), Some(1));
     succeed(&mut kv(&["delete", "job/", "--prefix"]));
     let told = holder.and_then(Child::wait_with_output).expect("it ends");
-    assert!(String::from_utf8_lossy(&told.stderr).contains("the lock is lost"));
+    assert!(String::from_utf8_lossy(&told.stderr).contains("lost the lock"));
 
     member.stop();
     let identity = fs::read_to_string(folder.path().join("default.etcd/identity"));

@@ -76,19 +76,22 @@ fn what_cannot_be_checked_is_neither() {
             vec![nobody, "--retries", "0"],
             "none of the start pages could be read",
         ),
-        (vec!["mailto:a@b.test"], "not on the web"),
+        (vec!["mailto:a@b.test"], "not an http or https URL"),
         (vec!["http://"], "start_urls"),
         (vec![nobody, "--retries", "9"], "retries"),
         (vec![nobody, "--path-prefix", "x"], "path_prefix"),
         (vec![nobody, "--per-host", "0"], "per_host"),
         (vec![nobody, "--roots", "/nowhere.pem"], "/nowhere.pem"),
         (vec![nobody, "-o", "/nowhere/report"], "/nowhere/report"),
-        (vec![nobody, "--format", "pdf"], "one of json"),
+        (vec![nobody, "--format", "pdf"], "must be json"),
         (
             vec![nobody, "--format", "csv", "--json"],
             "cannot be used with",
         ),
-        (vec![nobody, "--endpoint", "127.0.0.1:1"], "asks none"),
+        (
+            vec![nobody, "--endpoint", "127.0.0.1:1"],
+            "does not connect to a node",
+        ),
         (vec![], "<SITE>"),
     ] {
         let output = run(&arguments);

@@ -55,7 +55,7 @@ fn two_servers_find_each_other_and_what_they_store() {
     assert!(out(&second, &["nodes"]).contains(&address));
     let lookup = out(&second, &["lookup", &id]);
     assert!(
-        lookup.contains(&id) && lookup.contains("1 asked, 1 answered"),
+        lookup.contains(&id) && lookup.contains("1 queried, 1 responded"),
         "{lookup}"
     );
     let put = out(&first, &["put", "hello there"]);
@@ -118,7 +118,7 @@ fn what_nobody_else_has_taken_is_said() {
     let put = dht(&alone, &["blob", "put", blob]);
     let said = String::from_utf8_lossy(&put.stderr);
     assert_eq!(put.status.code(), Some(1), "{put:?}");
-    assert!(said.contains("nobody in the DHT"), "{said}");
+    assert!(said.contains("no DHT node accepted"), "{said}");
     std::fs::write(blob, [7; 1_001]).expect("written");
     let put = dht(&alone, &["blob", "put", blob]);
     let said = String::from_utf8_lossy(&put.stderr);
