@@ -179,7 +179,7 @@ fn answered<'a>(
         .map(|((copies, answer), _)| (*copies, answer.first_ms))
 }
 
-/// The comparison as text for a terminal: a table for each group of questions, and the upkeep.
+/// The comparison as text for a terminal: a table for each group of questions, and the maintenance.
 pub fn text(comparison: &Comparison) -> String {
     let mut out = format!(
         "seed {}: {} nodes, {} of them ultrapeers; flooding answers {} of {} searches, and only those are counted\n",
@@ -201,12 +201,12 @@ pub fn text(comparison: &Comparison) -> String {
         out += &format!("\n{}\n{table}", words.title(comparison));
     }
     let unit = "messages per node and hour";
-    let mut upkeep = Table::new(&[("way", Align::Left), (unit, Align::Right)]);
+    let mut maintenance = Table::new(&[("way", Align::Left), (unit, Align::Right)]);
     for way in &comparison.ways {
-        upkeep.row(vec![way.name.clone(), count(way.upkeep)]);
+        maintenance.row(vec![way.name.clone(), count(way.upkeep)]);
     }
     format!(
-        "{out}\nMaintenance traffic\n{upkeep}\nTimes are medians; the other figures are means. A search is satisfied \
+        "{out}\nMaintenance traffic\n{maintenance}\nTimes are medians; the other figures are means. A search is satisfied \
          if it returned {} results, or all that exist.\n",
         comparison.wanted
     )

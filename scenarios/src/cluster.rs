@@ -3,7 +3,7 @@
 use crate::raft_kv::settings::{Chosen, choose};
 use holdfast_host::Host;
 use holdfast_node::{
-    Node, NodeError, Rig,
+    Node, NodeError, TestHooks,
     config::NodeConfig,
     http::Planted,
     race::{First, first},
@@ -101,14 +101,14 @@ impl Onlooker for Nobody {}
 /// Starts a node on each machine of the plan. `adapt` changes the configuration of the node with this number.
 pub(crate) fn start(
     world: &World,
-    rig: &Rig,
+    hooks: &TestHooks,
     drain: Duration,
     adapt: impl Fn(u32, &mut NodeConfig),
 ) {
     let plan = world.plan();
     let chosen = choose(&plan, None);
     for node in 0..plan.nodes {
-        let (outside, rig) = (world.clone(), rig.clone());
+        let (outside, hooks) = (world.clone(), hooks.clone());
         let mut config = config(node, plan.nodes, &chosen);
         adapt(node, &mut config);
         world.machine(&name(node), move |host| {
@@ -117,7 +117,7 @@ pub(crate) fn start(
                 host,
                 node,
                 config.clone(),
-                rig.clone(),
+                hooks.clone(),
                 drain,
             )
         });
@@ -126,11 +126,11 @@ pub(crate) fn start(
 
 /// Starts such nodes with a bug in a service, if there is one to plant.
 pub(crate) fn start_with<M: Any + Send + Sync>(world: &World, mutant: Option<M>, drain: Duration) {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: Planted::default().with(mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    start(world, &rig, drain, |_, _| {});
+    start(world, &hooks, drain, |_, _| {});
 }
 
 /// The process of a node, from its start until the node fails. The world knows when it leads.
@@ -139,15 +139,15 @@ pub(crate) async fn live(
     host: Host,
     node: u32,
     config: NodeConfig,
-    rig: Rig,
+    hooks: TestHooks,
     drain: Duration,
 ) {
     let life = Life::begin(&world, node);
-    let rig = Rig {
+    let hooks = TestHooks {
         observer: Some(observer(&world, node, Nobody)),
-        ..rig
+        ..hooks
     };
-    match Node::start_with(host, config, rig).await {
+    match Node::start_with(host, config, hooks).await {
         Ok(running) => {
             let told = life.last(&running, &Notify::new()).await;
             life.end(running, told, drain).await;
@@ -157,9 +157,9 @@ pub(crate) async fn live(
 }
 
 /// The process of a node that is [tended](Node::tend), as in production, until it fails.
-pub(crate) async fn live_tended(world: World, host: Host, node: u32, config: NodeConfig, rig: Rig) {
+pub(crate) async fn live_tended(world: World, host: Host, node: u32, config: NodeConfig, hooks: TestHooks) {
     let life = Life::begin(&world, node);
-    match Node::start_with(host, config, rig).await {
+    match Node::start_with(host, config, hooks).await {
         Ok(running) => {
             let never = Notify::new();
             let First::One(told) = first(life.last(&running, &never), running.tend()).await;

@@ -7,6 +7,7 @@ pub mod clocks;
 mod cluster;
 #[cfg(feature = "columns")]
 pub mod columns;
+mod compat;
 pub mod crawler;
 pub mod discovery;
 pub mod documents;

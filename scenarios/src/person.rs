@@ -107,7 +107,7 @@ impl Person {
                 !kind.status().is_client_error()
                     || matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
             };
-            self.check(error.refusal().is_none_or(passes), "refusal", || {
+            self.check(error.problem_kind().is_none_or(passes), "refusal", || {
                 format!("{target}: {error}")
             })?;
             self.check(self.is_early(), "liveness", || {

@@ -20,7 +20,7 @@ use futures_util::{
 };
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_host::Host;
-use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_node::{TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -145,11 +145,11 @@ async fn simulate(world: World) -> u64 {
     for node in 0..plan.nodes {
         let (outside, config) = (world.clone(), config(&plan, node, &mut draws));
         world.machine(&name(node), move |host| {
-            let rig = Rig {
+            let hooks = TestHooks {
                 observer: Some(observer(&outside, node, Nobody)),
-                ..Rig::default()
+                ..TestHooks::default()
             };
-            cluster::live_tended(outside.clone(), host, node, config.clone(), rig)
+            cluster::live_tended(outside.clone(), host, node, config.clone(), hooks)
         });
     }
     let own = world.clone();
@@ -229,7 +229,7 @@ async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
     let settings = holdfast_demo::Settings {
         endpoints: endpoints(world.plan().nodes),
         site: "http://shop".to_owned(),
-        // The invoices' clerks book in euros and francs.
+        // The invoices' users book in euros and francs.
         currency: "DKK",
         patience: Duration::from_secs(120),
     };

@@ -85,9 +85,9 @@ impl Draws {
         }
     }
 
-    /// Reseeds subsequent draws with the seed offset `luck`.
-    pub fn branch(&mut self, luck: u32) {
-        self.key = key(self.key, Domain::Branch, u64::from(luck));
+    /// Reseeds subsequent draws with the seed offset `seed_offset`.
+    pub fn branch(&mut self, seed_offset: u32) {
+        self.key = key(self.key, Domain::Branch, u64::from(seed_offset));
     }
 
     /// Returns the next 64 bits.

@@ -44,9 +44,9 @@ impl<E> EventHeap<E> {
     }
 
     /// Reseeds the random order of simultaneous events pushed from now on.
-    pub fn branch(&mut self, luck: u32) {
+    pub fn branch(&mut self, seed_offset: u32) {
         if let Ties::Drawn { seed } = &mut self.ties {
-            *seed = draw(*seed, Domain::Branch, 0, u64::from(luck));
+            *seed = draw(*seed, Domain::Branch, 0, u64::from(seed_offset));
         }
     }
 

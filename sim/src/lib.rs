@@ -15,6 +15,7 @@ compile_error!(
 
 pub mod check;
 pub mod clock;
+mod compat;
 pub mod disk;
 pub mod draw;
 #[cfg(feature = "engine")]

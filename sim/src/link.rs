@@ -187,11 +187,11 @@ pub struct Links {
 }
 
 impl Links {
-    /// Reseeds subsequent random draws with the seed offset `luck`.
-    pub fn branch(&mut self, luck: u32) {
+    /// Reseeds subsequent random draws with the seed offset `seed_offset`.
+    pub fn branch(&mut self, seed_offset: u32) {
         for link in &mut self.links {
-            link.packets.branch(luck);
-            link.streams.branch(luck);
+            link.packets.branch(seed_offset);
+            link.streams.branch(seed_offset);
         }
     }
 

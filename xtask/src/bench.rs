@@ -237,9 +237,9 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
         _ => None,
     };
-    if let Some((home, rival)) = python {
+    if let Some((home, baseline)) = python {
         let home = home.ok_or_else(|| {
-            XtaskError::Usage(format!("this benchmark requires Python to run {rival}"))
+            XtaskError::Usage(format!("this benchmark requires Python to run {baseline}"))
         })?;
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_without_a_rival_has_dashes() {
+    fn a_row_without_a_baseline_has_dashes() {
         let row: BenchRow =
             serde_json::from_str(r#"{"name": "appends", "value": 1234567.0, "unit": "entries/s"}"#)
                 .unwrap();

@@ -98,7 +98,7 @@ impl Job {
 #[derive(Clone, Debug)]
 pub struct Worker {
     program: PathBuf,
-    patience: Duration,
+    timeout: Duration,
     engine: Option<PathBuf>,
 }
 
@@ -107,14 +107,14 @@ impl Worker {
     pub fn new(program: PathBuf) -> Self {
         Worker {
             program,
-            patience: Duration::from_secs(300),
+            timeout: Duration::from_secs(300),
             engine: None,
         }
     }
 
     /// Sets the wall-clock timeout for one seed.
-    pub fn with_patience(self, patience: Duration) -> Self {
-        Worker { patience, ..self }
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Worker { timeout, ..self }
     }
 
     /// Sets the path of the engine binary, for benchmarks.
@@ -225,7 +225,7 @@ impl Worker {
             command.args(["--mutant", mutant]);
         }
         let mut process = Process::start(&mut command)?;
-        let record = process.record(self.patience);
+        let record = process.record(self.timeout);
         let (status, last_words) = process.finish();
         match record {
             Some(line) => parse(&command, &line),
@@ -316,7 +316,7 @@ impl Worker {
         let mut process = Process::start(command)?;
         let mut failed = false;
         for _ in 0..expected {
-            let Some(line) = process.record(self.patience) else {
+            let Some(line) = process.record(self.timeout) else {
                 let hung = process.hung;
                 let (status, last_words) = process.finish();
                 if failed && status.success() && job.after_failure == AfterFailure::Stop {
@@ -452,8 +452,8 @@ impl Process {
     }
 
     /// Returns the next line, or `None` if the process exited or was killed after a timeout.
-    fn record(&mut self, patience: Duration) -> Option<String> {
-        match self.lines.recv_timeout(patience) {
+    fn record(&mut self, timeout: Duration) -> Option<String> {
+        match self.lines.recv_timeout(timeout) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
             Err(RecvTimeoutError::Timeout) => {

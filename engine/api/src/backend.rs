@@ -15,6 +15,8 @@ use std::{
 };
 use tokio::sync::watch;
 
+pub use crate::compat::backend_aliases::*;
+
 /// The result of a command of service `V`: its outcome or error.
 pub type Carried<V> = Proposed<Result<<V as Service>::Outcome, <V as Service>::Refusal>>;
 
@@ -129,7 +131,7 @@ impl Backend {
             RequestError::Rejected(Rejection::TimedOut) | RequestError::Stopped
         );
         if !is_unknown {
-            return refusal(error);
+            return to_problem(error);
         }
         let unknown = &self.metrics.proposals_unknown;
         unknown.fetch_add(1, Ordering::Relaxed);
@@ -158,12 +160,12 @@ pub fn unread(error: RequestError) -> Problem {
             ProblemKind::ReadTimeout,
             "timed out waiting for a quorum to confirm that this node's state is current",
         ),
-        other => refusal(other),
+        other => to_problem(other),
     }
 }
 
 /// Converts a replica error into a problem.
-pub fn refusal(error: RequestError) -> Problem {
+pub fn to_problem(error: RequestError) -> Problem {
     let kind = match error {
         RequestError::Rejected(
             Rejection::NoLeader | Rejection::NotMember | Rejection::LeaderChanged,

@@ -135,12 +135,12 @@ impl Upload {
         }
     }
 
-    /// Reads the whole body: at most `limit` bytes, within the timeout `patience`.
+    /// Reads the whole body: at most `limit` bytes, within `timeout`.
     pub async fn read(
         &mut self,
         host: &Host,
         limit: usize,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Bytes, Problem> {
         // Reject an excessive declared length before reading anything.
         if self.body.size_hint().lower() > limit as u64 {
@@ -148,13 +148,13 @@ impl Upload {
         }
         self.is_held_back = false;
         match host
-            .timeout(patience, read_frames(&mut self.body, limit))
+            .timeout(timeout, read_frames(&mut self.body, limit))
             .await
         {
             Ok(read) => read,
             Err(_) => {
                 self.is_late = true;
-                let seconds = patience.as_secs_f64();
+                let seconds = timeout.as_secs_f64();
                 let detail = format!("timed out reading the request body after {seconds} s");
                 Err(Problem::new(ProblemKind::RequestTimeout, detail))
             }
@@ -166,19 +166,19 @@ impl Upload {
         self.body.size_hint().lower()
     }
 
-    /// Reads a whole body of declared length. The timeout `patience` applies to each mebibyte.
+    /// Reads a whole body of declared length. `timeout` applies to each mebibyte.
     pub async fn read_long(
         &mut self,
         host: &Host,
         limit: usize,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Bytes, Problem> {
         let (mut all, mut since) = (Vec::new(), host.now());
         while let Some(piece) = self
             .piece(
                 host,
                 limit as u64,
-                patience.saturating_sub(host.now().since(since)),
+                timeout.saturating_sub(host.now().since(since)),
             )
             .await?
         {
@@ -193,20 +193,20 @@ impl Upload {
         Ok(all.into())
     }
 
-    /// Reads the next chunk within the timeout `patience`; returns `None` at the end. `limit` applies only to the
+    /// Reads the next chunk within `timeout`; returns `None` at the end. `limit` applies only to the
     /// declared length: the caller must bound the total size.
     pub async fn piece(
         &mut self,
         host: &Host,
         limit: u64,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Option<Bytes>, Problem> {
         if self.body.size_hint().lower() > limit {
             return Err(too_large(limit as usize));
         }
         self.is_held_back = false;
         loop {
-            let Ok(frame) = host.timeout(patience, self.body.frame()).await else {
+            let Ok(frame) = host.timeout(timeout, self.body.frame()).await else {
                 self.is_late = true;
                 let detail = "the request body is arriving too slowly";
                 return Err(Problem::new(ProblemKind::RequestTimeout, detail));

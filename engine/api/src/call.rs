@@ -32,8 +32,8 @@ impl Call<'_> {
         let limits = &self.backend.limits;
         let limit = taken.expect("the table says that it takes a body").limit;
         let limit = limit.of(limits) as usize;
-        let patience = limits.body_timeout;
-        self.body.read(&self.backend.host, limit, patience).await
+        let timeout = limits.body_timeout;
+        self.body.read(&self.backend.host, limit, timeout).await
     }
 
     /// Returns the actor and operation for the audit log, and the idempotency key that identifies retries.
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_know_no_type_of_the_program() {
+    fn errors_name_no_rust_type() {
         for (body, told) in [
             (
                 r#"{"steps": 3}"#,

@@ -75,7 +75,7 @@ impl Dispatcher {
             // Any route may return an internal error, which must not trip this assertion.
             debug_assert!(
                 problem.kind == ProblemKind::Internal
-                    || operation.refusals().any(|kind| kind == problem.kind),
+                    || operation.problem_kinds().any(|kind| kind == problem.kind),
                 "{} does not declare the error {}",
                 operation.id,
                 problem.kind.slug()
@@ -219,9 +219,9 @@ impl Handler for Dispatcher {
                 response = response.map(|body| body.until(end));
             }
             if let Some(switch) = switch.filter(|_| response.status() == StatusCode::OK) {
-                let patience = self.backend.limits.write_timeout;
+                let timeout = self.backend.limits.write_timeout;
                 let stops = self.backend.listeners.closing();
-                response = switch.answer(host, &head, response, patience, stops);
+                response = switch.answer(host, &head, response, timeout, stops);
             }
             if head.method == Method::HEAD {
                 leave_body_out(&mut response);

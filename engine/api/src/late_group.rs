@@ -15,7 +15,7 @@ use tokio::sync::watch;
 const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
 
 /// Creates a Raft group in the cluster on first use.
-pub trait Founder: Send + Sync {
+pub trait GroupCreator: Send + Sync {
     /// Returns whether the group exists.
     fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
 
@@ -29,14 +29,14 @@ pub struct LateGroup {
     /// The local replica, once it exists.
     pub group: DiskGroup,
     /// Creates the group.
-    pub founder: Arc<dyn Founder>,
+    pub founder: Arc<dyn GroupCreator>,
 }
 
 impl LateGroup {
     /// Fails if the local replica is unusable.
     pub fn check(&self) -> Result<(), Problem> {
-        let refusal = |fault| Err(Problem::new(ProblemKind::Unavailable, fault));
-        self.group.fault().map_or(Ok(()), refusal)
+        let unavailable = |fault| Err(Problem::new(ProblemKind::Unavailable, fault));
+        self.group.fault().map_or(Ok(()), unavailable)
     }
 
     /// Runs `call` on the state machine, blocking commands meanwhile. Returns `None` if the group does not exist.

@@ -295,14 +295,14 @@ fn responses(operation: &Operation, derive: &mut Derive) -> Value {
         let described = json!({"description": "Not modified: the `ETag` matches `If-None-Match`."});
         responses.insert("304".to_owned(), described);
     }
-    let mut refusals = BTreeMap::<u16, Vec<ProblemKind>>::new();
-    for kind in operation.refusals() {
-        let kinds = refusals.entry(kind.status().as_u16()).or_default();
+    let mut problems_by_status = BTreeMap::<u16, Vec<ProblemKind>>::new();
+    for kind in operation.problem_kinds() {
+        let kinds = problems_by_status.entry(kind.status().as_u16()).or_default();
         if !kinds.contains(&kind) {
             kinds.push(kind);
         }
     }
-    for (status, kinds) in refusals {
+    for (status, kinds) in problems_by_status {
         let told = kinds
             .iter()
             .map(|kind| format!("`{}`: {}.", kind.slug(), kind.title()));

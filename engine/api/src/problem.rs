@@ -1,6 +1,6 @@
 use crate::ReplyBody;
 use bytes::Bytes;
-use holdfast_tables::refusal::Refusal;
+use holdfast_tables::rejection::CommandError;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -409,12 +409,12 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        match refusal {
-            Refusal::NotFound(words) => Problem::new(ProblemKind::NotFound, words),
-            Refusal::Invalid(words) => Problem::bad_request(words),
-            Refusal::Conflict(words) => Problem::new(ProblemKind::WrongStatus, words),
+impl From<CommandError> for Problem {
+    fn from(rejection: CommandError) -> Problem {
+        match rejection {
+            CommandError::NotFound(words) => Problem::new(ProblemKind::NotFound, words),
+            CommandError::Invalid(words) => Problem::bad_request(words),
+            CommandError::Conflict(words) => Problem::new(ProblemKind::WrongStatus, words),
         }
     }
 }

@@ -265,8 +265,8 @@ mod tests {
                     .retry_in
             };
             assert!((0..CLIENTS).all(|number| take(number).is_none()));
-            let strangers = (CLIENTS..CLIENTS + 100).filter(|number| take(*number).is_none());
-            assert_eq!(strangers.count(), 2);
+            let new_clients = (CLIENTS..CLIENTS + 100).filter(|number| take(*number).is_none());
+            assert_eq!(new_clients.count(), 2);
             assert_eq!(
                 take(0),
                 None,

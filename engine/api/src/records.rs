@@ -1,7 +1,7 @@
 //! The operations on the audit log and dead letters, shared by all table-backed services.
 
 use crate::{
-    Answer, Asked, HandlerResult, Problem, ProblemKind as P, Scope, Typed, Value,
+    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P, Scope, Typed, Value,
     backend::READ,
     operations,
     page::{ListRequest, Position},
@@ -156,7 +156,7 @@ operations! {
         .refusing(&[UNNAMED]);
 }
 
-async fn list_audit(asked: Asked<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
+async fn list_audit(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
     let read = |reader: Reader<'_>, from: Option<AuditPosition>, limit| {
         audit_entries(reader, from.map(|from| from.before), limit)
     };
@@ -182,7 +182,7 @@ async fn list_audit(asked: Asked<'_>, request: ListRequest) -> HandlerResult<Aud
 }
 
 async fn list_dead_letters(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<DeadLettersReply> {
     let read = |reader: Reader<'_>, from: Option<LettersPosition>, limit| {
@@ -227,7 +227,7 @@ pub struct ReviveRequest {
     pub id: i64,
 }
 
-async fn revive(asked: Asked<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
+async fn revive(asked: RequestContext<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
     // No idempotency key is needed: a second attempt returns "not found".
     let caller = asked.caller.map(|caller| Caller {
         idempotency: None,

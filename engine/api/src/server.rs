@@ -146,14 +146,14 @@ impl Server {
         self.address
     }
 
-    /// Stops accepting connections, waits up to `patience` for in-flight requests, then closes the remaining
+    /// Stops accepting connections, waits up to `timeout` for in-flight requests, then closes the remaining
     /// connections.
-    pub async fn shutdown(&self, patience: Duration) {
+    pub async fn shutdown(&self, timeout: Duration) {
         self.acceptor.abort();
         self.phase.send_replace(Phase::Draining);
         // Each connection holds a slot, so acquiring all slots waits for all connections to close.
         let all_ended = self.slots.acquire_many(self.max_connections);
-        if self.host.timeout(patience, all_ended).await.is_err() {
+        if self.host.timeout(timeout, all_ended).await.is_err() {
             tracing::warn!("shutdown timed out; closing the remaining HTTP connections");
         }
         self.phase.send_replace(Phase::Stopped);
@@ -224,7 +224,7 @@ impl Connection {
     async fn serve(mut self, stream: Stream, peer: SocketAddr, slot: OwnedSemaphorePermit) {
         let _open = Open::new(self.stats.clone(), slot);
         let mut phases = self.phases.clone();
-        let Some(mut stream) = self.shake_hands(stream, peer).await else {
+        let Some(mut stream) = self.handshake(stream, peer).await else {
             return;
         };
         let begin = {
@@ -256,7 +256,7 @@ impl Connection {
     }
 
     /// Performs the handshake, if any, and returns the stream for HTTP. Returns `None` on failure, timeout or shutdown.
-    async fn shake_hands(&self, stream: Stream, peer: SocketAddr) -> Option<Stream> {
+    async fn handshake(&self, stream: Stream, peer: SocketAddr) -> Option<Stream> {
         let Some((acceptor, turns)) = &self.handshakes else {
             return Some(stream);
         };

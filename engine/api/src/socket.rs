@@ -81,7 +81,7 @@ impl Switch {
         host: &Host,
         head: &Parts,
         answer: Response<ReplyBody>,
-        patience: Duration,
+        write_timeout: Duration,
         stops: watch::Receiver<bool>,
     ) -> Response<ReplyBody> {
         if head
@@ -104,7 +104,7 @@ impl Switch {
                 ReplyBody::Socket(_) => MAX_TALK,
                 _ => MAX_MESSAGE,
             };
-            let Some(socket) = Socket::open(&own, upgrade, longest, patience, stops).await else {
+            let Some(socket) = Socket::open(&own, upgrade, longest, write_timeout, stops).await else {
                 return;
             };
             match body {
@@ -130,7 +130,7 @@ pub struct Socket {
     kept: VecDeque<Result<Message, SocketError>>,
     kept_bytes: usize,
     host: Host,
-    patience: Duration,
+    write_timeout: Duration,
     /// Becomes `true` when the node stops. `None` if the socket should not close immediately then.
     stops: Option<watch::Receiver<bool>>,
     /// Completes when the client's API key is no longer valid.
@@ -148,7 +148,7 @@ impl Socket {
         host: &Host,
         upgrade: OnUpgrade,
         longest: usize,
-        patience: Duration,
+        write_timeout: Duration,
         stops: watch::Receiver<bool>,
     ) -> Option<Socket> {
         let upgraded = host.timeout(SWITCH, upgrade).await.ok()?.ok()?;
@@ -168,7 +168,7 @@ impl Socket {
             kept: VecDeque::new(),
             kept_bytes: 0,
             host: host.clone(),
-            patience,
+            write_timeout,
             stops: Some(stops),
             end: None,
         })
@@ -217,7 +217,7 @@ impl Socket {
                 Some(Ok(message)) if message.is_close() => {
                     // Flush the reply to the client's close frame.
                     let flushed = self.stream.flush();
-                    let _ = self.host.timeout(self.patience, flushed).await;
+                    let _ = self.host.timeout(self.write_timeout, flushed).await;
                     return None;
                 }
                 Some(Ok(message)) if message.is_text() || message.is_binary() => {
@@ -243,10 +243,10 @@ impl Socket {
     }
 
     async fn put(&mut self, message: Message) -> Result<(), Gone> {
-        let (host, patience) = (self.host.clone(), self.patience);
+        let (host, write_timeout) = (self.host.clone(), self.write_timeout);
         let mut message = Some(message);
         let sending = poll_fn(|context| self.poll_put(context, &mut message));
-        let sent = host.timeout(patience, sending);
+        let sent = host.timeout(write_timeout, sending);
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)
     }
 

@@ -67,15 +67,15 @@ impl Streams {
     }
 
     /// Whether no stream has been open for this long.
-    pub fn are_idle(&self, patience: Duration) -> bool {
+    pub fn are_idle(&self, timeout: Duration) -> bool {
         let shared = self.lock();
-        shared.open.is_empty() && self.host.now().since(shared.idle_since) >= patience
+        shared.open.is_empty() && self.host.now().since(shared.idle_since) >= timeout
     }
 
     /// Whether any stream has had unread data for this long.
-    pub fn have_stalled(&self, patience: Duration) -> bool {
+    pub fn have_stalled(&self, timeout: Duration) -> bool {
         let now = self.host.now();
-        let is_stalled = |since: &Moment| now.since(*since) >= patience;
+        let is_stalled = |since: &Moment| now.since(*since) >= timeout;
         self.lock().open.values().flatten().any(is_stalled)
     }
 

@@ -186,7 +186,7 @@ pub struct Operation {
     pub request: Option<RequestBody>,
     /// The success response.
     pub reply: Reply,
-    /// Its possible errors, in addition to the common ones that [`Operation::refusals`] adds.
+    /// Its possible errors, in addition to the common ones that [`Operation::problem_kinds`] adds.
     pub refusals: &'static [&'static [ProblemKind]],
     /// The handler.
     pub run: Run,
@@ -432,7 +432,7 @@ pub(crate) fn parameters_of(template: &str) -> impl Iterator<Item = &str> {
 
 impl Operation {
     /// Returns every problem kind that the operation can fail with.
-    pub fn refusals(&self) -> impl Iterator<Item = ProblemKind> {
+    pub fn problem_kinds(&self) -> impl Iterator<Item = ProblemKind> {
         use ProblemKind as P;
         let body: &[P] = match &self.request {
             None => &[],

@@ -22,6 +22,8 @@ use serde::{Deserialize, Deserializer, Serialize, de, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use std::fmt::{self, Write};
 
+pub use crate::compat::typed_aliases::*;
+
 /// An operation of a service. Its route, scope check, audit entry, OpenAPI entry and client call are all derived from
 /// this declaration.
 pub trait Typed: Sized + 'static {
@@ -47,7 +49,7 @@ pub trait Typed: Sized + 'static {
     }
 
     /// Handles a request.
-    fn carry_out(asked: Asked<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
+    fn carry_out(asked: RequestContext<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
 }
 
 /// The result of an operation's handler.
@@ -59,15 +61,15 @@ pub type Carrying<'a, T> = BoxFuture<'a, Result<Answer<T>, Problem>>;
 /// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
 #[doc(hidden)]
 pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
-    asked: Asked<'a>,
+    asked: RequestContext<'a>,
     request: Q,
-    handler: impl FnOnce(Asked<'a>, Q) -> F,
+    handler: impl FnOnce(RequestContext<'a>, Q) -> F,
 ) -> Carrying<'a, R> {
     Box::pin(handler(asked, request))
 }
 
 /// The request context: the caller and the node's components.
-pub struct Asked<'a> {
+pub struct RequestContext<'a> {
     /// The parts of the node that all operations use.
     pub backend: &'a Backend,
     /// Per-service state.
@@ -78,11 +80,11 @@ pub struct Asked<'a> {
     pub(crate) caller: Option<Caller>,
 }
 
-impl<'a> Asked<'a> {
+impl<'a> RequestContext<'a> {
     /// Creates the context in which one service calls an operation of another. The audit log records `service` as the
     /// actor.
     pub fn by_service<T: Typed>(backend: &'a Backend, parts: &'a Parts, service: &str) -> Self {
-        Asked {
+        RequestContext {
             backend,
             parts,
             identity: Identity::of_the_node(),
@@ -301,9 +303,9 @@ impl Operation {
     #[must_use]
     pub const fn refusing(
         mut self,
-        refusals: &'static [&'static [crate::ProblemKind]],
+        rejections: &'static [&'static [crate::ProblemKind]],
     ) -> Operation {
-        self.refusals = refusals;
+        self.refusals = rejections;
         self
     }
 }
@@ -396,13 +398,13 @@ async fn given(template: &str, call: &mut Call<'_>) -> Result<Given, Problem> {
     Ok(Given { named, query, body })
 }
 
-fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<Asked<'a>, Problem> {
+fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<RequestContext<'a>, Problem> {
     let caller = match call.operation.effect {
         Effect::Change => Some(call.caller(body)?),
         Effect::Read => None,
     };
     let identity = call.identity.take();
-    Ok(Asked {
+    Ok(RequestContext {
         backend: call.backend,
         parts: call.parts,
         identity: identity.expect("typed operations ask for a scope"),
@@ -569,7 +571,7 @@ mod tests {
         const PATH: &'static str = "/v1/things/{id}";
         const OPERATION: Operation =
             Operation::read::<Self>("thingsRead", Scope::KV_READ, "Read a thing", "It.");
-        fn carry_out(_: Asked<'_>, _: Thing) -> Carrying<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Thing) -> Carrying<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }
@@ -586,7 +588,7 @@ mod tests {
             Reply::nothing("Done."),
         )
         .with_body::<Self>("What it is to be.");
-        fn carry_out(_: Asked<'_>, _: Thing) -> Carrying<'_, ()> {
+        fn carry_out(_: RequestContext<'_>, _: Thing) -> Carrying<'_, ()> {
             Box::pin(async { Ok(().into()) })
         }
     }

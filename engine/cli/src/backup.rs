@@ -20,7 +20,7 @@ use std::{
 };
 
 /// Idle timeout while a node copies its tables or verifies its files.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval between progress lines.
 const TELL: Duration = Duration::from_secs(5);
 
@@ -89,7 +89,7 @@ pub async fn run(host: Host, backup: Backup, connection: Connection) -> ExitCode
 
 impl Backup {
     async fn save(mut self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let to = self.open(host)?;
         let is_file = matches!(to, To::File(_));
         let query = BackupQuery {
@@ -166,7 +166,7 @@ impl Backup {
 
 /// Adds a hint to an error.
 fn explain(error: ClientError) -> Failure {
-    match error.refusal() {
+    match error.problem_kind() {
         Some(ProblemKind::UnknownRoute) => Failure::Incomplete(
             "this node's version does not support backups: stop it and copy its data directory"
                 .to_owned(),

@@ -106,20 +106,20 @@ impl Connection {
         Ok(Client::new(host, config))
     }
 
-    /// Like [`Self::client`], for a request that may take up to `patience` after a node has accepted it. --timeout
+    /// Like [`Self::client`], for a request that may take up to `timeout` after a node has accepted it. --timeout
     /// overrides it.
     pub async fn client_for(
         &self,
         host: &Host,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<Client, Failure> {
-        Ok(Client::new(host, self.client_config(host, patience).await?))
+        Ok(Client::new(host, self.client_config(host, timeout).await?))
     }
 
     pub async fn client_config(
         &self,
         host: &Host,
-        patience: Option<Duration>,
+        time_limit: Option<Duration>,
     ) -> Result<ClientConfig, Failure> {
         let mut endpoints = self.endpoints.clone();
         if endpoints.is_empty() {
@@ -142,8 +142,8 @@ impl Connection {
         let timeout = self.timeout.unwrap_or(TIMEOUT);
         let mut config = ClientConfig::new(endpoints);
         config.retry = Retry::For(timeout);
-        config.attempt_timeout = match patience {
-            Some(patience) => self.timeout.unwrap_or(patience),
+        config.attempt_timeout = match time_limit {
+            Some(time_limit) => self.timeout.unwrap_or(time_limit),
             None => timeout.min(config.attempt_timeout),
         };
         config.connect_timeout = timeout.min(config.connect_timeout);
@@ -257,7 +257,7 @@ pub fn finish(result: Result<(), Failure>) -> ExitCode {
                 ClientError::Unreachable { .. } => UNREACHABLE,
                 ClientError::Unknown(_) => UNKNOWN,
             };
-            let hint = match error.refusal() {
+            let hint = match error.problem_kind() {
                 Some(ProblemKind::Unauthenticated) => {
                     " (set the key with --api-key-file or HOLDFAST_API_KEY)"
                 }

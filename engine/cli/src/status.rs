@@ -166,7 +166,7 @@ fn print_table(answers: &Answers) -> io::Result<()> {
             Err(error) => {
                 let mut row = [const { String::new() }; 10];
                 row[0].clone_from(endpoint);
-                row[2] = match error.refusal() {
+                row[2] = match error.problem_kind() {
                     Some(_) => "refused".to_owned(),
                     None => "no response".to_owned(),
                 };

@@ -13,7 +13,7 @@ use std::{path::Path, time::Duration};
 /// Maximum size of a file that a command reads.
 const MAX_FILE_BYTES: u64 = 512 << 20;
 /// Timeout for a node to process a file.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns a failure prefixed with the file name.
 pub fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
@@ -53,7 +53,7 @@ pub async fn post<T: DeserializeOwned>(
     };
     Ok(decode(
         &connection
-            .client_for(host, Some(PATIENCE))
+            .client_for(host, Some(TIMEOUT))
             .await?
             .once(call)
             .await?,

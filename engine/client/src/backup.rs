@@ -61,7 +61,7 @@ impl Client {
             let error = match self.open(&call).await {
                 // During an upgrade, another endpoint may run a version that supports backups.
                 Err(error)
-                    if error.refusal() == Some(ProblemKind::UnknownRoute)
+                    if error.problem_kind() == Some(ProblemKind::UnknownRoute)
                         && too_old + 1 < self.endpoints().len() =>
                 {
                     too_old += 1;

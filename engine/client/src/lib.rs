@@ -148,7 +148,7 @@ impl Client {
             .await
         {
             Ok(reply) => Ok(Some(reply)),
-            Err(error) if error.refusal() == Some(ProblemKind::KeyNotFound) => Ok(None),
+            Err(error) if error.problem_kind() == Some(ProblemKind::KeyNotFound) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -177,7 +177,7 @@ impl Client {
         prefix: &[u8],
         mut tell: impl FnMut(u64),
     ) -> Result<DeleteReply, ClientError> {
-        let is_too_much = |error: &ClientError| error.refusal() == Some(ProblemKind::TooLarge);
+        let is_too_much = |error: &ClientError| error.problem_kind() == Some(ProblemKind::TooLarge);
         let mut query = RangeQuery {
             keys: KeySet::prefix(prefix.to_vec()),
             keys_only: true,

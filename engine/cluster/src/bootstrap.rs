@@ -1,6 +1,6 @@
 //! Opens the data directory, once the other members have confirmed that it belongs to their cluster.
 
-pub use crate::lineage::{Start, keep_birth, kin};
+pub use crate::lineage::{Start, persist_data_id, same_cluster_check};
 use crate::{
     config::Config,
     folder::{DataFolder, FolderError, Identity},
@@ -89,7 +89,7 @@ pub async fn open(
 /// Locks the data directory of an embedded node without contacting other members.
 pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, FolderError> {
     let lineage = Lineage {
-        founders: config.members().into_keys().collect(),
+        initial_members: config.members().into_keys().collect(),
         recovery: RecoveryId::default(),
     };
     let path = config.node.data.clone();
@@ -100,5 +100,5 @@ pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, F
 
 fn identity(config: &Config, lineage: Lineage) -> Identity {
     let (cluster, node) = (&config.cluster, config.node.id);
-    Identity::new(&cluster.name, cluster.identity(), node, lineage.founders).after(lineage.recovery)
+    Identity::new(&cluster.name, cluster.identity(), node, lineage.initial_members).after(lineage.recovery)
 }

@@ -52,8 +52,8 @@ impl Config {
     }
 
     /// Returns the id of the first Raft group, given its initial members in ascending order.
-    pub fn group_of(&self, founders: &[u64]) -> u64 {
-        group_of(self.cluster.identity(), founders)
+    pub fn group_of(&self, initial_members: &[u64]) -> u64 {
+        group_of(self.cluster.identity(), initial_members)
     }
 
     /// Returns the settings that services depend on.
@@ -329,11 +329,11 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 /// See [`Config::group_of`].
-pub(crate) fn group_of(cluster: u64, founders: &[u64]) -> u64 {
+pub(crate) fn group_of(cluster: u64, initial_members: &[u64]) -> u64 {
     let mut hash = FnvHasher::default();
     hash.write(&cluster.to_le_bytes());
-    for founder in founders {
-        hash.write(&founder.to_le_bytes());
+    for member in initial_members {
+        hash.write(&member.to_le_bytes());
     }
     hash.finish()
 }

@@ -1,7 +1,7 @@
 //! Starts the services' Raft groups, whose state is stored in files.
 
 use crate::{
-    founding::Founding,
+    group_bootstrap::GroupBootstrap,
     groups::{Starter, Want},
     replica::VERSION_TIMEOUT,
 };
@@ -62,7 +62,7 @@ impl ClusterHandle for Starter {
         let want = spec.lazy_since.map_or(Want::Always, |_| Want::OnceFounded);
         self.groups.want(spec.name, want);
 
-        let founding = Founding {
+        let bootstrap = GroupBootstrap {
             starter: self.clone(),
             name: spec.name,
             since: spec.lazy_since.unwrap_or_default(),
@@ -70,7 +70,7 @@ impl ClusterHandle for Starter {
         let (begun, group) = watch::channel(None);
         let group = LateGroup {
             group: DiskGroup::new(group),
-            founder: Arc::new(founding.clone()),
+            founder: Arc::new(bootstrap.clone()),
         };
         let start = DiskStart {
             spec,
@@ -79,10 +79,10 @@ impl ClusterHandle for Starter {
             begun,
         };
         let started = async move {
-            if want == Want::OnceFounded && !founding.is_founded_later().await {
+            if want == Want::OnceFounded && !bootstrap.is_founded_later().await {
                 return None;
             }
-            start.run(founding.starter).await
+            start.run(bootstrap.starter).await
         };
         (group, Box::pin(started))
     }
@@ -173,12 +173,12 @@ impl DiskStart {
     ) -> Result<(Box<dyn DiskMachine>, Option<String>), SegmentsError> {
         let (host, mut damage) = (&starter.host, None);
         loop {
-            let (open, mends) = (self.open.clone(), damage.is_none());
-            let opened = host.blocking(move |disk| open(disk, mends)).await;
+            let (open, repairs) = (self.open.clone(), damage.is_none());
+            let opened = host.blocking(move |disk| open(disk, repairs)).await;
             let (file, why) = match opened {
-                Err(SegmentsError::Damaged { file, why }) if mends => (file, why),
+                Err(SegmentsError::Damaged { file, why }) if repairs => (file, why),
                 opened => {
-                    starter.groups.mended(self.spec.name);
+                    starter.groups.mark_repaired(self.spec.name);
                     return opened.map(|machine| (machine, damage));
                 }
             };

@@ -125,10 +125,10 @@ impl Identity {
     }
 
     /// Returns this identity with the given data ID, where zero means unknown.
-    pub(crate) fn born(mut self, birth: u64) -> Self {
-        self.birth = match birth {
+    pub(crate) fn born(mut self, data_id: u64) -> Self {
+        self.birth = match data_id {
             0 => String::new(),
-            birth => format!("{birth:016x}"),
+            data_id => format!("{data_id:016x}"),
         };
         self
     }
@@ -147,9 +147,9 @@ impl Identity {
         u64::from_str_radix(&self.folder, 16).unwrap_or(0)
     }
 
-    /// Returns the [data ID](holdfast_replica::Members::birth), or zero if it is unknown.
+    /// Returns the [data ID](holdfast_replica::Members::cluster_id), or zero if it is unknown.
     #[doc(hidden)]
-    pub fn birth(&self) -> u64 {
+    pub fn data_id(&self) -> u64 {
         u64::from_str_radix(&self.birth, 16).unwrap_or(0)
     }
 
@@ -161,7 +161,7 @@ impl Identity {
     /// Returns the cluster's initial members and its last recovery.
     pub(crate) fn lineage(&self) -> Lineage {
         Lineage {
-            founders: self.members.clone(),
+            initial_members: self.members.clone(),
             recovery: RecoveryId(u64::from_str_radix(&self.recovery, 16).unwrap_or(0)),
         }
     }
@@ -226,7 +226,7 @@ impl Identity {
 
     /// Returns whether the node bootstrapped its cluster alone. If it has no data, it then bootstraps that cluster
     /// again without waiting for other nodes.
-    fn is_only_founder(&self) -> bool {
+    fn is_only_initial_member(&self) -> bool {
         self.members == [self.node]
     }
 
@@ -391,7 +391,7 @@ impl DataFolder {
     /// Creates the log directory of a sole initial member before anything else is written, so that a later start can
     /// distinguish a lost log from an interrupted first start.
     fn prepare_replica(&self, disk: &mut dyn Disk) -> Result<(), FolderError> {
-        if !self.identity.is_only_founder() || has_replica(disk, &self.path)? {
+        if !self.identity.is_only_initial_member() || has_replica(disk, &self.path)? {
             return Ok(());
         }
         refuse_used(disk, &self.path, &self.identity)?;
@@ -439,11 +439,11 @@ impl DataFolder {
         disk: &mut dyn Disk,
         lineage: Lineage,
     ) -> Result<(), FolderError> {
-        if lineage.founders != self.identity.members {
+        if lineage.initial_members != self.identity.members {
             clear(disk, &self.replica())?;
         }
         let mut identity = self.identity.clone().after(lineage.recovery).born(0);
-        identity.members = lineage.founders;
+        identity.members = lineage.initial_members;
         self.identify(disk, identity)
     }
 
@@ -548,7 +548,7 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
 
 /// Checks that a directory with this identity has the log, snapshot and tables needed to start.
 fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
-    if identity.is_only_founder() && !has_replica(disk, folder)? {
+    if identity.is_only_initial_member() && !has_replica(disk, folder)? {
         return refuse_used(disk, folder, identity);
     }
     let directory = replica_of(folder);
@@ -565,7 +565,7 @@ fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Resul
 
 /// Rejects a directory without a replica if there is evidence that it had one.
 fn refuse_used(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
-    match identity.birth() != 0 || has_tables(disk, folder)? {
+    match identity.data_id() != 0 || has_tables(disk, folder)? {
         true => Err(FolderError::PartLost {
             folder: folder.to_owned(),
             part: "replica",
@@ -648,7 +648,7 @@ mod tests {
     fn an_identity_survives_and_damage_is_seen() {
         let identity = Identity::new("demo", 7, 3, [3, 1, 2]).after(RecoveryId(0x0123));
         let identity = identity.born(0x0456);
-        assert_eq!(identity.birth(), 0x0456);
+        assert_eq!(identity.data_id(), 0x0456);
         assert_eq!(identity.members, [1, 2, 3]);
         let text = identity.encode();
         assert_eq!(Identity::decode(text.as_bytes()), Some(identity));

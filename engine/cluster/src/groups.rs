@@ -252,7 +252,7 @@ impl Groups {
     }
 
     /// Clears the record of corruption that has been repaired.
-    pub(crate) fn mended(&self, name: &str) {
+    pub(crate) fn mark_repaired(&self, name: &str) {
         self.faults
             .lock()
             .expect("no panic under this lock")

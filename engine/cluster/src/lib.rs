@@ -16,7 +16,7 @@ pub mod credentials;
 #[doc(hidden)]
 pub mod disk_group;
 pub mod folder;
-mod founding;
+mod group_bootstrap;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
@@ -29,7 +29,7 @@ pub mod replica;
 #[doc(hidden)]
 pub mod supervision;
 #[doc(hidden)]
-pub mod upkeep;
+pub mod maintenance;
 pub mod wire;
 
 pub use mutant::Mutant;

@@ -14,13 +14,13 @@ use holdfast_host::{
 };
 use holdfast_planted::planted;
 use holdfast_replica::{
-    Kin, Met, Mutant, RecoveryId, Standing, StartError, await_members, meet, refuse,
+    SameClusterCheck, Met, Mutant, RecoveryId, Standing, StartError, await_members, meet, refuse,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
 
 /// Timeout for a member's response to a starting node.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of election timeouts that a recovered node waits for connections from members that are still active. A
 /// leader reconnects to an unresponsive member at least once every four timeouts.
 const WAITING: u32 = 5;
@@ -33,14 +33,14 @@ const BEGINNING: u32 = 10;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lineage {
     /// The IDs of the initial members, in ascending order.
-    pub founders: Vec<u64>,
+    pub initial_members: Vec<u64>,
     /// The last recovery.
     pub recovery: RecoveryId,
 }
 
 impl Lineage {
     fn group(&self, config: &Config) -> u64 {
-        config.group_of(&self.founders) ^ self.recovery.0
+        config.group_of(&self.initial_members) ^ self.recovery.0
     }
 }
 
@@ -81,7 +81,7 @@ pub(crate) async fn lineage(
     mutant: Option<Mutant>,
 ) -> Result<Start, JoinError> {
     let configured = Lineage {
-        founders: config.members().into_keys().collect(),
+        initial_members: config.members().into_keys().collect(),
         recovery: RecoveryId::default(),
     };
     let start = |lineage| Start {
@@ -148,7 +148,7 @@ pub(crate) async fn lineage(
 }
 
 /// Returns a predicate that checks whether a group belongs to this node's cluster.
-pub fn kin(config: &Config) -> Kin {
+pub fn same_cluster_check(config: &Config) -> SameClusterCheck {
     let cluster = config.cluster.identity();
     Arc::new(move |met| group_of(cluster, &met.founders) ^ met.recovery.0 == met.group)
 }
@@ -156,7 +156,7 @@ pub fn kin(config: &Config) -> Kin {
 /// Rejects a start if active members have a different data ID.
 fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
     let is_foreign = |answer: &&Answer| {
-        let marks = (own.birth(), answer.met.birth);
+        let marks = (own.data_id(), answer.met.birth);
         answer.met.has_leader && marks.0 != 0 && marks.1 != 0 && marks.0 != marks.1
     };
     let others: Vec<u64> = answers.iter().filter(is_foreign).map(|a| a.peer).collect();
@@ -170,7 +170,7 @@ fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
 /// node would continue alone.
 fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), JoinError> {
     let is_other = |answer: &&Answer| {
-        own.founders == [node] && answer.lineage.founders != own.founders && answer.met.has_leader
+        own.initial_members == [node] && answer.lineage.initial_members != own.initial_members && answer.met.has_leader
     };
     let others: Vec<u64> = answers.iter().filter(is_other).map(|a| a.peer).collect();
     match others.is_empty() {
@@ -181,7 +181,7 @@ fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), Joi
 
 /// Writes the data ID to the directory's identity file as soon as the replica knows it. The task ends then, or when the
 /// replica stops.
-pub fn keep_birth(
+pub fn persist_data_id(
     host: &Host,
     folder: &DataFolder,
     mut standing: watch::Receiver<Standing>,
@@ -190,11 +190,11 @@ pub fn keep_birth(
     let inner = host.clone();
     host.spawn("birth", async move {
         let known = standing.wait_for(|standing| standing.birth != 0).await;
-        let Ok(birth) = known.map(|standing| standing.birth) else {
+        let Ok(data_id) = known.map(|standing| standing.birth) else {
             return;
         };
-        if birth != identity.birth() {
-            let identity = identity.born(birth);
+        if data_id != identity.data_id() {
+            let identity = identity.born(data_id);
             let written = inner.blocking(move |disk| identity.amend(disk, &path));
             if let Err(error) = written.await {
                 tracing::warn!(%error, "cannot write the data ID to the identity file");
@@ -221,7 +221,7 @@ async fn take_over(
     }
     let theirs = answers
         .iter()
-        .filter(|answer| match answer.lineage.founders == own.founders {
+        .filter(|answer| match answer.lineage.initial_members == own.initial_members {
             true => own.recovery.is_before(answer.lineage.recovery),
             false => answer.met.has_leader,
         });
@@ -302,17 +302,17 @@ async fn begin_alone(
     if !config.cluster.peers.is_empty() || !is_known || is_planted {
         return Ok(());
     }
-    let patience = config.raft.election_timeout * BEGINNING;
+    let timeout = config.raft.election_timeout * BEGINNING;
     tracing::info!(
-        ?patience,
+        "patience" = ?timeout,
         "no --peer given: this node will bootstrap its own cluster unless members of an existing one contact it now"
     );
     let own = Met {
         group: configured.group(config),
-        founders: configured.founders.clone(),
+        founders: configured.initial_members.clone(),
         ..Met::default()
     };
-    match await_members(host, address, id, &own, patience).await {
+    match await_members(host, address, id, &own, timeout).await {
         Ok(None) => Ok(()),
         Ok(Some(by)) => Err(JoinError::Called { by }),
         Err(error) => Err(StartError::Listen { address, error }.into()),
@@ -329,20 +329,20 @@ async fn wait(
 ) -> Result<(), JoinError> {
     let look = async || check(own, Some(last), &ask(host, config, Some(own)).await);
     look().await?;
-    let patience = config.raft.election_timeout * WAITING;
+    let timeout = config.raft.election_timeout * WAITING;
     let address = config.node.peer_listen;
     tracing::info!(
-        ?patience,
+        "patience" = ?timeout,
         "this node was recovered: checking for members that are still active before it participates"
     );
     let told = Met {
         group: own.group(config),
-        founders: own.founders.clone(),
+        founders: own.initial_members.clone(),
         recovery: own.recovery,
         last,
         ..Met::default()
     };
-    let called = await_members(host, address, config.node.id, &told, patience);
+    let called = await_members(host, address, config.node.id, &told, timeout);
     // Two recovered nodes that start together can detect each other only while both are waiting.
     let refused = async {
         loop {
@@ -367,7 +367,7 @@ async fn wait(
 /// Requests the lineage of all other members and returns the responses that arrive in time. Stops early if a response
 /// shows that members with this node's lineage are active.
 async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer> {
-    let patience = PATIENCE.min(config.raft.election_timeout);
+    let timeout = TIMEOUT.min(config.raft.election_timeout);
     let id = config.node.id;
     let (send, mut answers) = mpsc::channel(1);
     for (peer, address) in config.members() {
@@ -378,7 +378,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
         host.clone().spawn("lineage", async move {
             let call = meet(&host, id, peer, &address);
             // Skip members that are unreachable or whose version does not report a lineage.
-            if let Ok(Ok(met)) = host.timeout(patience, call).await {
+            if let Ok(Ok(met)) = host.timeout(timeout, call).await {
                 let _ = send.send((peer, met)).await;
             }
         });
@@ -387,7 +387,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
     let mut known = Vec::new();
     while let Some((peer, met)) = answers.recv().await {
         let lineage = Lineage {
-            founders: met.founders.clone(),
+            initial_members: met.founders.clone(),
             recovery: met.recovery,
         };
         // The peer belongs to another cluster.
@@ -413,8 +413,8 @@ fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
     let said = answers.iter().map(|answer| &answer.lineage);
     match said.max_by_key(|lineage| weight(lineage)) {
         Some(lineage) if *lineage != configured => {
-            let founders = &lineage.founders;
-            tracing::info!(?founders, "joining the cluster bootstrapped by these nodes");
+            let initial_members = &lineage.initial_members;
+            tracing::info!("founders" = ?initial_members, "joining the cluster bootstrapped by these nodes");
             lineage.clone()
         }
         _ => configured,
@@ -438,10 +438,10 @@ fn check(
         return Ok(true);
     }
     let others = |is_so: &dyn Fn(&Answer) -> bool| -> Vec<u64> {
-        let kin = answers.iter().filter(|answer| {
-            answer.lineage.founders == own.founders && answer.lineage.recovery != own.recovery
+        let related = answers.iter().filter(|answer| {
+            answer.lineage.initial_members == own.initial_members && answer.lineage.recovery != own.recovery
         });
-        kin.filter(|answer| is_so(answer)).map(|a| a.peer).collect()
+        related.filter(|answer| is_so(answer)).map(|a| a.peer).collect()
     };
     // Ignore a node that is still waiting, because its own recovery may yet be rejected.
     let ahead =
@@ -453,15 +453,15 @@ fn check(
         return Ok(false);
     }
     let is_older = |answer: &Answer| answer.lineage.recovery.is_before(own.recovery);
-    let rivals = others(&|answer| {
+    let conflicting_peers = others(&|answer| {
         // Of two waiting nodes, the one with the newer data proceeds.
         let age = (answer.met.last, answer.lineage.recovery.0);
         let yields =
             answer.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
         !is_older(answer) && (answer.met.has_leader || is_new && !yields)
     });
-    if !rivals.is_empty() {
-        return Err(JoinError::RecoveredToo { others: rivals });
+    if !conflicting_peers.is_empty() {
+        return Err(JoinError::RecoveredToo { others: conflicting_peers });
     }
     let working = others(&|answer| {
         is_older(answer) && answer.met.has_leader && (is_new || answer.met.is_settled)
@@ -480,9 +480,9 @@ fn check(
 mod tests {
     use super::*;
 
-    fn lineage(founders: &[u64], recovery: u64) -> Lineage {
+    fn lineage(initial_members: &[u64], recovery: u64) -> Lineage {
         Lineage {
-            founders: founders.to_vec(),
+            initial_members: initial_members.to_vec(),
             recovery: RecoveryId(recovery << 48),
         }
     }
@@ -553,7 +553,7 @@ mod tests {
     #[test]
     fn of_two_recovered_nodes_one_goes_on() {
         let [low, high] = [1, 2].map(|random| Lineage {
-            founders: vec![1, 2],
+            initial_members: vec![1, 2],
             recovery: RecoveryId(1 << 48 | random),
         });
         let beside = |lineage, state, last| {

@@ -76,13 +76,13 @@ pub fn recover_alone(
         .map_err(RecoverError::Folder)
         .and_then(|()| {
             in_store(&taken, |directory, options| {
-                let founders = &identity.members;
+                let initial_members = &identity.members;
                 go_on_alone(
                     disk,
                     directory,
                     options,
                     Kv::new(),
-                    founders,
+                    initial_members,
                     may_be_removed,
                 )
             })

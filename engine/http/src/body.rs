@@ -49,7 +49,7 @@ pub(crate) struct Reader<'a> {
     pub host: &'a Host,
     pub limits: &'a Limits,
     /// Timeout for each chunk.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 impl Reader<'_> {
@@ -140,15 +140,15 @@ impl Reader<'_> {
             }
             true
         };
-        let patience = DRAIN_TIME.min(self.patience);
-        self.host.timeout(patience, drained).await.unwrap_or(false)
+        let timeout = DRAIN_TIME.min(self.timeout);
+        self.host.timeout(timeout, drained).await.unwrap_or(false)
     }
 
     /// Returns the next chunk of data, or `None` at the end. Trailers are skipped.
     async fn next(&self, body: &mut Incoming) -> Result<Option<Bytes>, FetchError> {
         let context = Context {
             stage: Stage::Body,
-            patience: self.patience,
+            timeout: self.timeout,
             max_head_bytes: self.limits.max_head_bytes,
             max_head_fields: self.limits.max_head_fields,
         };
@@ -167,10 +167,10 @@ impl Reader<'_> {
         };
         let late = FetchError::Timeout {
             stage: Stage::Body,
-            after: self.patience,
+            after: self.timeout,
         };
         self.host
-            .timeout(self.patience, read)
+            .timeout(self.timeout, read)
             .await
             .unwrap_or(Err(late))
     }

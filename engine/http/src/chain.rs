@@ -27,7 +27,7 @@ const MAX_TOLD: usize = 200;
 /// Time spent in the gate does not count towards the client's timeouts; the gate has its own.
 pub trait Gate: Send + Sync {
     /// Checks whether `hop` may be fetched.
-    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>>;
+    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>>;
 
     /// Returns the minimum interval between the start of the previous request to the hop's origin and the start of the
     /// hop. Called after `admit`. If the origin's own gap is longer, that applies instead.
@@ -47,7 +47,7 @@ pub trait Gate: Send + Sync {
 pub struct OpenGate;
 
 impl Gate for OpenGate {
-    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
 }
@@ -55,7 +55,7 @@ impl Gate for OpenGate {
 /// The reason a gate rejected a hop.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{detail}")]
-pub struct Refusal {
+pub struct GateError {
     /// A stable, machine-readable name.
     pub name: &'static str,
     /// A human-readable description.

@@ -1,6 +1,6 @@
 //! Request errors.
 
-use crate::{Refusal, tls::TlsReason};
+use crate::{GateError, tls::TlsReason};
 use std::{error::Error, fmt, io, net::SocketAddr, time::Duration};
 use thiserror::Error;
 use url::Url;
@@ -203,7 +203,7 @@ pub enum FetchError {
     },
     /// The [`Gate`](crate::Gate) rejected a hop.
     #[error("not fetched: {0}")]
-    NotAdmitted(Refusal),
+    NotAdmitted(GateError),
     /// The limit on queued requests for this origin, or on tracked origins, was reached.
     #[error("client is busy: {detail}")]
     Busy {
@@ -266,7 +266,7 @@ impl FetchError {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Context {
     pub stage: Stage,
-    pub patience: Duration,
+    pub timeout: Duration,
     pub max_head_bytes: usize,
     pub max_head_fields: usize,
 }
@@ -357,7 +357,7 @@ pub(crate) fn from_io(error: &io::Error, context: Context) -> FetchError {
 fn timeout(context: Context) -> FetchError {
     FetchError::Timeout {
         stage: context.stage,
-        after: context.patience,
+        after: context.timeout,
     }
 }
 
@@ -365,13 +365,13 @@ fn timeout(context: Context) -> FetchError {
 pub(crate) fn from_connect(
     error: &io::Error,
     address: SocketAddr,
-    patience: Duration,
+    timeout: Duration,
 ) -> FetchError {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => FetchError::Refused { address },
         io::ErrorKind::TimedOut => FetchError::Timeout {
             stage: Stage::Connect,
-            after: patience,
+            after: timeout,
         },
         io::ErrorKind::ConnectionReset | io::ErrorKind::ConnectionAborted => FetchError::Reset {
             detail: error.to_string(),

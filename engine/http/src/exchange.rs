@@ -111,7 +111,7 @@ impl Exchanger {
         let reader = Reader {
             host: &self.host,
             limits: &self.config.limits,
-            patience: self.config.timeouts.body,
+            timeout: self.config.timeouts.body,
         };
         let read = reader.read(&head, body, choose(&head)).await;
         let (about, is_reused) = (lease.about, lease.is_reused);
@@ -153,7 +153,7 @@ impl Exchanger {
         origin: &Origin,
         path: &PathAndQuery,
     ) -> Result<http::Response<Incoming>, Unanswered> {
-        let patience = self.config.timeouts.head;
+        let timeout = self.config.timeouts.head;
         let context = self.pool.context(Stage::Head);
         let sender = lease.sender();
         let is_http2 = matches!(sender, Sender::Shared(_));
@@ -166,7 +166,7 @@ impl Exchanger {
                 Sender::Shared(sender) => sender.try_send_request(request).await,
             }
         };
-        match self.host.timeout(patience, answer).await {
+        match self.host.timeout(timeout, answer).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(mut failure)) => {
                 let is_unsent = failure.take_message().is_some();
@@ -178,7 +178,7 @@ impl Exchanger {
             }
             Err(_) => Err(Unanswered::Sent(FetchError::Timeout {
                 stage: Stage::Head,
-                after: patience,
+                after: timeout,
             })),
         }
     }

@@ -11,6 +11,7 @@ mod body;
 mod chain;
 mod client;
 mod coding;
+mod compat;
 mod config;
 mod cookie;
 mod error;
@@ -25,8 +26,9 @@ pub mod rt;
 pub mod tls;
 pub mod webhook;
 
+pub use compat::*;
 pub use body::BodyPolicy;
-pub use chain::{Fetched, Gate, Hop, OpenGate, Refusal};
+pub use chain::{Fetched, Gate, Hop, OpenGate, GateError};
 pub use client::{Client, Holdings};
 pub use coding::{CodingError, Decoder};
 pub use config::{Addresses, ClientConfig, ConfigError, Limits, Plain, Timeouts};

@@ -252,7 +252,7 @@ impl OriginState {
         self: &Arc<Self>,
         host: &Host,
         gap: Duration,
-        patience: Duration,
+        timeout: Duration,
         max_waiting: usize,
     ) -> Result<Turn, FetchError> {
         let waiting = Waiting(&self.waiting);
@@ -262,11 +262,11 @@ impl OriginState {
             });
         }
         let turn = host
-            .timeout(patience, self.take_turn(host, gap))
+            .timeout(timeout, self.take_turn(host, gap))
             .await
             .map_err(|_| FetchError::Timeout {
                 stage: Stage::Queue,
-                after: patience,
+                after: timeout,
             });
         drop(waiting);
         turn

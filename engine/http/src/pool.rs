@@ -262,8 +262,8 @@ impl Pool {
         origin: &Origin,
         politeness: &'a OriginState,
     ) -> Result<Reservation<'a>, FetchError> {
-        let patience = self.config.timeouts.queue;
-        let reserved = self.host.timeout(patience, async {
+        let timeout = self.config.timeouts.queue;
+        let reserved = self.host.timeout(timeout, async {
             if let Some(lease) = self.take_kept(origin) {
                 return Reservation::Kept(lease);
             }
@@ -283,7 +283,7 @@ impl Pool {
         });
         reserved.await.map_err(|_| FetchError::Timeout {
             stage: Stage::Queue,
-            after: patience,
+            after: timeout,
         })
     }
 
@@ -309,11 +309,11 @@ impl Pool {
 
     /// Reserves a permit for a new connection, ignoring pooled ones.
     pub async fn reserve_new<'a>(self: &Arc<Self>) -> Result<Reservation<'a>, FetchError> {
-        let patience = self.config.timeouts.queue;
-        let reserved = self.host.timeout(patience, self.permit()).await;
+        let timeout = self.config.timeouts.queue;
+        let reserved = self.host.timeout(timeout, self.permit()).await;
         let permit = reserved.map_err(|_| FetchError::Timeout {
             stage: Stage::Queue,
-            after: patience,
+            after: timeout,
         })?;
         Ok(Reservation::New(permit, None))
     }
@@ -388,15 +388,15 @@ impl Pool {
     /// Resolves the name and tries its addresses in order until one connects. Each gets an equal share of the remaining
     /// timeout.
     async fn open(&self, origin: &Origin) -> Result<(Stream, Duration), FetchError> {
-        let patience = self.config.timeouts.connect;
+        let timeout = self.config.timeouts.connect;
         let began = self.host.now();
-        let deadline = began.saturating_add(patience);
+        let deadline = began.saturating_add(timeout);
         let late = || FetchError::Timeout {
             stage: Stage::Connect,
-            after: patience,
+            after: timeout,
         };
         let resolved = self.host.network.resolve(origin.bare_host(), origin.port());
-        let resolved = self.host.timeout(patience, resolved).await;
+        let resolved = self.host.timeout(timeout, resolved).await;
         let host = || origin.host().to_owned();
         let mut addresses = match resolved.map_err(|_| late())? {
             Ok(addresses) if addresses.is_empty() => {
@@ -427,7 +427,7 @@ impl Pool {
             let stream = self.host.network.connect(address);
             failure = match self.host.timeout(share, stream).await {
                 Ok(Ok(stream)) => return Ok((stream, self.host.now().since(began))),
-                Ok(Err(error)) => error::from_connect(&error, address, patience),
+                Ok(Err(error)) => error::from_connect(&error, address, timeout),
                 Err(_) => late(),
             };
         }
@@ -443,9 +443,9 @@ impl Pool {
         let name = name.map_err(|error| FetchError::InvalidUrl {
             detail: format!("its host is not a valid TLS server name: {error}"),
         })?;
-        let patience = self.config.timeouts.tls;
+        let timeout = self.config.timeouts.tls;
         let handshake = self.tls.connect(name, stream);
-        match self.host.timeout(patience, handshake).await {
+        match self.host.timeout(timeout, handshake).await {
             Ok(Ok(stream)) => Ok(stream),
             Ok(Err(error)) => Err(match error::from_io(&error, self.context(Stage::Tls)) {
                 FetchError::Closed => FetchError::Tls {
@@ -455,7 +455,7 @@ impl Pool {
             }),
             Err(_) => Err(FetchError::Timeout {
                 stage: Stage::Tls,
-                after: patience,
+                after: timeout,
             }),
         }
     }
@@ -465,7 +465,7 @@ impl Pool {
         let timeouts = &self.config.timeouts;
         Context {
             stage,
-            patience: match stage {
+            timeout: match stage {
                 Stage::Queue => timeouts.queue,
                 Stage::Connect => timeouts.connect,
                 Stage::Tls => timeouts.tls,
@@ -504,12 +504,12 @@ impl Pool {
                 .keep_alive_interval(PING_INTERVAL)
                 .keep_alive_timeout(PING_TIMEOUT)
                 .handshake(io);
-            let patience = self.config.timeouts.head;
+            let timeout = self.config.timeouts.head;
             let late = FetchError::Timeout {
                 stage: Stage::Head,
-                after: patience,
+                after: timeout,
             };
-            let shaken = self.host.timeout(patience, shaken).await;
+            let shaken = self.host.timeout(timeout, shaken).await;
             let (sender, connection) = shaken.map_err(|_| late)?.map_err(failed)?;
             self.host.spawn("http2-connection", async move {
                 if let Err(error) = connection.await {

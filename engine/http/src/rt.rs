@@ -28,7 +28,7 @@ pub struct HostIo<S = Stream> {
     before: Bytes,
     buffer: Box<[u8]>,
     clock: Arc<dyn Clock>,
-    write_patience: Duration,
+    write_timeout: Duration,
     stalled: Option<Sleep>,
     lingers: bool,
     /// The timers of a lingering close: the overall deadline and the idle deadline.
@@ -36,15 +36,15 @@ pub struct HostIo<S = Stream> {
 }
 
 impl<S> HostIo<S> {
-    /// Wraps `stream`. `before` is read first; a write that makes no progress for `write_patience` fails with
+    /// Wraps `stream`. `before` is read first; a write that makes no progress for `write_timeout` fails with
     /// `TimedOut`.
-    pub fn new(host: &Host, stream: S, before: Bytes, write_patience: Duration) -> Self {
+    pub fn new(host: &Host, stream: S, before: Bytes, write_timeout: Duration) -> Self {
         HostIo {
             stream,
             before,
             buffer: vec![0; READ_BUFFER_BYTES].into_boxed_slice(),
             clock: host.clock.clone(),
-            write_patience,
+            write_timeout,
             stalled: None,
             lingers: false,
             leaving: None,
@@ -75,10 +75,10 @@ impl<S> HostIo<S> {
             self.stalled = None;
             return progress;
         }
-        let (clock, patience) = (&self.clock, self.write_patience);
+        let (clock, timeout) = (&self.clock, self.write_timeout);
         let stalled = self
             .stalled
-            .get_or_insert_with(|| clock.sleep_until(clock.now().saturating_add(patience)));
+            .get_or_insert_with(|| clock.sleep_until(clock.now().saturating_add(timeout)));
         ready!(stalled.as_mut().poll(cx));
         self.stalled = None;
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
@@ -109,11 +109,11 @@ impl<S: AsyncRead + Unpin> Read for HostIo<S> {
 impl<S: AsyncRead + Unpin> HostIo<S> {
     /// Reads and discards incoming data until the peer closes, goes idle or exceeds the deadline.
     fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let (clock, patience) = (&self.clock, self.write_patience);
+        let (clock, timeout) = (&self.clock, self.write_timeout);
         let after = |time| clock.sleep_until(clock.now().saturating_add(time));
         let (end, silence) = self
             .leaving
-            .get_or_insert_with(|| (after(patience), after(LINGER.min(patience))));
+            .get_or_insert_with(|| (after(timeout), after(LINGER.min(timeout))));
         if end.as_mut().poll(cx).is_ready() {
             return Poll::Ready(());
         }
@@ -240,7 +240,7 @@ mod tests {
     use std::{future::poll_fn, io::IoSlice, mem::MaybeUninit};
     use tokio::io::{DuplexStream, duplex};
 
-    const PATIENCE: Duration = Duration::from_millis(50);
+    const TIMEOUT: Duration = Duration::from_millis(50);
 
     /// Runs `test` with a pipe that holds eight bytes: its near end as hyper has it, and its far end.
     fn run<F: Future<Output = ()>>(test: impl FnOnce(HostIo<DuplexStream>, DuplexStream) -> F) {
@@ -251,7 +251,7 @@ mod tests {
             .expect("a runtime");
         let host = tokio_host::host("/nonexistent".into(), runtime.handle().clone());
         let (near, far) = duplex(8);
-        let io = HostIo::new(&host, near, Bytes::from_static(b"before"), PATIENCE);
+        let io = HostIo::new(&host, near, Bytes::from_static(b"before"), TIMEOUT);
         runtime.block_on(test(io, far));
     }
 

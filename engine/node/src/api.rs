@@ -22,7 +22,7 @@
 
 use crate::supervision;
 use holdfast_api::{Dispatcher, Handler, ReplyBody, grpc};
-use holdfast_cluster::upkeep::Upkeep;
+use holdfast_cluster::maintenance::Maintenance;
 use holdfast_host::BoxFuture;
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -33,7 +33,7 @@ pub use holdfast_kv::api::SESSION_HEADER;
 /// The handler for a node's client requests.
 pub struct Api {
     pub(crate) dispatcher: Dispatcher,
-    pub(crate) upkeep: Upkeep,
+    pub(crate) maintenance: Maintenance,
 }
 
 impl Api {

@@ -1,4 +1,4 @@
-//! Released methods of [`Node`] and [`Api`] that refer to individual services.
+//! Deprecated aliases for released names, and released methods of [`Node`] and [`Api`] that refer to individual services.
 
 use crate::{api::Api, node::Node};
 use holdfast_api::{audit::Audit, grpc::GrpcServices};
@@ -8,6 +8,15 @@ use std::{any::Any, sync::Arc};
 use {crate::discovery::DiscoveryHandle, holdfast_peers::DhtHandle};
 #[cfg(feature = "blobs")]
 use {holdfast_blobs_server::NodeBlobs, holdfast_cluster::backup::BlobSource};
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `TestHooks`")]
+pub use crate::test_hooks::TestHooks as Rig;
+
+#[cfg(feature = "ledger")]
+#[doc(hidden)]
+#[deprecated(note = "renamed to `LedgerTestHooks`")]
+pub use holdfast_ledger_service::LedgerTestHooks as LedgerRig;
 
 impl Node {
     /// Returns the DHT node, if `dht.enabled` is set.
@@ -104,7 +113,7 @@ impl Api {
         S: holdfast_api::lifecycle::Lifecycle + Clone + Any,
     {
         let Some(service) = service else { return self };
-        self.upkeep.register(Arc::new(service.clone()));
+        self.maintenance.register(Arc::new(service.clone()));
         self.with_part(service)
     }
 }

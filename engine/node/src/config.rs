@@ -39,8 +39,8 @@ impl NodeConfig {
     /// Returns the ID of the first Raft group, derived from the cluster ID and the initial members in ascending order.
     /// It does not change with the membership. Nodes configured with different initial members would count different
     /// quorums from the first entry on, so they reject each other.
-    pub fn group_of(&self, founders: &[u64]) -> u64 {
-        self.base().group_of(founders)
+    pub fn group_of(&self, initial_members: &[u64]) -> u64 {
+        self.base().group_of(initial_members)
     }
 
     /// Returns the sections that do not belong to a service.

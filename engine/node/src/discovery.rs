@@ -17,11 +17,11 @@ use holdfast_host::Host;
 /// # Errors
 /// If nothing usable was found within `discovery.timeout`. Nothing is written in that case.
 pub async fn completed(host: &Host, config: NodeConfig) -> Result<NodeConfig, DiscoveryError> {
-    completed_rigged(host, config, None).await
+    completed_with_mutant(host, config, None).await
 }
 
 /// Like `completed`, with a planted bug.
-pub(crate) async fn completed_rigged(
+pub(crate) async fn completed_with_mutant(
     host: &Host,
     mut config: NodeConfig,
     mutant: Option<Mutant>,

@@ -5,13 +5,13 @@ use crate::{
     config::{ClusterSection, NodeConfig},
     error::NodeError,
 };
-use holdfast_cluster::{bootstrap::kin, credentials::Credentials, folder::Identity, known_peers};
+use holdfast_cluster::{bootstrap::same_cluster_check, credentials::Credentials, folder::Identity, known_peers};
 use holdfast_host::Host;
 use holdfast_replica::meet;
 use std::{path::Path, time::Duration};
 
 /// Timeout for a member's response.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The node and cluster that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,12 +63,12 @@ pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeErro
     let host = Credentials::load(host, &config.base(), None)
         .await?
         .among_peers();
-    let (own, is_kin, mut welcome) = (config.node.id, kin(&config.base()), Welcome::Nobody);
+    let (own, is_same_cluster, mut welcome) = (config.node.id, same_cluster_check(&config.base()), Welcome::Nobody);
     for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
-        let met = host.timeout(PATIENCE, meet(&host, own, peer, &address));
+        let met = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
         let met = met.await;
         match met {
-            Ok(Ok(met)) if is_kin(&met) => return Ok(Welcome::Member),
+            Ok(Ok(met)) if is_same_cluster(&met) => return Ok(Welcome::Member),
             Ok(Ok(_)) => welcome = Welcome::Stranger(address),
             _ => {}
         }

@@ -87,7 +87,7 @@ mod error;
 pub mod etcd_flags;
 pub mod joining;
 mod node;
-mod rig;
+mod test_hooks;
 mod services;
 mod setup;
 mod supervision;
@@ -106,9 +106,10 @@ pub use holdfast_cluster::{
 };
 pub use holdfast_host::race;
 #[cfg(feature = "ledger")]
-pub use holdfast_ledger_service::LedgerRig;
+pub use holdfast_ledger_service::LedgerTestHooks;
+pub use compat::*;
 pub use node::Node;
-pub use rig::Rig;
+pub use test_hooks::TestHooks;
 pub use services::{CATALOG, OFFERED};
 pub use setup::replica_settings;
 pub use supervision::supervised;

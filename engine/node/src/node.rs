@@ -1,7 +1,7 @@
 mod listeners;
 mod start;
 
-use crate::{config::NodeConfig, error::NodeError, rig::Rig};
+use crate::{config::NodeConfig, error::NodeError, test_hooks::TestHooks};
 use holdfast_cluster::{
     bootstrap,
     credentials::Credentials,
@@ -36,7 +36,7 @@ impl Node {
     /// is a leader; `/readyz` reports whether there is one. A node configured with `[discovery]` instead of a member
     /// list first discovers the members, and acquires no resources until then.
     pub fn start(host: Host, config: NodeConfig) -> BoxFuture<'static, Result<Node, NodeError>> {
-        Node::start_with(host, config, Rig::default())
+        Node::start_with(host, config, TestHooks::default())
     }
 
     /// Returns this node's replica of the store.
@@ -53,18 +53,18 @@ impl Node {
     pub fn start_with(
         host: Host,
         config: NodeConfig,
-        rig: Rig,
+        hooks: TestHooks,
     ) -> BoxFuture<'static, Result<Node, NodeError>> {
-        Box::pin(Node::start_here(host, config, rig))
+        Box::pin(Node::start_here(host, config, hooks))
     }
 
-    async fn start_here(host: Host, config: NodeConfig, rig: Rig) -> Result<Node, NodeError> {
+    async fn start_here(host: Host, config: NodeConfig, hooks: TestHooks) -> Result<Node, NodeError> {
         config.validate()?;
-        let credentials = Credentials::load(&host, &config.base(), rig.node_mutant).await?;
+        let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();
         let told = config.cluster.peers.keys().copied().collect();
         #[cfg(feature = "dht")]
-        let config = crate::discovery::completed_rigged(&host, config, rig.node_mutant)
+        let config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
             .await
             .map_err(Box::new)?;
         let mut config = config;
@@ -72,7 +72,7 @@ impl Node {
             config.cluster.peers = known_peers::recall(&host, &config.node).await;
         }
         let (folder, start) =
-            bootstrap::open(&host, &among_peers, &config.base(), rig.mutant).await?;
+            bootstrap::open(&host, &among_peers, &config.base(), hooks.mutant).await?;
         if !config.discovers_members() {
             known_peers::keep(&host, &config.base()).await;
         }
@@ -81,7 +81,7 @@ impl Node {
             is_settled: start.is_settled,
             has_begun: start.has_begun,
         };
-        match serve(&host, &config, &folder, met, credentials, rig).await {
+        match serve(&host, &config, &folder, met, credentials, hooks).await {
             Ok(parts) => Ok(Node {
                 host,
                 folder,
@@ -99,11 +99,11 @@ impl Node {
     /// certificates, logs alarms, and transfers leadership when the disk hangs. The future never completes. For a
     /// long-running node, run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        let (upkeep, etcd) = (self.parts.api.upkeep.clone(), self.etcd());
+        let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
         Box::pin(async move {
-            let host = upkeep.host.clone();
+            let host = maintenance.host.clone();
             let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
-            match first(upkeep.run(), leases).await {
+            match first(maintenance.run(), leases).await {
                 First::One(never) | First::Other(never) => never,
             }
         })
@@ -127,11 +127,11 @@ impl Node {
     /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
-        self.parts.api.upkeep.keeper.set_bounds(config.kv);
+        self.parts.api.maintenance.keeper.set_bounds(config.kv);
         Box::pin(async {
             self.parts
                 .api
-                .upkeep
+                .maintenance
                 .credentials
                 .reload(&config.base())
                 .await
@@ -158,7 +158,7 @@ impl Node {
                 return Err(NodeError::Listen { address, error });
             }
             let launchers = config.launchers();
-            load(host, config, &launchers, &Rig::default()).await?;
+            load(host, config, &launchers, &TestHooks::default()).await?;
             let (cluster, path) = (&config.cluster, config.node.data.clone());
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
             host.blocking(move |disk| DataFolder::check(disk, &path, &own))
@@ -265,12 +265,12 @@ impl Node {
             self.parts.server.shutdown(drain),
             self.parts.further.shutdown(drain),
         );
-        both(servers, self.parts.api.upkeep.drain(drain)).await;
-        self.parts.api.upkeep.shutdown(drain).await;
+        both(servers, self.parts.api.maintenance.drain(drain)).await;
+        self.parts.api.maintenance.shutdown(drain).await;
         self.parts.tasks.iter().for_each(TaskHandle::abort);
         self.parts.starter.groups.shutdown().await;
         self.parts.replica.shutdown().await;
-        self.parts.birth.await;
+        self.parts.data_id.await;
         drop(self.parts.guards);
         let folder = self.folder;
         let closed = self.host.blocking(move |disk| {

@@ -1,6 +1,6 @@
 //! Converts the configuration to the settings of the first group and its tables.
 
-use crate::{config::NodeConfig, error::NodeError, rig::Rig};
+use crate::{config::NodeConfig, error::NodeError, test_hooks::TestHooks};
 use holdfast_cluster::{folder::DataFolder, replica::MAX_COMMAND_BYTES};
 use holdfast_host::Host;
 use holdfast_raft::{Config, Membership};
@@ -18,44 +18,44 @@ const SNAPSHOTS_HELD: u64 = 4;
 pub(crate) async fn open_tables(
     host: &Host,
     folder: &DataFolder,
-    rig: &Rig,
+    hooks: &TestHooks,
 ) -> Result<Tables, NodeError> {
     let options = TablesOptions {
         path: folder.tables(),
         cache_kib: TABLES_CACHE_KIB,
-        mutant: rig.tables_mutant,
-        witness: rig.witness.clone(),
+        mutant: hooks.tables_mutant,
+        witness: hooks.witness.clone(),
     };
     let path = options.path.display().to_string();
     let (now, rng) = (host.unix_time(), host.rng("tables"));
-    let services = crate::services::in_tables(&rig.planted).supervised_by(host.supervisor());
+    let services = crate::services::in_tables(&hooks.planted).supervised_by(host.supervisor());
     let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
     opened
         .await
         .map_err(|error| NodeError::Tables { path, error })
 }
 
-pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, rig: &Rig) -> ReplicaConfig {
+pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, hooks: &TestHooks) -> ReplicaConfig {
     ReplicaConfig {
         cluster: config.group_of(folder.members()),
         listen: config.node.peer_listen,
         peers: config.members(),
         directory: folder.replica(),
         segment_bytes: config.raft.segment_bytes,
-        snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
-        settings: replica_settings(config, folder.members(), rig),
+        snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
+        settings: replica_settings(config, folder.members(), hooks),
     }
 }
 
 /// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
-pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Settings {
+pub fn replica_settings(config: &NodeConfig, initial_members: &[u64], hooks: &TestHooks) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
     let (raft, limits) = (&config.raft, &config.limits);
     Settings {
         raft: Config {
             id: config.node.id,
             membership: Membership {
-                voters: founders.to_vec(),
+                voters: initial_members.to_vec(),
                 learners: Vec::new(),
             },
             election_timeout: nanos(raft.election_timeout),
@@ -70,7 +70,7 @@ pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Set
             check_quorum: raft.check_quorum,
             lease_reads: raft.lease_reads,
             max_clock_drift_ppm: raft.max_clock_drift_ppm,
-            mutant: rig.mutant.and_then(Mutant::raft),
+            mutant: hooks.mutant.and_then(Mutant::raft),
         },
         max_command_bytes: MAX_COMMAND_BYTES,
         max_pending: limits.pending_requests,
@@ -80,7 +80,7 @@ pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Set
         keep_entries: raft.keep_entries,
         hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_HELD),
         snapshot_retry: nanos(SNAPSHOT_RETRY),
-        snapshot_window: rig.snapshot_window,
-        mutant: rig.mutant,
+        snapshot_window: hooks.snapshot_window,
+        mutant: hooks.mutant,
     }
 }

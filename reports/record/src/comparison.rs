@@ -15,7 +15,7 @@ pub struct Comparison {
     pub links: u64,
     /// The number of shared files; each copy counts.
     pub files: u64,
-    /// The number of results that satisfy an asker.
+    /// The number of results that satisfy a requester.
     pub wanted: u32,
     /// For each question, the number of copies that match it. A question is rare if that is less than `wanted`.
     pub matches: Vec<u32>,
@@ -43,13 +43,13 @@ pub struct Answer {
     pub queries: u32,
     /// The messages that carried answers. Each hop counts.
     pub replies: u32,
-    /// The copies that the asker learned of.
+    /// The copies that the requester learned of.
     pub results: u32,
     /// The hops of the first result, if there was one.
     pub hops: Option<u32>,
     /// The time until the first result, in milliseconds.
     pub first_ms: Option<u32>,
-    /// The time until the asker had the wanted number of results, or else its last one, in milliseconds.
+    /// The time until the requester had the wanted number of results, or else its last one, in milliseconds.
     pub enough_ms: Option<u32>,
 }
 

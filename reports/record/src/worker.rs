@@ -19,7 +19,7 @@
 //! `--timeline FILE` writes a [`Timeline`](crate::Timeline) as JSON. The exit code is 0 even if a property broke, since
 //! that is in the record; another code means that the worker itself failed, and its standard error says how.
 //!
-//! The benchmark binary `benches NAME --json`, of `holdfast-benches`, which alone links rivals, prints a JSON array of
+//! The benchmark binary `benches NAME --json`, of `holdfast-benches`, which alone links the baselines, prints a JSON array of
 //! [`BenchRow`]; `benches links --json` one of [`CheckerRow`].
 
 use crate::Lane;
@@ -124,7 +124,7 @@ pub struct TurnInfo {
     pub forks: u32,
 }
 
-/// One measurement of a benchmark, beside a rival's where there is one.
+/// One measurement of a benchmark, beside a baseline's where there is one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BenchRow {
     /// What was measured, e.g. `append and sync, 64 writers`.
@@ -136,7 +136,7 @@ pub struct BenchRow {
     /// Who else was measured in the same way, in the same process or on the same machine.
     #[serde(default)]
     pub rival: Option<String>,
-    /// The rival's value, in the same unit.
+    /// The baseline's value, in the same unit.
     #[serde(default)]
     pub rival_value: Option<f64>,
     /// `value / rival_value`.

@@ -14,7 +14,7 @@ use std::{net::SocketAddr, time::Duration};
 use url::Url;
 
 /// No turn comes near.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 type Http1 = client::conn::http1::SendRequest<Full<Bytes>>;
 type Http2 = client::conn::http2::SendRequest<Full<Bytes>>;
@@ -22,7 +22,7 @@ type Http2 = client::conn::http2::SendRequest<Full<Bytes>>;
 /// One of hyper's connections.
 #[derive(Clone)]
 pub enum Bare {
-    /// Takes one request at a time, so that it is lent to one asker at a time.
+    /// Takes one request at a time, so that it is lent to one requester at a time.
     Http1(std::sync::Arc<tokio::sync::Mutex<Http1>>),
     Http2(Http2),
 }
@@ -30,7 +30,7 @@ pub enum Bare {
 impl Bare {
     async fn connect(host: &Host, address: SocketAddr, plain: Plain) -> Result<Bare> {
         let stream = host.network.connect(address).await?;
-        let io = HostIo::new(host, stream, Bytes::new(), PATIENCE);
+        let io = HostIo::new(host, stream, Bytes::new(), TIMEOUT);
         Ok(match plain {
             Plain::Http1 => {
                 let (sender, connection) = client::conn::http1::handshake(io).await?;
@@ -53,7 +53,7 @@ impl Bare {
         })
     }
 
-    /// The same connection for one more asker, where the protocol has streams.
+    /// The same connection for one more requester, where the protocol has streams.
     fn shared(&self) -> Option<Bare> {
         match self {
             Bare::Http1(_) => None,
@@ -61,15 +61,15 @@ impl Bare {
         }
     }
 
-    /// One connection for each asker; with HTTP/2, one for all.
+    /// One connection for each requester; with HTTP/2, one for all.
     pub async fn many(
         host: &Host,
         address: SocketAddr,
         plain: Plain,
-        askers: usize,
+        requesters: usize,
     ) -> Result<Vec<Bare>> {
         let mut all: Vec<Bare> = Vec::new();
-        for _ in 0..askers {
+        for _ in 0..requesters {
             let known = all.first().and_then(Bare::shared);
             all.push(match known {
                 Some(sender) => sender,

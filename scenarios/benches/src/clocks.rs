@@ -47,15 +47,15 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
         clock
     };
     let ours: Vec<_> = pairs.iter().map(|(a, b)| (of(a), of(b))).collect();
-    let rival: Vec<_> = pairs.iter().map(|(a, b)| (theirs(a), theirs(b))).collect();
+    let baseline: Vec<_> = pairs.iter().map(|(a, b)| (theirs(a), theirs(b))).collect();
     let order = ours.iter().map(|(a, b)| a.partial_cmp(b));
-    if !order.eq(rival.iter().map(|(a, b)| a.partial_cmp(b))) {
+    if !order.eq(baseline.iter().map(|(a, b)| a.partial_cmp(b))) {
         return Err("the implementations order some pairs of clocks differently".into());
     }
-    let (mut times, mut rivals) = (Vec::new(), Vec::new());
+    let (mut times, mut baselines) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         times.push(time(&ours));
-        rivals.push(time(&rival));
+        baselines.push(time(&baseline));
     }
     let note = format!(
         "{ENTRIES} entries per clock; equal, before, after and concurrent each make up 25% of the pairs"
@@ -65,7 +65,7 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
         &name,
         median(times),
         "ns",
-        ("crdts 7.3", median(rivals)),
+        ("crdts 7.3", median(baselines)),
         &note,
     ))
 }

@@ -32,7 +32,7 @@ const USERS: usize = 1_000;
 /// Rounds, and requests of one way in each.
 const TURNS: usize = 15;
 const REQUESTS: usize = 3_200;
-const ASKERS: usize = 32;
+const REQUESTERS: usize = 32;
 
 /// Measures. `packages` is a folder with flagd's evaluator, if it is there.
 pub fn rows(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
@@ -70,7 +70,7 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
         &file,
         json!({"set": self::set(), "cases": cases}).to_string(),
     )?;
-    let (mut ours, mut rivals) = ([const { Vec::new() }; 4], [const { Vec::new() }; 4]);
+    let (mut ours, mut baselines) = ([const { Vec::new() }; 4], [const { Vec::new() }; 4]);
     for _ in 0..ROUNDS {
         for (flag, rates) in names.iter().zip(&mut ours) {
             let ((), seconds) = on_cpu(|| {
@@ -88,7 +88,7 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
             .arg(&file)
             .output()?;
         let told: Vec<f64> = serde_json::from_slice(&output.stdout)?;
-        rivals
+        baselines
             .iter_mut()
             .zip(told)
             .for_each(|(rates, rate)| rates.push(rate));
@@ -97,14 +97,14 @@ fn evaluations(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
         "evaluations per CPU second",
         format!("medians of {ROUNDS} rounds, cycling through {USERS} users"),
     );
-    let rows = names.iter().zip(ours.into_iter().zip(rivals));
-    let rows = rows.map(|(name, (ours, rival))| match rival.is_empty() {
+    let rows = names.iter().zip(ours.into_iter().zip(baselines));
+    let rows = rows.map(|(name, (ours, baseline))| match baseline.is_empty() {
         true => alone(name, median(ours), unit, &note),
         false => beside(
             name,
             median(ours),
             unit,
-            ("@openfeature/flagd-core 4.0.1", median(rival)),
+            ("@openfeature/flagd-core 4.0.1", median(baseline)),
             &note,
         ),
     });
@@ -117,7 +117,7 @@ fn requests() -> Result<Vec<BenchRow>> {
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
     let [flag, read, local] = runtime.block_on(rates(&host, folder.path().join("data")))?;
     let note = format!(
-        "medians of {TURNS} rounds of {REQUESTS} requests, {ASKERS} concurrent, single-node cluster; both include \
+        "medians of {TURNS} rounds of {REQUESTS} requests, {REQUESTERS} concurrent, single-node cluster; both include \
          client and kernel time"
     );
     let unit = "requests per CPU second";
@@ -147,7 +147,7 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
     config.node.lame_duck = Duration::ZERO;
     let node = Node::start(host.clone(), config).await?;
     let address = node.address();
-    let mut connections = Bare::many(host, address, Plain::Http1, ASKERS).await?;
+    let mut connections = Bare::many(host, address, Plain::Http1, REQUESTERS).await?;
     let send = |method: &str, path: &str, body: String| -> Result<Request<Full<Bytes>>> {
         let request = Request::builder()
             .method(method)
@@ -183,16 +183,16 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
     // The first round warms up.
     for round in 0..=TURNS {
         for (request, rates) in ways.iter().zip(&mut rates) {
-            let askers = connections.iter().map(|connection| {
+            let requesters = connections.iter().map(|connection| {
                 let (mut connection, request) = (connection.clone(), request.clone());
                 host.spawn("asker", async move {
-                    for _ in 0..REQUESTS / ASKERS {
+                    for _ in 0..REQUESTS / REQUESTERS {
                         let answer = connection.ask(request.clone()).await.expect("an answer");
                         assert!(!answer.starts_with(b"{\"type\""), "{answer:?}");
                     }
                 })
             });
-            let one = rate(REQUESTS, askers.collect()).await?;
+            let one = rate(REQUESTS, requesters.collect()).await?;
             if round > 0 {
                 rates.push(one);
             }

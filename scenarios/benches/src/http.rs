@@ -2,7 +2,7 @@
 //! Both ask one server in this process, which answers from memory, over the same host's streams.
 
 use crate::{
-    bare::{Bare, PATIENCE, get},
+    bare::{Bare, TIMEOUT, get},
     measure::{Result, beside, cpu_seconds, median},
 };
 use bytes::Bytes;
@@ -36,10 +36,10 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let host = tokio_host::host(std::env::temp_dir(), runtime.handle().clone());
     let mut rows = Vec::new();
     for plain in [Plain::Http1, Plain::Http2] {
-        for (askers, bytes) in CASES {
+        for (requesters, bytes) in CASES {
             let case = Case {
                 plain,
-                askers,
+                requesters,
                 bytes,
             };
             rows.push(runtime.block_on(case.row(&host))?);
@@ -54,7 +54,7 @@ pub struct Case {
     /// The version.
     pub plain: Plain,
     /// Requests under way at once.
-    pub askers: usize,
+    pub requesters: usize,
     /// Bytes of an answer.
     pub bytes: usize,
 }
@@ -64,7 +64,7 @@ impl Case {
         let address = self.serve(host).await?;
         let url = Url::parse(&format!("http://{address}/"))?;
         let limits = Limits {
-            max_per_origin: self.askers,
+            max_per_origin: self.requesters,
             ..Limits::default()
         };
         let config = ClientConfig {
@@ -73,14 +73,14 @@ impl Case {
             ..ClientConfig::default()
         };
         let client = Client::new(host, config, &Roots::Bundled)?;
-        let bare = Bare::many(host, address, self.plain, self.askers).await?;
-        let (mut ours, mut rivals) = (Vec::new(), Vec::new());
+        let bare = Bare::many(host, address, self.plain, self.requesters).await?;
+        let (mut ours, mut baselines) = (Vec::new(), Vec::new());
         // The first round warms up, and opens our connections.
         for round in 0..=ROUNDS {
-            let through_client = (0..self.askers).map(|_| {
+            let through_client = (0..self.requesters).map(|_| {
                 let (client, request) = (client.clone(), Request::get(url.clone()));
                 host.spawn("asker", async move {
-                    for _ in 0..REQUESTS / self.askers {
+                    for _ in 0..REQUESTS / self.requesters {
                         self.check(ask(&client, &request).await);
                     }
                 })
@@ -89,27 +89,27 @@ impl Case {
             let through_hyper = bare.iter().map(|sender| {
                 let (mut sender, url) = (sender.clone(), url.clone());
                 host.spawn("asker", async move {
-                    for _ in 0..REQUESTS / self.askers {
+                    for _ in 0..REQUESTS / self.requesters {
                         self.check(sender.ask(get(&url)).await);
                     }
                 })
             });
-            let rival = rate(REQUESTS, through_hyper.collect()).await?;
+            let baseline = rate(REQUESTS, through_hyper.collect()).await?;
             if round > 0 {
                 ours.push(our);
-                rivals.push(rival);
+                baselines.push(baseline);
             }
         }
         let version = match self.plain {
             Plain::Http1 => "HTTP/1.1",
             Plain::Http2 => "HTTP/2",
         };
-        let (askers, bytes) = (self.askers, self.bytes);
+        let (requesters, bytes) = (self.requesters, self.bytes);
         Ok(beside(
-            &format!("{version}, {askers} concurrent, {bytes} bytes"),
+            &format!("{version}, {requesters} concurrent, {bytes} bytes"),
             median(ours),
             "requests per CPU second",
-            ("plain hyper connections", median(rivals)),
+            ("plain hyper connections", median(baselines)),
             &format!(
                 "medians of {ROUNDS} rounds of {REQUESTS} requests; both include server and kernel time; baseline: one \
                  established connection per client (HTTP/2: one shared), no pooling, queueing, timeouts, limits or \
@@ -147,7 +147,7 @@ impl Case {
             let body = Full::new(body.clone());
             async move { Ok::<_, Infallible>(http::Response::new(body)) }
         });
-        let io = HostIo::new(&host, stream, Bytes::new(), PATIENCE);
+        let io = HostIo::new(&host, stream, Bytes::new(), TIMEOUT);
         let timer = HostTimer::new(&host);
         let _ = match self.plain {
             Plain::Http1 => {

@@ -32,7 +32,7 @@ const FILTERS: [&str; 6] = [
     "limit=100&filter=newly_broken",
 ];
 /// What takes longer will not end.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long one page took, milliseconds.
 #[derive(Clone, Copy, Debug)]
@@ -153,7 +153,7 @@ async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<
     let created = loop {
         match ask(client, base, Method::POST, "/v1/links/jobs", Some(order)).await {
             Ok(created) => break created,
-            Err(error) if began.elapsed() > PATIENCE => return Err(error),
+            Err(error) if began.elapsed() > TIMEOUT => return Err(error),
             Err(_) => host.sleep(Duration::from_millis(50)).await,
         }
     };
@@ -164,7 +164,7 @@ async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<
         if job["status"] == "completed" {
             return Ok((job, started.elapsed().as_secs_f64()));
         }
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             return Err(format!("timed out waiting for the job to finish: {job}").into());
         }
         host.sleep(Duration::from_millis(100)).await;

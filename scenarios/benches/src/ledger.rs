@@ -30,7 +30,7 @@ const CLIENTS: u64 = 4;
 const TIME: Duration = Duration::from_secs(10);
 /// The time for each look at the disk, before and after.
 const TURN: Duration = Duration::from_secs(3);
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
@@ -51,12 +51,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "{CLIENTS} clients, batches of {MAX_RESULTS}, {ACCOUNTS} accounts, {} s, all on one disk",
             TIME.as_secs()
         );
-        let rival = ("raw write and fsync of the same bytes", limit);
-        rows.push(beside(&name, ours, "transfers/s", rival, &note));
+        let baseline = ("raw write and fsync of the same bytes", limit);
+        rows.push(beside(&name, ours, "transfers/s", baseline, &note));
         match &postgres {
             Ok(rate) => {
-                let rival = ("single-node PostgreSQL, one statement per batch", *rate);
-                rows.push(beside(&name, ours, "transfers/s", rival, &note));
+                let baseline = ("single-node PostgreSQL, one statement per batch", *rate);
+                rows.push(beside(&name, ours, "transfers/s", baseline, &note));
             }
             Err(error) => eprintln!("skipping PostgreSQL: {error}"),
         }
@@ -110,15 +110,15 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
     let mut configs = configs(folder)?;
     configs.truncate(nodes);
     let mut running = Vec::new();
-    let mut doors = Vec::new();
+    let mut listeners = Vec::new();
     for mut config in configs {
         config.cluster.peers.retain(|id, _| *id <= nodes as u64);
-        let door: SocketAddr = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        config.ledger.listen = Some(door);
-        doors.push((door.ip().to_string(), door.port()));
+        let listener: SocketAddr = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        config.ledger.listen = Some(listener);
+        listeners.push((listener.ip().to_string(), listener.port()));
         running.push(Node::start(host.clone(), config).await?);
     }
-    let client = |id: u64| Client::register(host, doors.clone(), 0, PATIENCE, id.into());
+    let client = |id: u64| Client::register(host, listeners.clone(), 0, TIMEOUT, id.into());
     let turned_away = |told| format!("a client was evicted: {told:?}");
     let mut first = client(1).await.map_err(turned_away)?;
     for accounts in accounts().chunks(MAX_RESULTS) {

@@ -1,5 +1,5 @@
-//! How fast the simulator, the log, the Raft core, the HTTP client and the reading of pages are, each beside a rival
-//! that does the same, or less, in the same run. A package of its own, so that what runs seeds links no rival. The
+//! How fast the simulator, the log, the Raft core, the HTTP client and the reading of pages are, each beside a baseline
+//! that does the same, or less, in the same run. A package of its own, so that what runs seeds links no baseline. The
 //! command line is described in `holdfast_record::worker`.
 #![allow(
     clippy::disallowed_methods,
@@ -10,7 +10,7 @@
 mod bare;
 mod clocks;
 mod day;
-mod door;
+mod listener;
 mod engine;
 mod flags;
 mod groups;
@@ -158,7 +158,7 @@ pub fn benches() -> ExitCode {
         }),
         Some(Bench::Raft) => raft::rows(),
         Some(Bench::Http) => http::rows().and_then(|mut rows| {
-            rows.extend(door::rows()?);
+            rows.extend(listener::rows()?);
             Ok(rows)
         }),
         Some(Bench::Page) => page::rows(),
@@ -216,8 +216,8 @@ fn table(rows: &[BenchRow]) -> String {
             "{:<name$}  {:>12.1} {:<unit$}",
             row.name, row.value, row.unit
         );
-        if let (Some(rival), Some(value), Some(ratio)) = (&row.rival, row.rival_value, row.ratio) {
-            text += &format!("  {ratio:.2}x of {value:.1}, {rival}");
+        if let (Some(baseline), Some(value), Some(ratio)) = (&row.rival, row.rival_value, row.ratio) {
+            text += &format!("  {ratio:.2}x of {value:.1}, {baseline}");
         }
         text += &format!("\n    {}\n", row.note);
     }

@@ -61,7 +61,7 @@ impl Case {
         let mut sqlite = Sqlite::new(&place.join("sqlite"))?;
         let host = host(runtime, place);
         let mut log = runtime.block_on(host.blocking(|disk| open(disk).map(|(log, _)| log)))?;
-        let (mut limits, mut ours, mut rivals) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut limits, mut ours, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
         // The first round warms up.
         for round in 0..=ROUNDS {
             let limit = rate_for(TURN, || raw.write(self))?;
@@ -71,11 +71,11 @@ impl Case {
             });
             let rate;
             (log, rate) = runtime.block_on(appending);
-            let (rate, rival) = (rate?, rate_for(TURN, || sqlite.insert(self))?);
+            let (rate, baseline) = (rate?, rate_for(TURN, || sqlite.insert(self))?);
             if round > 0 {
                 limits.push(limit);
                 ours.push(rate);
-                rivals.push(rival);
+                baselines.push(baseline);
             }
         }
         runtime.block_on(host.blocking(move |disk| log.close(disk)))?;
@@ -103,7 +103,7 @@ impl Case {
              headers or checksums"
         );
         Ok([
-            beside(&name, ours, unit, ("SQLite", median(rivals)), &sqlite),
+            beside(&name, ours, unit, ("SQLite", median(baselines)), &sqlite),
             beside(&name, ours, unit, ("raw disk", median(limits)), &limit),
         ])
     }
@@ -237,7 +237,7 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
     fill(runtime, place, case, turns)?;
     fill_sqlite(&sqlite, case, turns)?;
     std::fs::write(&raw, vec![7; bytes as usize])?;
-    let (mut ours, mut rivals, mut limits) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut ours, mut baselines, mut limits) = (Vec::new(), Vec::new(), Vec::new());
     for round in 0..=ROUNDS {
         let rates = [
             reading_rate(bytes, || recover(runtime, place))?,
@@ -246,7 +246,7 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
         ];
         if round > 0 {
             ours.push(rates[0]);
-            rivals.push(rates[1]);
+            baselines.push(rates[1]);
             limits.push(rates[2]);
         }
     }
@@ -262,7 +262,7 @@ fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[Ben
             &name,
             ours,
             "MB/s",
-            ("SQLite", median(rivals)),
+            ("SQLite", median(baselines)),
             &format!(
                 "{what}; baseline: open and SELECT all rows in order, without verifying checksums"
             ),

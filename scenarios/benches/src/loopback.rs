@@ -27,7 +27,7 @@ const LOOKUPS: usize = 20_000;
 /// libtorrent is given fewer: it takes longer. Ours have made as many when their memory is measured.
 const THEIR_LOOKUPS: usize = 2_000;
 /// Nodes have found each other after this, or something is wrong.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// How many others a node knows by then. In a small network most of them: a bucket that is full takes no more.
 const KNOWN: usize = 16;
 
@@ -78,22 +78,22 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
         )
     };
     let mut rows = Vec::new();
-    let mut row = |name: &str, value: f64, unit: &str, note: &str, rival: Option<f64>| {
+    let mut row = |name: &str, value: f64, unit: &str, note: &str, baseline: Option<f64>| {
         let mut row = alone(name, value, unit, note);
-        if let Some(rival) = rival {
+        if let Some(baseline) = baseline {
             row.rival = Some("libtorrent".into());
-            row.rival_value = Some(rival);
-            row.ratio = Some(value / rival);
+            row.rival_value = Some(baseline);
+            row.ratio = Some(value / baseline);
         }
         rows.push(row);
     };
-    let rival = theirs.as_ref();
+    let baseline = theirs.as_ref();
     row(
         "CPU of all nodes per loopback lookup, sockets",
         sockets.cpu_ms(),
         "ms",
         &note(&sockets),
-        rival.map(Measured::cpu_ms),
+        baseline.map(Measured::cpu_ms),
     );
     let datagrams = format!(
         "sending and receiving {:.1} datagrams of {:.0} bytes only: the kernel's share of the previous row",
@@ -104,39 +104,39 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
         bare,
         "ms",
         &datagrams,
-        rival.map(Measured::cpu_ms),
+        baseline.map(Measured::cpu_ms),
     );
     row(
         "CPU of all nodes per lookup, in-process delivery",
         direct.cpu_ms(),
         "ms",
         &note(&direct),
-        rival.map(Measured::cpu_ms),
+        baseline.map(Measured::cpu_ms),
     );
     row(
         "loopback lookups, sockets",
         sockets.per_core(),
         "per CPU second",
         "",
-        rival.map(Measured::per_core),
+        baseline.map(Measured::per_core),
     );
     row(
         "lookups, in-process delivery",
         direct.per_core(),
         "per CPU second",
         "",
-        rival.map(Measured::per_core),
+        baseline.map(Measured::per_core),
     );
     row(
         "memory per node on loopback",
         sockets.bytes_per_node,
         "bytes",
         "growth in anonymous memory of a process with 10 other nodes, after 2,000 lookups",
-        rival.map(|rival| rival.bytes_per_node),
+        baseline.map(|baseline| baseline.bytes_per_node),
     );
-    if let Some(rival) = rival {
-        let note = note(rival);
-        row("libtorrent lookups", rival.cpu_ms(), "ms", &note, None);
+    if let Some(baseline) = baseline {
+        let note = note(baseline);
+        row("libtorrent lookups", baseline.cpu_ms(), "ms", &note, None);
     }
     Ok(rows)
 }
@@ -229,7 +229,7 @@ fn network(
 
 /// Waits until all know so many others.
 fn joined(runtime: &Runtime, host: &Host, handle: &DhtHandle, known: usize) -> Result<()> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
         let status = runtime.block_on(handle.status())?;
         let families = || status.nodes.iter().flat_map(|node| &node.families);
@@ -341,7 +341,7 @@ fn theirs(home: &Path) -> Result<Measured> {
         let started = theirs.ask(&json!({"do": "start", "addresses": addresses}))?;
         let (host, port) = (format!("127.0.{number}.1"), &started["ports"][0]);
         theirs.ask(&json!({"do": "join", "host": host, "port": port}))?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         loop {
             let known = theirs.ask(&json!({"do": "known"}))?;
             let counts = known["counts"]

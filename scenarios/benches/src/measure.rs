@@ -53,7 +53,7 @@ pub fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
     values[rank.max(1) - 1]
 }
 
-/// A row without a rival.
+/// A row without a baseline.
 pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
     BenchRow {
         name: name.into(),
@@ -66,12 +66,12 @@ pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
     }
 }
 
-/// A row with a rival's value beside it.
-pub fn beside(name: &str, value: f64, unit: &str, rival: (&str, f64), note: &str) -> BenchRow {
+/// A row with a baseline's value beside it.
+pub fn beside(name: &str, value: f64, unit: &str, baseline: (&str, f64), note: &str) -> BenchRow {
     BenchRow {
-        rival: Some(rival.0.into()),
-        rival_value: Some(rival.1),
-        ratio: Some(value / rival.1),
+        rival: Some(baseline.0.into()),
+        rival_value: Some(baseline.1),
+        ratio: Some(value / baseline.1),
         ..alone(name, value, unit, note)
     }
 }
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ratio_is_ours_over_the_rivals() {
+    fn a_ratio_is_ours_over_the_baseline() {
         let row = beside("appends", 10.0, "records/s", ("SQLite", 4.0), "");
         assert_eq!(row.ratio, Some(2.5));
     }

@@ -246,18 +246,18 @@ struct Judged {
 
 /// Lets `count` nodes look up ids, after some to warm up; what came of the last lookup of each.
 fn look_up(overlay: &mut Overlay, count: u32) -> Vec<Judged> {
-    let mut askers = BTreeSet::new();
-    while (askers.len() as u32) < count {
-        askers.extend(overlay.any());
+    let mut requesters = BTreeSet::new();
+    while (requesters.len() as u32) < count {
+        requesters.extend(overlay.any());
     }
     let mut measured: BTreeMap<(u32, LookupId), ()> = BTreeMap::new();
     for round in 0..=WARM_UP {
-        for asker in &askers {
+        for requester in &requesters {
             let target = overlay.any_id();
-            let begun = overlay.look_up(*asker, Request::FindNode { target });
+            let begun = overlay.look_up(*requester, Request::FindNode { target });
             let Some(Ok(lookup)) = begun else { continue };
             if round == WARM_UP {
-                measured.insert((*asker, lookup), ());
+                measured.insert((*requester, lookup), ());
             }
         }
         overlay.run_until(BEGIN + (round + 1) * PAUSE);

@@ -34,7 +34,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     let links = ours.len();
     let in_attributes = ours.iter().filter(|link| !link.attribute.is_empty());
     let ours: Vec<String> = in_attributes.map(|link| link.raw.clone()).collect();
-    let theirs = rival(html.as_bytes(), &document)?;
+    let theirs = run_baseline(html.as_bytes(), &document)?;
     if !ours.iter().eq(theirs.iter().map(|(raw, _)| raw)) {
         return Err("the parsers found different links".into());
     }
@@ -49,18 +49,18 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         megabytes / seconds
     };
     let page = || black_box(html.as_bytes());
-    let (mut rates, mut fulls, mut rivals) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut rates, mut fulls, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
     // The first round warms up.
     for round in 0..=ROUNDS {
         let measured = [
             rate(&|| read(page(), None, &document, &plain).links.len()),
             rate(&|| read(page(), None, &document, &full).links.len()),
-            rate(&|| rival(page(), &document).map_or(0, |links| links.len())),
+            rate(&|| run_baseline(page(), &document).map_or(0, |links| links.len())),
         ];
         if round > 0 {
             rates.push(measured[0]);
             fulls.push(measured[1]);
-            rivals.push(measured[2]);
+            baselines.push(measured[2]);
         }
     }
     let what = format!(
@@ -75,7 +75,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "page parsing",
             speed,
             unit,
-            ("html5ever's tokenizer", median(rivals)),
+            ("html5ever's tokenizer", median(baselines)),
             &format!(
                 "{what}; Holdfast: charset, links with position and text, style sheets, fragment names, title and \
                  directives; baseline: only resolves href and src attributes"
@@ -97,7 +97,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 }
 
 /// The links of the page as somebody would read them who has the tokenizer alone: as written, and resolved.
-fn rival(html: &[u8], document: &Url) -> Result<Vec<(String, Option<Url>)>> {
+fn run_baseline(html: &[u8], document: &Url) -> Result<Vec<(String, Option<Url>)>> {
     let html: StrTendril = ByteTendril::from_slice(html)
         .try_reinterpret()
         .map_err(|_| "the page is not valid UTF-8")?;

@@ -4,7 +4,7 @@ use crate::measure::{Result, beside, median, on_cpu};
 use holdfast_record::worker::BenchRow;
 
 mod ours;
-mod rival;
+mod baseline;
 
 const ROUNDS: usize = 7;
 const PAYLOAD_BYTES: usize = 128;
@@ -31,24 +31,24 @@ trait Group {
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let row = |name: &str, batch: u64| {
-        let (mut ours, mut rivals) = (Vec::new(), Vec::new());
-        let (mut group, mut rival) = (ours::Trio::new(), rival::Trio::new());
+        let (mut ours, mut baselines) = (Vec::new(), Vec::new());
+        let (mut group, mut baseline) = (ours::Trio::new(), baseline::Trio::new());
         // The first round of each only warms up.
         for round in 0..=ROUNDS {
             let rates = [
                 entries_per_second(&mut group, batch),
-                entries_per_second(&mut rival, batch),
+                entries_per_second(&mut baseline, batch),
             ];
             if round > 0 {
                 ours.push(rates[0]);
-                rivals.push(rates[1]);
+                baselines.push(rates[1]);
             }
         }
         beside(
             name,
             median(ours),
             "entries per CPU second",
-            ("TiKV raft 0.7", median(rivals)),
+            ("TiKV raft 0.7", median(baselines)),
             &format!(
                 "medians of {ROUNDS} rounds of {ENTRIES} entries of {PAYLOAD_BYTES} bytes, three replicas in one \
                  thread, messages passed by value, in-memory logs compacted every {COMPACT_EVERY} entries, an entry \

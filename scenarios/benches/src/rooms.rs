@@ -35,7 +35,7 @@ const SPREAD: u32 = 250;
 const WARMING: Duration = Duration::from_secs(3);
 const MEASURED: Duration = Duration::from_secs(30);
 /// The longest wait for anything.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Bytes that a person reads at once.
 const READ: usize = 4 << 10;
@@ -225,7 +225,7 @@ impl Person {
             };
             match connected.await {
                 Ok(socket) => break socket,
-                Err(error) if began.elapsed() > PATIENCE => return Err(error),
+                Err(error) if began.elapsed() > TIMEOUT => return Err(error),
                 Err(_) => host.sleep(Duration::from_millis(50)).await,
             }
         };
@@ -272,7 +272,7 @@ impl Person {
             if self.document.length(&self.text) as usize == typed {
                 return Ok(());
             }
-            if until > end + PATIENCE {
+            if until > end + TIMEOUT {
                 return Err(format!("a client in {} is missing an edit", self.room.name).into());
             }
             until += Duration::from_millis(200);

@@ -85,7 +85,7 @@ fn search() -> BenchRow {
 fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
     seeds(scenario, 0..5)?;
     ping_pong(0);
-    let (mut records, mut rates, mut speeds, mut rival_rates) = (vec![], vec![], vec![], vec![]);
+    let (mut records, mut rates, mut speeds, mut baseline_rates) = (vec![], vec![], vec![], vec![]);
     for round in 0..ROUNDS {
         let first = 1_000 + round * SEEDS_PER_ROUND;
         let run = seeds(scenario, first..first + SEEDS_PER_ROUND)?;
@@ -94,7 +94,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
         speeds.push(sum(&run, |record| record.simulated_ns) / cpu);
         records.extend(run);
         let (messages, seconds) = on_cpu(|| ping_pong(round));
-        rival_rates.push(messages as f64 / seconds);
+        baseline_rates.push(messages as f64 / seconds);
     }
     let what = format!(
         "medians of {ROUNDS} rounds of {SEEDS_PER_ROUND} seeds of raft-kv, faults on, every property checked, one core"
@@ -115,7 +115,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
             "fast lane, Raft messages",
             median(rates),
             "messages per CPU second",
-            ("madsim network only", median(rival_rates)),
+            ("madsim network only", median(baseline_rates)),
             &format!(
                 "{what}; Holdfast: includes cores, disks, clients and checkers; baseline: {NODES} nodes only exchange \
                  {}-byte requests through Endpoint{broken}",
@@ -248,10 +248,10 @@ fn seeds(scenario: &dyn Scenario, seeds: std::ops::Range<u64>) -> Result<Vec<See
 fn ping_pong(seed: u64) -> u64 {
     let runtime = Runtime::with_seed_and_config(seed, Config::default());
     let address = |node: u16| SocketAddr::from(([10, 0, 0, node as u8 + 1], 1));
-    let mut askers = Vec::new();
+    let mut requesters = Vec::new();
     for own in 0..NODES {
         let node = runtime.create_node().ip(address(own).ip()).build();
-        askers.push(node.spawn(async move {
+        requesters.push(node.spawn(async move {
             let endpoint = Endpoint::bind(address(own))
                 .await
                 .expect("an address of its own");
@@ -262,9 +262,9 @@ fn ping_pong(seed: u64) -> u64 {
                 let mut buffer = PAYLOAD;
                 loop {
                     let received = server.recv_from(REQUEST, &mut buffer).await;
-                    let (_, asker) = received.expect("the endpoint is open");
-                    // Each asker waits for answers under its partner's own tag.
-                    let answer = server.send_to(asker, 1 + u64::from(own), &buffer);
+                    let (_, requester) = received.expect("the endpoint is open");
+                    // Each requester waits for answers under its partner's own tag.
+                    let answer = server.send_to(requester, 1 + u64::from(own), &buffer);
                     answer.await.expect("the endpoint is open");
                 }
             });
@@ -293,8 +293,8 @@ fn ping_pong(seed: u64) -> u64 {
     }
     runtime.block_on(async {
         let mut messages = 0;
-        for asker in askers {
-            messages += asker.await.expect("it asks to the end");
+        for requester in requesters {
+            messages += requester.await.expect("it asks to the end");
         }
         messages
     })

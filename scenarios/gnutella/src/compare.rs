@@ -9,7 +9,7 @@ use holdfast_record::comparison::{Answer, Comparison, Way};
 
 /// The time between the beginnings of two questions.
 const SPACING: u64 = 200 * MILLISECOND;
-/// The time with churn in which the upkeep of tables is counted.
+/// The time with churn in which the maintenance of tables is counted.
 const CHURN_TIME: u64 = 10 * MINUTE;
 
 /// The ways of Gnutella.
@@ -38,7 +38,7 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
 
 /// A question and the node that asks it. No node asks two.
 pub(crate) struct Question {
-    pub asker: u32,
+    pub requester: u32,
     pub wanted: Wanted,
 }
 
@@ -63,8 +63,8 @@ impl Stage {
         makeup.config.mix_period = 1_000_000 * MINUTE;
         let mut society = Society::new(seed, makeup);
         society.grow();
-        let mut askers: Vec<u32> = (0..nodes).collect();
-        society.draws.shuffle(&mut askers);
+        let mut requesters: Vec<u32> = (0..nodes).collect();
+        society.draws.shuffle(&mut requesters);
         let Society {
             catalog,
             draws,
@@ -72,14 +72,14 @@ impl Stage {
             ultrapeers,
             ..
         } = &mut society;
-        let question = |asker: &u32| Question {
-            asker: *asker,
+        let question = |requester: &u32| Question {
+            requester: *requester,
             wanted: Wanted::words(catalog.question(draws)),
         };
-        let questions: Vec<Question> = askers[..questions].iter().map(question).collect();
+        let questions: Vec<Question> = requesters[..questions].iter().map(question).collect();
         let copies = |question: &Question| {
             oracle::copies(world, &question.wanted, usize::MAX, |node, _| {
-                node != question.asker
+                node != question.requester
             }) as u32
         };
         let comparison = Comparison {
@@ -121,8 +121,8 @@ impl Stage {
             if let Some((number, question)) = waiting
                 .next_if(|(number, _)| began + *number as u64 * SPACING <= society.world.now())
             {
-                society.world.meter.follow(question.asker);
-                society.ask(number, question.asker, question.wanted.clone());
+                society.world.meter.follow(question.requester);
+                society.ask(number, question.requester, question.wanted.clone());
             }
             society.step();
             society

@@ -1,6 +1,6 @@
 //! Keyword search with Kademlia, on the nodes and delays of a Gnutella network.
 //!
-//! Each node announces itself under the hash of each of its words. An asker looks up its longest word, as eMule's Kad does, and
+//! Each node announces itself under the hash of each of its words. A requester looks up its longest word, as eMule's Kad does, and
 //! then asks the holders directly. Lookups and announcements run on the production core of the DHT. The direct questions are
 //! calculated: one message there, and one back from a holder that has an answer.
 
@@ -131,8 +131,8 @@ fn look_up(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> 
             info_hash: key(longest(&question.wanted)),
             no_seeds: false,
         };
-        if let Some(Ok(lookup)) = overlay.look_up(question.asker, request) {
-            lookups.insert((question.asker, lookup), (number, Vec::new()));
+        if let Some(Ok(lookup)) = overlay.look_up(question.requester, request) {
+            lookups.insert((question.requester, lookup), (number, Vec::new()));
         }
         overlay.run_until(overlay.now() + 50 * MILLISECOND);
     }
@@ -186,7 +186,7 @@ fn ask_holders(society: &Society, question: &Question, holders: &[u32], mut now:
             .iter()
             .map(|holder| {
                 (
-                    2 * links.delay(world.seed, question.asker, *holder),
+                    2 * links.delay(world.seed, question.requester, *holder),
                     *holder,
                 )
             })

@@ -12,7 +12,7 @@ mod oracle;
 mod society;
 mod tap;
 pub mod trial;
-mod villains;
+mod adversaries;
 mod watch;
 mod world;
 

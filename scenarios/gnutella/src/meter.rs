@@ -23,21 +23,21 @@ pub(crate) struct Meter {
     /// The cost of each question that is followed.
     pub costs: Vec<Cost>,
     /// The question of each node that asks one, and of each of its queries.
-    askers: BTreeMap<u32, usize>,
+    requesters: BTreeMap<u32, usize>,
     queries: BTreeMap<Guid, usize>,
 }
 
 impl Meter {
     /// Counts the messages of the searches that this node makes from now on as those of one question. Returns its number.
-    pub fn follow(&mut self, asker: u32) -> usize {
-        self.askers.insert(asker, self.costs.len());
+    pub fn follow(&mut self, requester: u32) -> usize {
+        self.requesters.insert(requester, self.costs.len());
         self.costs.push(Cost::default());
         self.costs.len() - 1
     }
 
     /// Stops counting the new searches of this node.
-    pub fn unfollow(&mut self, asker: u32) {
-        self.askers.remove(&asker);
+    pub fn unfollow(&mut self, requester: u32) {
+        self.requesters.remove(&requester);
     }
 
     #[inline]
@@ -50,7 +50,7 @@ impl Meter {
             self.tables += u64::from(header.kind == kind::TABLE);
             if header.kind == kind::QUERY
                 && header.hops == 0
-                && let Some(question) = self.askers.get(&node)
+                && let Some(question) = self.requesters.get(&node)
             {
                 self.queries.insert(header.id, *question);
             }

@@ -26,7 +26,7 @@ pub(crate) fn neighbours(world: &World, node: u32, role: Role) -> Vec<u32> {
 }
 
 fn is_honest(world: &World, node: u32) -> bool {
-    world.node(node).is_some_and(|node| node.villain.is_none())
+    world.node(node).is_some_and(|node| node.adversary.is_none())
 }
 
 /// Returns the honest ultrapeers that are at most `hops` away from one, itself included.
@@ -48,8 +48,8 @@ pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<
 
 /// The number of results that a search must get in a network that stays as it is, if it goes on to its end. A leaf may ask any
 /// of its ultrapeers, so the one that reaches the fewest decides.
-pub(crate) fn reachable_results(world: &World, asker: u32, wanted: &Wanted) -> usize {
-    let Some(own) = world.node(asker).map(|node| node.servent.config()) else {
+pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) -> usize {
+    let Some(own) = world.node(requester).map(|node| node.servent.config()) else {
         return 0;
     };
     let ultrapeers = world
@@ -60,8 +60,8 @@ pub(crate) fn reachable_results(world: &World, asker: u32, wanted: &Wanted) -> u
         .min()
         .unwrap_or(0);
     let starts = match own.role {
-        Role::Ultrapeer => vec![asker],
-        Role::Leaf => neighbours(world, asker, Role::Ultrapeer),
+        Role::Ultrapeer => vec![requester],
+        Role::Leaf => neighbours(world, requester, Role::Ultrapeer),
     };
     let keywords = keywords(wanted);
     let results = |start: u32| {
@@ -74,7 +74,7 @@ pub(crate) fn reachable_results(world: &World, asker: u32, wanted: &Wanted) -> u
         );
         let holders = asked
             .into_iter()
-            .filter(|node| *node != asker)
+            .filter(|node| *node != requester)
             .filter_map(|node| world.node(node));
         let holders =
             holders.filter(|node| !(own.is_firewalled && node.servent.config().is_firewalled));

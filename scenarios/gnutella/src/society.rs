@@ -3,7 +3,7 @@
 use crate::{
     MILLISECOND,
     catalog::Catalog,
-    villains::Villain,
+    adversaries::Adversary,
     world::{Exit, Told, World},
 };
 use holdfast_gnutella::{Config, Ending, Event, Found, Library, Role, SECOND, SearchId, Wanted};
@@ -19,7 +19,7 @@ use std::{
 
 /// The time between two looks at what the nodes have told.
 pub(crate) const STEP: u64 = 50 * MILLISECOND;
-/// The ultrapeers that a newcomer knows.
+/// The ultrapeers that a new node knows.
 const FIRST_HOSTS: usize = 4;
 /// Ultrapeers are chosen for their uptime: their sessions are so many times longer.
 const ULTRAPEER_STAMINA: u64 = 4;
@@ -58,7 +58,7 @@ impl Makeup {
 
 /// A search and its results.
 pub(crate) struct Inquiry {
-    /// The number that its asker gave it.
+    /// The number that its requester gave it.
     pub number: usize,
     pub node: u32,
     pub wanted: Wanted,
@@ -142,7 +142,7 @@ impl Society {
         node
     }
 
-    pub fn add_villain(&mut self, villain: Villain, role: Role) -> u32 {
+    pub fn add_adversary(&mut self, adversary: Adversary, role: Role) -> u32 {
         let config = Config {
             role,
             compresses: false,
@@ -151,7 +151,7 @@ impl Society {
         };
         let node = self
             .world
-            .add(Arc::new(config), Library::default(), Some(villain));
+            .add(Arc::new(config), Library::default(), Some(adversary));
         self.introduce(node);
         node
     }
@@ -225,7 +225,7 @@ impl Society {
         let exit = *self.draws.pick(&[Exit::Polite, Exit::Killed, Exit::Silent]);
         self.world.remove(node, exit);
         self.of_role(role).retain(|other| *other != node);
-        self.running.retain(|(asker, _), _| *asker != node);
+        self.running.retain(|(requester, _), _| *requester != node);
         self.departed += 1;
         self.join(role);
     }

@@ -4,7 +4,7 @@ use crate::{
     MILLISECOND, MINUTE,
     oracle::{self, neighbours},
     society::{Inquiry, Makeup, STEP, Society},
-    villains::Villain,
+    adversaries::Adversary,
     watch::Watch,
     world::Exit,
 };
@@ -168,7 +168,7 @@ impl Trial {
             0
         };
         for _ in 0..self.spammers {
-            self.add_villain(Villain::Spammer, Role::Leaf);
+            self.add_adversary(Adversary::Spammer, Role::Leaf);
         }
         // Files and leaves that come late must be found, too.
         for _ in 0..3 {
@@ -197,9 +197,9 @@ impl Trial {
         has_it
     }
 
-    fn add_villain(&mut self, villain: Villain, role: Role) -> u32 {
-        *self.faults.entry(villain.name().to_owned()).or_default() += 1;
-        self.society.add_villain(villain, role)
+    fn add_adversary(&mut self, adversary: Adversary, role: Role) -> u32 {
+        *self.faults.entry(adversary.name().to_owned()).or_default() += 1;
+        self.society.add_adversary(adversary, role)
     }
 
     fn mark(&mut self, name: &str) {
@@ -307,13 +307,13 @@ impl Trial {
             };
             self.society.set_churn(Some(median * MINUTE));
         }
-        let mut villains = Vec::new();
-        for (name, villain, role) in [
-            ("flooding-leaves", Villain::Flooder, Role::Leaf),
-            ("flooding-ultrapeers", Villain::Flooder, Role::Ultrapeer),
-            ("babbling-leaves", Villain::Babbler, Role::Leaf),
-            ("babbling-ultrapeers", Villain::Babbler, Role::Ultrapeer),
-            ("spamming-leaves", Villain::Spammer, Role::Leaf),
+        let mut adversaries = Vec::new();
+        for (name, adversary, role) in [
+            ("flooding-leaves", Adversary::Flooder, Role::Leaf),
+            ("flooding-ultrapeers", Adversary::Flooder, Role::Ultrapeer),
+            ("babbling-leaves", Adversary::Babbler, Role::Leaf),
+            ("babbling-ultrapeers", Adversary::Babbler, Role::Ultrapeer),
+            ("spamming-leaves", Adversary::Spammer, Role::Leaf),
         ] {
             if self.has_fault(name, 0.25) {
                 let count = if role == Role::Leaf {
@@ -321,7 +321,7 @@ impl Trial {
                 } else {
                     1
                 };
-                villains.extend((0..count).map(|_| self.add_villain(villain, role)));
+                adversaries.extend((0..count).map(|_| self.add_adversary(adversary, role)));
             }
         }
         let is_cut = !self.has_all_faults && self.has_fault("partition", 0.3);
@@ -348,7 +348,7 @@ impl Trial {
             }
             // Floods take most of a run's time, and show all that they can in a minute.
             if step == (MINUTE - STEP) / STEP {
-                villains
+                adversaries
                     .drain(..)
                     .for_each(|node| self.society.world.remove(node, Exit::Silent));
             }
@@ -474,7 +474,7 @@ impl Trial {
             world
                 .addresses
                 .index(file.source.address)
-                .filter(|node| world.node(*node).is_some_and(|node| node.villain.is_none()))
+                .filter(|node| world.node(*node).is_some_and(|node| node.adversary.is_none()))
         };
         let honest: Vec<_> = inquiry
             .found

@@ -1,6 +1,6 @@
 //! Servents and the connections between them.
 
-use crate::{meter::Meter, villains::Villain, watch::Watch};
+use crate::{meter::Meter, adversaries::Adversary, watch::Watch};
 use holdfast_gnutella::{Action, Config, Event, Library, LinkId, Outbox, Servent, Turn};
 use holdfast_sim::{
     draw::{Domain, draw},
@@ -23,7 +23,7 @@ pub(crate) enum Due {
 pub(crate) struct Node {
     pub servent: Servent,
     pub born: u64,
-    pub villain: Option<Villain>,
+    pub adversary: Option<Adversary>,
     chance: Chance,
     timer: Timer,
     /// The end of each link, by the link's slot.
@@ -95,23 +95,23 @@ impl World {
         self.nodes.get(node as usize)?.as_deref()
     }
 
-    /// Returns the nodes that live and are no villains.
+    /// Returns the nodes that are alive and not adversaries.
     pub fn honest(&self) -> impl Iterator<Item = (u32, &Node)> {
         let all = (0..).zip(&self.nodes);
         all.filter_map(|(index, node)| {
             Some((
                 index,
-                node.as_deref().filter(|node| node.villain.is_none())?,
+                node.as_deref().filter(|node| node.adversary.is_none())?,
             ))
         })
     }
 
     /// Adds a node at a new address.
-    pub fn add(&mut self, config: Arc<Config>, library: Library, villain: Option<Villain>) -> u32 {
+    pub fn add(&mut self, config: Arc<Config>, library: Library, adversary: Option<Adversary>) -> u32 {
         let (index, now) = (self.nodes.len() as u32, self.now());
         let mut chance = Chance::new(self.seed, index, 0);
         if let Some(watch) = &mut self.watch {
-            watch.began(config.clone(), villain.is_none());
+            watch.began(config.clone(), adversary.is_none());
         }
         let mut turn = Turn {
             now,
@@ -122,13 +122,13 @@ impl World {
         self.nodes.push(Some(Box::new(Node {
             servent,
             born: now,
-            villain,
+            adversary,
             chance,
             timer: Timer::UNSET,
             ends: Vec::new(),
         })));
         self.act(index, |servent, turn| servent.set_library(turn, library));
-        if villain.is_some() {
+        if adversary.is_some() {
             self.streams.plan(now, Due::Mischief(index));
         }
         index
@@ -274,7 +274,7 @@ impl World {
                     });
                     if self
                         .node(node)
-                        .is_some_and(|node| node.villain == Some(Villain::Spammer))
+                        .is_some_and(|node| node.adversary == Some(Adversary::Spammer))
                     {
                         self.spam(node, link, &buffer.bytes);
                     }

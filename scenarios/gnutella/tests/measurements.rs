@@ -29,10 +29,10 @@ fn each_way_finds_the_files_and_the_refined_ones_say_less() {
         dynamic.queries.max(routed.queries) < flooding.queries
             && both.queries < dynamic.queries.min(routed.queries)
     );
-    let upkeep: Vec<f64> = comparison.ways.iter().map(|way| way.upkeep).collect();
+    let maintenance: Vec<f64> = comparison.ways.iter().map(|way| way.upkeep).collect();
     assert!(
-        upkeep[0] == 0.0 && 0.0 < upkeep[3] && upkeep[3] < upkeep[4],
-        "{upkeep:?}"
+        maintenance[0] == 0.0 && 0.0 < maintenance[3] && maintenance[3] < maintenance[4],
+        "{maintenance:?}"
     );
 }
 
@@ -47,7 +47,7 @@ fn a_network_at_work_answers_and_repeats_itself() {
 }
 
 #[test]
-fn a_network_with_the_default_settings_withstands_all_villains() {
+fn a_network_with_the_default_settings_withstands_all_adversaries() {
     let tried = trial::run(1, Some(1_500), None);
     assert_eq!(tried.broken, None);
     assert!(

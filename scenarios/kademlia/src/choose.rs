@@ -1,6 +1,6 @@
 //! What a seed means: how many nodes, how they are set, and what befalls them.
 
-use super::liars::Lie;
+use super::byzantine::Lie;
 use holdfast_kademlia::{Config, Mutant, items::ItemLimits, peers::PeerLimits};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -28,7 +28,7 @@ pub enum Trial {
     /// So many percent of all nodes die, and are back soon, under other ids and knowing nobody.
     Comeback(u32),
     /// So many percent of all nodes lie.
-    Liars(u32, Vec<Lie>),
+    ByzantineNodes(u32, Vec<Lie>),
     /// Nobody asks anything for a while.
     Idle,
     /// Things are put and looked for, while something befalls who stores them.
@@ -47,14 +47,14 @@ pub enum Stores {
     /// Two halves cannot reach each other for so many minutes, and people write in both.
     Halves(u64),
     /// So many percent of all nodes lie.
-    Liars(u32, Vec<Lie>),
+    ByzantineNodes(u32, Vec<Lie>),
 }
 
 impl Trial {
     /// So many percent of all nodes lie, and how.
-    pub fn liars(&self) -> Option<(u32, &[Lie])> {
+    pub fn byzantine_nodes(&self) -> Option<(u32, &[Lie])> {
         match self {
-            Trial::Liars(percent, lies) | Trial::Stores(Stores::Liars(percent, lies)) => {
+            Trial::ByzantineNodes(percent, lies) | Trial::Stores(Stores::ByzantineNodes(percent, lies)) => {
                 Some((*percent, lies))
             }
             _ => None,
@@ -72,14 +72,14 @@ impl Trial {
             Trial::Alone(_) => "few-cut-off",
             Trial::Mute(_) => "mute-nodes",
             Trial::Comeback(_) => "back-under-another-id",
-            Trial::Liars(..) => "liars",
+            Trial::ByzantineNodes(..) => "liars",
             Trial::Idle => "idle",
             Trial::Stores(Stores::Dead(0)) => "stores",
             Trial::Stores(Stores::Dead(_)) => "stores-dead-contacts",
             Trial::Stores(Stores::MassDeath(_)) => "stores-mass-death",
             Trial::Stores(Stores::Churn) => "stores-churn",
             Trial::Stores(Stores::Halves(_)) => "stores-two-halves",
-            Trial::Stores(Stores::Liars(..)) => "stores-liars",
+            Trial::Stores(Stores::ByzantineNodes(..)) => "stores-liars",
         }
     }
 }
@@ -110,7 +110,7 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
     let mut draws = Draws::new(seed, Domain::Scenario, 0);
     let trial = trial(&mut draws);
     let most = match trial {
-        Trial::Dead(_) | Trial::Liars(..) => 2_000,
+        Trial::Dead(_) | Trial::ByzantineNodes(..) => 2_000,
         Trial::MassDeath(_) | Trial::Mute(_) | Trial::Comeback(_) => 800,
         Trial::Churn(_) | Trial::Halves(_) | Trial::Alone(_) | Trial::Idle => 300,
         Trial::Stores(Stores::Churn | Stores::Halves(_)) => 250,
@@ -178,7 +178,7 @@ fn trial(draws: &mut Draws) -> Trial {
         70..76 => Trial::Comeback(draws.range(10, 41) as u32),
         76..94 => {
             let percent = draws.range(5, 26) as u32;
-            Trial::Liars(percent, lies(draws))
+            Trial::ByzantineNodes(percent, lies(draws))
         }
         94..100 => Trial::Idle,
         _ => Trial::Stores(stores(draws)),
@@ -198,7 +198,7 @@ fn stores(draws: &mut Draws) -> Stores {
             if !lies.contains(&Lie::Poison) && draws.chance(0.6) {
                 lies.push(Lie::Poison);
             }
-            Stores::Liars(percent, lies)
+            Stores::ByzantineNodes(percent, lies)
         }
     }
 }
@@ -226,7 +226,7 @@ mod tests {
             let chosen = choose(seed, None);
             assert!((200..=2_000).contains(&chosen.nodes));
             trials.insert(chosen.trial.name());
-            if let Some((percent, told)) = chosen.trial.liars() {
+            if let Some((percent, told)) = chosen.trial.byzantine_nodes() {
                 assert!((5..=25).contains(&percent));
                 lies.extend(told.to_vec());
             }

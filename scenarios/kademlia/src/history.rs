@@ -24,7 +24,7 @@ use std::{
 
 /// What is looked for must be there for so long still, nanoseconds: longer than any get takes.
 pub const LASTS: u64 = 15_000_000_000;
-/// Of the lookups that liars keep from the closest node, so many miss all that have a thing as well, at most.
+/// Of the lookups that Byzantine nodes keep from the closest node, so many miss all that have a thing as well, at most.
 const ASTRAY: f64 = 0.2;
 /// Where two halves cannot reach each other, so many of those that a put has reached are among the closest of the
 /// whole.
@@ -43,14 +43,14 @@ pub struct Misses {
 
 impl Misses {
     /// Of lookups that come up to `expected`. Where nobody lies, `floor` is how many go astray.
-    pub fn of(expected: &Expected, floor: f64, has_liars: bool, is_calm: bool) -> Misses {
+    pub fn of(expected: &Expected, floor: f64, has_byzantine_nodes: bool, is_calm: bool) -> Misses {
         let recall = match expected.recall > 0.0 {
             true => expected.recall,
             // Nothing is asked of it.
             false => 0.5,
         };
         Misses {
-            astray: match has_liars {
+            astray: match has_byzantine_nodes {
                 // Who is kept from the closest node is rarely kept from all who have a thing.
                 true => expected.miss * ASTRAY,
                 false => floor,
@@ -132,7 +132,7 @@ pub struct Histories {
     /// Two halves cannot reach each other.
     pub is_cut: bool,
     /// Somebody lies.
-    pub has_liars: bool,
+    pub has_byzantine_nodes: bool,
 }
 
 impl Histories {
@@ -142,7 +142,7 @@ impl Histories {
             lifetime,
             registers: BTreeMap::new(),
             is_cut: false,
-            has_liars: false,
+            has_byzantine_nodes: false,
         }
     }
 
@@ -166,7 +166,7 @@ impl Histories {
         end: &Finished<SocketAddrV4>,
         world: &World,
     ) -> Result<(), Violation> {
-        let liars = end.closest.iter().filter(|contact| {
+        let byzantine_nodes = end.closest.iter().filter(|contact| {
             let node = world.addresses().index(contact.address);
             node.is_none_or(|node| world.is_adversary(node))
         });
@@ -177,7 +177,7 @@ impl Histories {
             at,
             asked: asked(end, world.config().k),
             stored: end.stored,
-            holders: ((end.stored + newer) as usize).saturating_sub(liars.count()),
+            holders: ((end.stored + newer) as usize).saturating_sub(byzantine_nodes.count()),
             population: world.census().len(),
             is_of_a_half: self.is_cut,
         };
@@ -189,7 +189,7 @@ impl Histories {
             return Ok(());
         };
         put.end = Some(end);
-        match self.has_liars {
+        match self.has_byzantine_nodes {
             true => Ok(()),
             false => self.check_cas(target, place),
         }
@@ -204,11 +204,11 @@ impl Histories {
         };
         for other in puts {
             let Some(before) = &other.end else { continue };
-            let is_rival = other.replaces() == Some(cas)
+            let is_competing = other.replaces() == Some(cas)
                 && (other.sequence(), &other.value) != (put.sequence(), &put.value)
                 && end.at < other.began + self.lifetime
                 && before.at < put.began + self.lifetime;
-            if !is_rival {
+            if !is_competing {
                 continue;
             }
             let asked: BTreeSet<_> = end.asked.iter().chain(&before.asked).collect();
@@ -294,13 +294,13 @@ impl Histories {
         })
     }
 
-    /// The probability that a get of `asker` does not find what it must, now that it has ended; `None` where nobody has
+    /// The probability that a get of `requester` does not find what it must, now that it has ended; `None` where nobody has
     /// it whom he could ask.
     pub fn miss(
         &self,
         target: Id,
         demand: &Demand,
-        asker: u32,
+        requester: u32,
         world: &World,
         misses: &Misses,
     ) -> Option<f64> {
@@ -309,7 +309,7 @@ impl Histories {
             .puts
             .iter()
             .filter_map(|place| puts[*place].end.as_ref());
-        let own = world.addresses().address(asker);
+        let own = world.addresses().address(requester);
         let chances = ends.filter_map(|end| {
             let holders = end.holders - usize::from(end.asked.contains(&own));
             let survivors = world.census().entries().iter();
@@ -436,7 +436,7 @@ mod tests {
 
     #[test]
     fn no_node_takes_two_puts_that_replace_the_same() {
-        let rivals = |first: u32, second: u32, cas: Option<i64>| {
+        let competing_writes = |first: u32, second: u32, cas: Option<i64>| {
             let mut histories = Histories::new(LIFETIME);
             let (target, a) = signed(4, b"i1e", Some(3));
             let (_, b) = signed(5, b"i2e", cas);
@@ -450,10 +450,10 @@ mod tests {
                 .expect("alone");
             histories.close(target, b, taken(second, 1..9)).is_ok()
         };
-        assert!(rivals(8, 1, Some(3)), "nine were asked");
-        assert!(!rivals(8, 2, Some(3)));
-        assert!(rivals(8, 8, Some(4)), "one after the other");
-        assert!(rivals(8, 8, None), "it does not care");
+        assert!(competing_writes(8, 1, Some(3)), "nine were asked");
+        assert!(!competing_writes(8, 2, Some(3)));
+        assert!(competing_writes(8, 8, Some(4)), "one after the other");
+        assert!(competing_writes(8, 8, None), "it does not care");
     }
 
     #[test]

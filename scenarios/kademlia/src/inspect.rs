@@ -107,7 +107,7 @@ pub struct Inspector {
     /// Answers that were sent.
     pub answers: u64,
     /// Of these, to somebody who had not shown that he is where he says.
-    pub answers_to_strangers: u64,
+    pub responses_to_unverified: u64,
     /// Replies that nobody had asked for and that reached an honest node.
     pub unasked: u64,
     /// What reached honest nodes and is no message.
@@ -128,7 +128,7 @@ impl Inspector {
             stores: Registers::new(&config.items, &config.peers),
             violation: None,
             answers: 0,
-            answers_to_strangers: 0,
+            responses_to_unverified: 0,
             unasked: 0,
             garbage: 0,
         }
@@ -216,7 +216,7 @@ impl Inspector {
         let span = SECOND / u64::from(rate.max(1));
         pair.rested = pair.rested.max(at) + span;
         let is_too_much = pair.rested - at > span.saturating_mul(burst.into());
-        self.answers_to_strangers += 1;
+        self.responses_to_unverified += 1;
         if is_too_much {
             let message = format!(
                 "{to} has never responded, but was sent more than a burst of {burst} responses plus {rate} per second"
@@ -499,7 +499,7 @@ mod tests {
         inspector.delivered(5, 1, 0, &ping(OTHER, b"ab"));
         inspector.sent(5, 0, other, &pong(OWN, b"ab"));
         assert_eq!(
-            (broken(&inspector), inspector.answers_to_strangers),
+            (broken(&inspector), inspector.responses_to_unverified),
             (None, 1)
         );
         inspector.sent(5, 0, other, &pong(OWN, b"ab"));
@@ -532,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_get_a_burst_of_answers_until_they_have_answered() {
+    fn unverified_nodes_get_a_burst_of_responses_until_they_have_responded() {
         let (mut inspector, other) = inspector();
         let burst = RateLimits::default().query_burst;
         let answer = |inspector: &mut Inspector, at| {

@@ -1,6 +1,6 @@
 //! What is asked of lookups, of tables, and of the overlay as a whole.
 
-use super::{World, choose::Chosen, liars::Lie};
+use super::{World, choose::Chosen, byzantine::Lie};
 use holdfast_kademlia::{Finished, Id, secure_id};
 use holdfast_sim::check::Violation;
 use std::{
@@ -15,7 +15,7 @@ const MINUTE: u64 = 60 * SECOND;
 /// Within this a lookup has ended, whatever its peers do: its budget of queries, a slot's time each.
 pub const ENDS_WITHIN: u64 = 60 * SECOND;
 /// The least time after which who is silent is asked once more, nanoseconds.
-const LEAST_PATIENCE: u64 = 100 * MS;
+const MIN_TIMEOUT: u64 = 100 * MS;
 /// Whoever is new in the overlay is not yet expected to be known.
 const KNOWN_AFTER: u64 = 3 * MINUTE;
 /// Bytes that a node may take beside its lookups and what it stores for others, which has limits of its own.
@@ -259,7 +259,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
     asked.sort_unstable();
     for asked in asked.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
         // Who is silent is asked once more, and not at once.
-        let is_patient = |two: &[(_, Id, u64, _)]| two[1].2 - two[0].2 >= LEAST_PATIENCE;
+        let is_patient = |two: &[(_, Id, u64, _)]| two[1].2 - two[0].2 >= MIN_TIMEOUT;
         if asked.len() > 2 || !asked.windows(2).all(is_patient) {
             let message = format!("a lookup queried {} {} times", asked[0].0, asked.len());
             return Err(Violation::new("lookup-result", message).at(node));
@@ -507,16 +507,16 @@ pub fn while_changing(chosen: &Chosen, percent: u32) -> Expected {
     }
 }
 
-/// The same with so many percent of liars.
+/// The same with so many percent of Byzantine nodes.
 ///
 /// Only Sybils close to the target keep who walks alone from the closest honest node: the k closest that answer are
 /// theirs, and nothing that can be seen is wrong. Who walks on several paths meets it on one of them.
-pub fn among_liars(chosen: &Chosen, percent: u32, lies: &[Lie]) -> Expected {
+pub fn with_byzantine_nodes(chosen: &Chosen, percent: u32, lies: &[Lie]) -> Expected {
     let plain = expected(chosen, percent);
     let misled = match (lies.contains(&Lie::Sybil), chosen.config.paths) {
         (true, 1) => 0.015 * f64::from(percent),
         (true, _) => 0.05,
-        // To find out that nobody is where a liar says takes queries, of which a lookup has so many and no more.
+        // To find out that nobody is where a Byzantine node says takes queries, of which a lookup has so many and no more.
         _ if lies.contains(&Lie::Bogus) => 0.02 + 0.004 * f64::from(percent),
         _ => 0.02,
     };

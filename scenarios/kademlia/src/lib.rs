@@ -5,7 +5,7 @@ mod choose;
 mod history;
 mod inspect;
 mod judge;
-mod liars;
+mod byzantine;
 mod portrait;
 mod probe;
 mod store;
@@ -25,7 +25,7 @@ use holdfast_worker::{
 pub const NAME: &str = "kademlia";
 const DEFAULT_SEEDS: u64 = 300;
 
-type World = Overlay<liars::Liars, inspect::Inspector>;
+type World = Overlay<byzantine::ByzantineNodes, inspect::Inspector>;
 
 const MARKS: &[&str] = &[
     "answer-that-nobody-asked-for",
@@ -90,7 +90,7 @@ pub fn info() -> ScenarioInfo {
         }
 }
 
-/// Lookups among liars, as the benchmark counts them.
+/// Lookups among Byzantine nodes, as the benchmark counts them.
 #[derive(Clone, Copy, Debug)]
 pub struct Misled {
     /// Lookups that ended.
@@ -114,7 +114,7 @@ pub fn among_sybils(nodes: u32, percent: u32, paths: usize, lookups: u32, seed: 
         links: Links::default(),
         ids: Ids::Random,
         network_bits: 0,
-        trial: choose::Trial::Liars(percent, vec![liars::Lie::Sybil]),
+        trial: choose::Trial::ByzantineNodes(percent, vec![byzantine::Lie::Sybil]),
         lookups,
     };
     let tally = trial::Run::new(seed, chosen, true).measure(lookups);

@@ -66,16 +66,16 @@ impl Painter {
                 bad: health.bad as u32,
             }
         });
-        let liars = (0..world.len()).filter(|node| world.is_adversary(*node));
-        let liars = liars.map(|node| PortraitNode {
+        let byzantine_nodes = (0..world.len()).filter(|node| world.is_adversary(*node));
+        let byzantine_nodes = byzantine_nodes.map(|node| PortraitNode {
             position: position(world.id(node)),
             lies: true,
             good: 0,
             questionable: 0,
             bad: 0,
         });
-        let asker = self.last.as_ref().and_then(|(node, _)| world.node(*node));
-        let contacts = asker.map_or_else(Vec::new, |core| {
+        let requester = self.last.as_ref().and_then(|(node, _)| world.node(*node));
+        let contacts = requester.map_or_else(Vec::new, |core| {
             let own = core.id();
             let contacts = core.table().contacts();
             let place = |id: Id| (position(id), own.shared_bits(id));
@@ -83,7 +83,7 @@ impl Painter {
         });
         Portrait {
             befell: befell.to_owned(),
-            nodes: honest.chain(liars).collect(),
+            nodes: honest.chain(byzantine_nodes).collect(),
             contacts,
             walk: self.last.map(|(node, end)| walk(world.id(node), &end)),
             hops: self.hops,

@@ -1,4 +1,4 @@
-//! Strangers that write: a few addresses of one mind that ask honest nodes for tokens and try what can be tried with
+//! Untrusted writers: a few addresses of one mind that ask honest nodes for tokens and try what can be tried with
 //! them, in every run.
 //!
 //! They put items of their own, forwards, backwards and with every kind of `cas`; items of others with what is not
@@ -172,12 +172,12 @@ impl Probes {
             return;
         };
         let asked = self.asked.remove(&transaction);
-        let Some((asker, victim, what)) = asked else {
+        let Some((requester, victim, what)) = asked else {
             return;
         };
         let Some(token) = reply
             .token
-            .filter(|t| !t.is_empty() && asker == own && victim == from)
+            .filter(|t| !t.is_empty() && requester == own && victim == from)
         else {
             return;
         };

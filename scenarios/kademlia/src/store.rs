@@ -7,7 +7,7 @@
 //!   lookup misses all who have it;
 //! - *put-stores*: the closest nodes are asked to store what is put; where nobody is dead and nothing is lost, all of them
 //!   store an item that cannot change;
-//! - *refusals*: nobody refuses but for a reason: 301 and 302, where several write.
+//! - `refusals`: a store is rejected only for a reason: 301 and 302, where several write.
 //!
 //! Who has what is known from the registers that are modelled by what has reached each node. What callers may expect
 //! who know nothing of nodes is held against their own histories ([`super::history`]).
@@ -202,8 +202,8 @@ impl Storage {
     /// From now on lookups come up to this. Where nobody lies, `floor` is how many miss all who have what they look for,
     /// but by missing each of them.
     pub fn expect(&mut self, expected: Option<Expected>, floor: f64) {
-        let (has_liars, is_calm) = (self.histories.has_liars, self.is_calm);
-        self.misses = expected.map(|e| Misses::of(&e, floor, has_liars, is_calm));
+        let (has_byzantine_nodes, is_calm) = (self.histories.has_byzantine_nodes, self.is_calm);
+        self.misses = expected.map(|e| Misses::of(&e, floor, has_byzantine_nodes, is_calm));
     }
 
     /// Does one thing.
@@ -370,7 +370,7 @@ impl Storage {
     }
 
     /// The closest nodes to a target that others can be expected to know.
-    fn closest(world: &World, target: Id, asker: u32) -> Vec<u32> {
+    fn closest(world: &World, target: Id, requester: u32) -> Vec<u32> {
         let now = world.now();
         let is_known = |node: &u32| {
             let began = world.watch().began_at(*node);
@@ -378,7 +378,7 @@ impl Storage {
         };
         let closest = world
             .census()
-            .closest(target, world.config().k, Some(asker));
+            .closest(target, world.config().k, Some(requester));
         let closest = closest.into_iter().map(|(_, node)| node);
         closest.filter(is_known).collect()
     }
@@ -495,8 +495,8 @@ impl Storage {
                 SocketAddr::V4(peer) => self.announced.contains(&(info_hash, *peer)),
                 SocketAddr::V6(_) => false,
             };
-            // A liar may name anybody, but nobody at port 0.
-            if peer.port() == 0 || !(is_announced || self.histories.has_liars) {
+            // A Byzantine node may name anybody, but nobody at port 0.
+            if peer.port() == 0 || !(is_announced || self.histories.has_byzantine_nodes) {
                 let message = format!("{peer} was returned for {info_hash} but never announced");
                 return Err(Violation::new("never-put", message));
             }
@@ -530,7 +530,7 @@ impl Storage {
                 self.histories.put_ended(told.at, place, end, world)
             }
             What::Announce { .. } => {
-                self.check_refusals(end, &[])?;
+                self.check_rejections(end, &[])?;
                 self.check_asked(end)
             }
             What::Get {
@@ -581,7 +581,7 @@ impl Storage {
             (true, false) => &[302],
             (true, true) => &[301, 302],
         };
-        self.check_refusals(end, reasons)?;
+        self.check_rejections(end, reasons)?;
         self.check_asked(end)?;
         let count = end.closest.len();
         if self.is_calm && !is_mutable && (end.stored as usize != count || count == 0) {
@@ -598,7 +598,7 @@ impl Storage {
     fn check_asked(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
         let refused: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
         let (asked, count) = ((end.stored + refused) as usize, end.closest.len());
-        if asked * 2 < count && !self.histories.has_liars {
+        if asked * 2 < count && !self.histories.has_byzantine_nodes {
             let message = format!(
                 "only {asked} of {count} nodes responded to the put of {}",
                 end.target
@@ -609,15 +609,15 @@ impl Storage {
     }
 
     /// Nobody has refused for another reason than these, or than that he is there no more.
-    fn check_refusals(
+    fn check_rejections(
         &self,
         end: &Finished<SocketAddrV4>,
         reasons: &[i64],
     ) -> Result<(), Violation> {
         let is_reason = |number: i64| number == 0 || reasons.contains(&number);
-        let mut refusals = end.refusals.iter();
-        match refusals.find(|(number, _)| !is_reason(*number)) {
-            Some((number, count)) if !self.histories.has_liars => {
+        let mut rejections = end.refusals.iter();
+        match rejections.find(|(number, _)| !is_reason(*number)) {
+            Some((number, count)) if !self.histories.has_byzantine_nodes => {
                 let message = format!("{count} nodes rejected {} with error {number}", end.target);
                 Err(Violation::new("refusals", message))
             }
@@ -692,7 +692,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_nobody_announced_is_seen_but_among_liars() {
+    fn an_unannounced_peer_is_detected_except_among_byzantine_nodes() {
         let mut storage = Storage::new(1, u64::MAX);
         let info_hash = storage.torrents[0];
         let peer = |port| SocketAddrV4::new([1, 2, 3, 4].into(), port);
@@ -700,8 +700,8 @@ mod tests {
         let of = (0, LookupId(1));
         let what = What::Announce { info_hash };
         storage.tasks.insert(of, Task { at: 0, what });
-        let mut hear = |port, has_liars| {
-            storage.histories.has_liars = has_liars;
+        let mut hear = |port, has_byzantine_nodes| {
+            storage.histories.has_byzantine_nodes = has_byzantine_nodes;
             storage.hear_peers(of, &[peer(port).into()]).is_ok()
         };
         assert!(hear(7, false) && !hear(8, false) && hear(8, true));

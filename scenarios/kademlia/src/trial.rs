@@ -5,7 +5,7 @@ use super::{
     choose::{Chosen, Stores, Trial},
     inspect::Inspector,
     judge::{self, Asked, ENDS_WITHIN, Expected, IDLE_RATE, Tally},
-    liars::{Liars, Lie},
+    byzantine::{ByzantineNodes, Lie},
     portrait::Painter,
     probe::PROBES,
     store::{Mix, Storage},
@@ -26,7 +26,7 @@ const SECOND: u64 = 1_000 * MS;
 const MINUTE: u64 = 60 * SECOND;
 
 /// Nodes that look things up, in turn.
-const ASKERS: usize = 10;
+const REQUESTERS: usize = 10;
 /// Lookups after which a node knows enough round trips.
 const WARM_AFTER: u32 = 2;
 /// Between two lookups of a round.
@@ -54,7 +54,7 @@ pub struct Run {
     chosen: Chosen,
     draws: Draws,
     is_black_box: bool,
-    askers: Vec<u32>,
+    requesters: Vec<u32>,
     looked: BTreeMap<u32, u32>,
     asked: BTreeMap<(u32, LookupId), Asked>,
     tally: Tally,
@@ -81,19 +81,19 @@ impl Run {
             ids: chosen.ids,
             network_bits: chosen.network_bits,
         };
-        let lies = chosen.trial.liars().map_or(&[Lie::Silent][..], |(_, l)| l);
-        let liars = Liars::new(seed, addresses, lies.to_vec());
+        let lies = chosen.trial.byzantine_nodes().map_or(&[Lie::Silent][..], |(_, l)| l);
+        let byzantine_nodes = ByzantineNodes::new(seed, addresses, lies.to_vec());
         let mut inspector = Inspector::new(addresses, is_black_box, &chosen.config);
         inspector.checks_entry =
-            chosen.trial.liars().is_none() && !matches!(chosen.trial, Trial::Comeback(_));
+            chosen.trial.byzantine_nodes().is_none() && !matches!(chosen.trial, Trial::Comeback(_));
         let (_, longest) = judge::usual_hops(chosen.nodes, 0, chosen.config.k);
         let storage = Storage::new(seed, chosen.config.items.lifetime);
         Run {
-            world: Overlay::new(setup, liars, inspector),
+            world: Overlay::new(setup, byzantine_nodes, inspector),
             chosen,
             draws: Draws::new(seed, Domain::Scenario, 1),
             is_black_box,
-            askers: Vec::new(),
+            requesters: Vec::new(),
             looked: BTreeMap::new(),
             asked: BTreeMap::new(),
             tally: Tally::default(),
@@ -152,9 +152,9 @@ impl Run {
         let Chosen {
             nodes, is_grown, ..
         } = self.chosen;
-        let percent = self.chosen.trial.liars().map_or(0, |(percent, _)| percent);
-        let liars = nodes * percent / 100;
-        let honest = nodes - liars;
+        let percent = self.chosen.trial.byzantine_nodes().map_or(0, |(percent, _)| percent);
+        let byzantine_nodes = nodes * percent / 100;
+        let honest = nodes - byzantine_nodes;
         if is_grown {
             self.world.add();
             for _ in 1..honest {
@@ -167,7 +167,7 @@ impl Run {
             self.world.add_many(honest);
         }
         self.world.adversary_mut().learn(nodes + PROBES);
-        for _ in 0..liars {
+        for _ in 0..byzantine_nodes {
             let id = self.world.any_id();
             let node = self.world.add_adversary(id);
             self.world.adversary_mut().enlist(node, id);
@@ -209,7 +209,7 @@ impl Run {
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
                 self.keep(answers);
-                self.look(ASKERS as u32 * 2, None);
+                self.look(REQUESTERS as u32 * 2, None);
                 self.look(all, Some(plain(*percent)));
                 if *percent == 50 {
                     sometimes!(self.marks, MARKS, "looked-up-among-half-dead");
@@ -275,12 +275,12 @@ impl Run {
                 self.advance(4 * MINUTE);
                 self.look(all, Some(judge::while_changing(&chosen, *percent)));
             }
-            Trial::Liars(percent, lies) => {
+            Trial::ByzantineNodes(percent, lies) => {
                 self.keep(answers);
-                self.look(ASKERS as u32 * 2, None);
-                self.look(all, Some(judge::among_liars(&chosen, *percent, lies)));
+                self.look(REQUESTERS as u32 * 2, None);
+                self.look(all, Some(judge::with_byzantine_nodes(&chosen, *percent, lies)));
                 self.advance(3 * MINUTE);
-                self.look(all / 2, Some(judge::among_liars(&chosen, *percent, lies)));
+                self.look(all / 2, Some(judge::with_byzantine_nodes(&chosen, *percent, lies)));
             }
             Trial::Stores(befalls) => self.store(befalls),
             Trial::Idle => {
@@ -315,9 +315,9 @@ impl Run {
             let place = parts.iter().position(|other| *other == node);
             place.map_or(0, |place| place as u8 + 1)
         });
-        let askers = std::mem::replace(&mut self.askers, alone.clone());
+        let requesters = std::mem::replace(&mut self.requesters, alone.clone());
         self.look_on(minutes as u32 * ALONE_PACE * count as u32, minutes * MINUTE);
-        self.askers = askers;
+        self.requesters = requesters;
         let deserted = |world: &World, node: u32| {
             world
                 .node(node)
@@ -351,7 +351,7 @@ impl Run {
             Stores::Dead(percent) => {
                 let dead = self.some(*percent);
                 self.world.kill_many(&dead);
-                self.look(ASKERS as u32 * 2, None);
+                self.look(REQUESTERS as u32 * 2, None);
                 self.storage.is_calm = *percent == 0 && chosen.links.loss == 0.0;
                 self.trade(all, Mix::Write, plain(*percent));
                 self.trade(all, Mix::Read, plain(*percent));
@@ -393,10 +393,10 @@ impl Run {
                 self.advance(16 * MINUTE);
                 self.trade(all, Mix::Read, changing(50));
             }
-            Stores::Liars(percent, lies) => {
-                self.storage.histories.has_liars = true;
-                let expected = || Some(judge::among_liars(&chosen, *percent, lies));
-                self.look(ASKERS as u32 * 2, None);
+            Stores::ByzantineNodes(percent, lies) => {
+                self.storage.histories.has_byzantine_nodes = true;
+                let expected = || Some(judge::with_byzantine_nodes(&chosen, *percent, lies));
+                self.look(REQUESTERS as u32 * 2, None);
                 self.trade(all, Mix::Write, expected());
                 self.trade(all, Mix::Read, expected());
             }
@@ -451,7 +451,7 @@ impl Run {
     /// What comes of so many lookups, once nodes know round trips.
     pub fn measure(&mut self, lookups: u32) -> Tally {
         self.build();
-        self.look(ASKERS as u32 * 2, None);
+        self.look(REQUESTERS as u32 * 2, None);
         self.look(lookups, None)
     }
 
@@ -460,19 +460,19 @@ impl Run {
             return;
         }
         let mut node = None;
-        if self.askers.len() == ASKERS || !self.askers.is_empty() && self.draws.chance(0.8) {
-            let place = self.draws.range(0, self.askers.len() as u64) as usize;
-            let asker = self.askers[place];
-            match self.world.node(asker) {
-                Some(_) => node = Some(asker),
-                None => drop(self.askers.swap_remove(place)),
+        if self.requesters.len() == REQUESTERS || !self.requesters.is_empty() && self.draws.chance(0.8) {
+            let place = self.draws.range(0, self.requesters.len() as u64) as usize;
+            let requester = self.requesters[place];
+            match self.world.node(requester) {
+                Some(_) => node = Some(requester),
+                None => drop(self.requesters.swap_remove(place)),
             }
         }
         let Some(node) = node.or_else(|| self.world.any()) else {
             return;
         };
-        if self.askers.len() < ASKERS && !self.askers.contains(&node) {
-            self.askers.push(node);
+        if self.requesters.len() < REQUESTERS && !self.requesters.contains(&node) {
+            self.requesters.push(node);
         }
         let target = match self.draws.chance(0.2) {
             true => self.world.any().map_or(Id::MAX, |node| self.world.id(node)),
@@ -585,18 +585,18 @@ impl Run {
         hit(config.wide_buckets, "wide-buckets");
         hit(self.chosen.network_bits > 0, "networks-shared");
         hit(counts.lost > 0, "datagram-lost");
-        hit(watch.answers_to_strangers > 0, "stranger-answered");
+        hit(watch.responses_to_unverified > 0, "stranger-answered");
         hit(watch.unasked > 0, "answer-that-nobody-asked-for");
         hit(watch.garbage > 0, "garbage-received");
         hit(
             self.chosen.trial.name() == "churn" && counts.died > 0,
             "node-replaced",
         );
-        let mut spares = self
+        let mut replacements = self
             .world
             .nodes()
             .map(|(_, n)| n.health(self.world.now()).spares);
-        hit(spares.any(|spares| spares > 0), "spare-kept");
+        hit(replacements.any(|count| count > 0), "spare-kept");
         let seen = self.world.watch().stores.seen;
         hit(seen.put > 0, "item-put");
         hit(seen.replaced > 0, "item-replaced");

@@ -18,7 +18,7 @@ use holdfast_sim::{
     },
     draw::{Domain, Draws},
     fast::{self, ClientOptions, Cluster, Setup, Workload},
-    plan::{FaultPlan, Twist},
+    plan::{FaultPlan, SwarmOption},
 };
 use std::{fmt, num::NonZeroU64};
 
@@ -56,7 +56,7 @@ pub struct Ended {
 pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
     let chosen = choose(&plan, run.mutant);
     let mean_pause = PAUSE_PER_CLIENT * u64::from(chosen.clients);
-    if plan.has(Twist::OddRequests) {
+    if plan.has(SwarmOption::OddRequests) {
         let workload = Requests::new(&plan, &chosen, mean_pause);
         // It judges each answer as it comes.
         return run_with(plan, run, record, chosen, workload, |_| Ok(()));

@@ -10,7 +10,7 @@ pub mod workload;
 
 use holdfast_record::Lane;
 use holdfast_record::worker::{LaneInfo, ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu, Recipe, Twist};
+use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
 use holdfast_worker::record::{cpu_ns, failure, record};
 use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
 
@@ -50,7 +50,7 @@ pub fn menu(lane: Lane) -> Menu {
         menu.horizon_ns = 42_000_000_000;
         menu.liveness_ns = 18_000_000_000;
         menu.outcasts = 0.3;
-        // One in eight begins with a single founder.
+        // One in eight begins with a single initial member.
         menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
         menu.spares = 0.25;
         menu.upgrades = 0.3;
@@ -58,9 +58,9 @@ pub fn menu(lane: Lane) -> Menu {
         menu.recipes
             .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
         menu.twists = vec![
-            (Twist::TinyLimits, 0.25),
-            (Twist::OddRequests, 0.25),
-            (Twist::LongWaits, 0.2),
+            (SwarmOption::TinyLimits, 0.25),
+            (SwarmOption::OddRequests, 0.25),
+            (SwarmOption::LongWaits, 0.2),
         ];
     }
     menu

@@ -6,7 +6,7 @@ use holdfast_raft::{Config, Membership};
 use holdfast_replica::{Mutant, Settings};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    plan::{FaultPlan, Twist},
+    plan::{FaultPlan, SwarmOption},
 };
 
 const MS: u64 = 1_000_000;
@@ -137,24 +137,24 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         true => with_long_values(chosen, &mut draws),
         false => chosen,
     };
-    let chosen = with_twists(chosen, plan);
+    let chosen = with_swarm_options(chosen, plan);
     match plan.tight {
         true => with_low_limits(chosen),
         false => chosen,
     }
 }
 
-fn with_twists(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
-    if plan.has(Twist::TinyLimits) {
+fn with_swarm_options(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
+    if plan.has(SwarmOption::TinyLimits) {
         draw_tiny_limits(&mut chosen, plan.seed);
-    } else if plan.has(Twist::LongWaits) {
+    } else if plan.has(SwarmOption::LongWaits) {
         // With tiny queues, requests that wait so long would keep all others out after the last fault.
         chosen.settings.request_timeout = 10_000 * MS;
     }
-    if plan.has(Twist::NoHandovers) {
+    if plan.has(SwarmOption::NoHandovers) {
         chosen.transfers_every = None;
     }
-    if plan.has(Twist::ShortValues) {
+    if plan.has(SwarmOption::ShortValues) {
         chosen.lengths.share = 0.0;
     }
     chosen

@@ -214,14 +214,14 @@ impl World {
             },
         };
         for _ in 0..world.draws.range(2, MOST_SERVERS as u64) {
-            let node = world.newcomer();
+            let node = world.new_node();
             world.nodes.push(node);
         }
         world
     }
 
     /// A server without data.
-    fn newcomer(&mut self) -> Node {
+    fn new_node(&mut self) -> Node {
         let empty = Copy {
             server: Server::new(&mut self.names, self.mutant),
             models: Default::default(),
@@ -245,7 +245,7 @@ impl World {
                 870..940 => self.nodes[at].disk = self.nodes[at].live.clone(),
                 940..955 => self.kill(at),
                 955..958 => {
-                    self.nodes[at] = self.newcomer();
+                    self.nodes[at] = self.new_node();
                     self.note(at, "disk-lost");
                 }
                 958..960 => self.leave_or_join(at),
@@ -378,7 +378,7 @@ impl World {
             self.nodes.remove(at);
             self.note(at, "server-left");
         } else if self.nodes.len() < MOST_SERVERS {
-            let node = self.newcomer();
+            let node = self.new_node();
             self.nodes.push(node);
         }
     }
@@ -396,7 +396,7 @@ impl World {
 
     /// When all have copied from all, they are the same, and the clocks of keys without values are gone.
     fn end(&mut self) -> Result<(), Violation> {
-        let mut all = self.newcomer().live;
+        let mut all = self.new_node().live;
         for node in &self.nodes {
             all.server.copy(&node.live.server);
             let models = all.models.iter_mut().zip(node.live.models);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use holdfast_columns::{api::SQL_PATH, columnar::Mutant};
 use holdfast_host::Host;
 use holdfast_node::{
-    Rig,
+    TestHooks,
     client::{Client, ClientConfig, ClientError},
     config::NodeConfig,
     http::{
@@ -61,11 +61,11 @@ pub(super) fn run(run: &Run) -> Outcome {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: Planted::default().with(mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
     work(world).await
 }
 
@@ -156,7 +156,7 @@ impl Person {
                 Ok(answer) => return Some(answer.body),
                 Err(error) => error,
             };
-            if error.refusal().is_some_and(|kind| {
+            if error.problem_kind().is_some_and(|kind| {
                 kind.status().is_client_error()
                     && !matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
             }) {

@@ -17,7 +17,7 @@ use crate::{
     zoo::zoo,
 };
 use holdfast_crawl::Mutant;
-use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_node::{TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -124,11 +124,11 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: holdfast_node::http::Planted::default().with(mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
     work(world).await
 }
 

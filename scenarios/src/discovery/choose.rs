@@ -21,7 +21,7 @@ use std::{
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
 
-/// Where nodes listen for clients, and strangers for those whom they lie to.
+/// Where nodes listen for clients, and dishonest providers for their victims.
 pub(super) const CLIENT_PORT: u16 = 7480;
 /// Where a member that stays listens for its peers. One that moves takes the next ports in turns.
 const PEER_PORT: u16 = 7481;
@@ -78,7 +78,7 @@ pub(super) struct Chosen {
     /// How long after the others the members begin that were told the members.
     pub late: Duration,
     /// How long a node that looks for its members does so before it gives up.
-    pub patience: Duration,
+    pub discovery_timeout: Duration,
     election_timeout: Duration,
     save_interval: Duration,
     /// What a member stores.
@@ -88,8 +88,8 @@ pub(super) struct Chosen {
     piece_bytes: u64,
     /// The mean pause of a person.
     pub pause: Duration,
-    /// Strangers who say that they have blobs.
-    pub liars: u32,
+    /// Dishonest providers that claim to have blobs.
+    pub dishonest_providers: u32,
     /// Whether one of them stores old lists again.
     pub replays: bool,
     /// Whether somebody close to the item gives lists that the cluster's key has not signed.
@@ -166,7 +166,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         })
         .collect();
     let horizon = Duration::from_nanos(plan.horizon_ns);
-    let has_strangers = draws.chance(0.6);
+    let has_outsiders = draws.chance(0.6);
     Chosen {
         members,
         interval: Duration::from_nanos(draws.magnitude(20 * SECOND, 8 * MINUTE)),
@@ -174,7 +174,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
             true => Duration::from_nanos(draws.magnitude(SECOND, plan.horizon_ns / 3)),
             false => Duration::ZERO,
         },
-        patience: Duration::from_nanos(draws.magnitude(20 * SECOND, 10 * MINUTE)),
+        discovery_timeout: Duration::from_nanos(draws.magnitude(20 * SECOND, 10 * MINUTE)),
         election_timeout: Duration::from_nanos(draws.magnitude(4 * SECOND, 20 * SECOND)),
         save_interval: Duration::from_nanos(draws.magnitude(2 * SECOND, 300 * SECOND)),
         limits: StoreLimits {
@@ -185,7 +185,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
         lengths,
         piece_bytes: draws.magnitude(4 << 10, 256 << 10),
         pause: (horizon / 60).max(Duration::from_secs(1)),
-        liars: match has_strangers {
+        dishonest_providers: match has_outsiders {
             true => draws.range(1, 3) as u32,
             false => 0,
         },
@@ -297,7 +297,7 @@ impl Chosen {
             config.discovery.key_file = Some(KEY_FILE.into());
         }
         config.discovery.interval = self.interval;
-        config.discovery.patience = self.patience;
+        config.discovery.patience = self.discovery_timeout;
         config.blobs.enabled = true;
         config.blobs.blob_bytes = self.limits.blob_bytes;
         config.blobs.store_bytes = self.limits.store_bytes;
@@ -322,13 +322,13 @@ impl Chosen {
     /// How blobs are fetched.
     pub(super) fn fetching(
         &self,
-        patience: Duration,
+        timeout: Duration,
         mutant: Option<holdfast_blobs::Mutant>,
     ) -> FetchSettings {
         FetchSettings {
             blob_bytes: self.limits.blob_bytes,
             piece_bytes: self.piece_bytes,
-            patience,
+            patience: timeout,
             mutant,
             ..FetchSettings::default()
         }

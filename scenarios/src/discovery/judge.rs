@@ -6,7 +6,7 @@ use super::{
     member::Taken,
     neighbour::{client, tell_fetched},
     people::{Person, provider},
-    stage::{Door, Stage},
+    stage::{NodeHandle, Stage},
 };
 use holdfast_blobs::{BlobId, fetch};
 use holdfast_host::{Host, read_file};
@@ -25,7 +25,7 @@ use std::{
 };
 
 /// How long a blob may take, those who hang included.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// How long the cluster may take to answer, an election included.
 const ANSWER: Duration = Duration::from_secs(180);
 /// Neighbours that look the item up.
@@ -89,7 +89,7 @@ impl Judge {
 
     fn all_run(&self, when: &str) {
         for node in 0..self.stage.world.plan().nodes {
-            if self.stage.door(node).is_none() {
+            if self.stage.handle(node).is_none() {
                 let message = format!("the node is not running long {when}");
                 self.fail("recovery", message, Some(node));
             }
@@ -99,12 +99,12 @@ impl Judge {
     /// Every member knows where each is; the number of the list that they know.
     fn members_know(&self, when: &str) -> Option<i64> {
         let mut numbers = BTreeSet::new();
-        for (door, member) in self.stage.members() {
+        for (handle, member) in self.stage.members() {
             let state = member.discovery.state();
-            self.stage.check_known(door.node, &state);
+            self.stage.check_known(handle.node, &state);
             let Some(known) = &state.known else {
                 let message = format!("the node has no member list long {when}: {:?}", state.error);
-                self.fail("members-known", message, Some(door.node));
+                self.fail("members-known", message, Some(handle.node));
                 continue;
             };
             numbers.insert(known.sequence());
@@ -122,9 +122,9 @@ impl Judge {
                     let message = format!(
                         "long {when}, list {} on member {} has {addresses:?} for member {number}, which is at {peer}",
                         known.sequence(),
-                        door.node + 1
+                        handle.node + 1
                     );
-                    self.fail("members-known", message, Some(door.node));
+                    self.fail("members-known", message, Some(handle.node));
                 }
             }
         }
@@ -136,17 +136,17 @@ impl Judge {
     }
 
     /// Some neighbours by lot.
-    fn some(&mut self, count: usize) -> Vec<Door> {
-        let mut doors = self.stage.neighbours();
-        self.person.draws.shuffle(&mut doors);
-        doors.truncate(count);
-        doors
+    fn some(&mut self, count: usize) -> Vec<NodeHandle> {
+        let mut handles = self.stage.neighbours();
+        self.person.draws.shuffle(&mut handles);
+        handles.truncate(count);
+        handles
     }
 
     /// Whoever asks the DHT finds the list that the members know.
     async fn others_find(&mut self, sequence: Option<i64>, when: &str) {
         let item = self.stage.item.clone();
-        for door in self.some(LOOKING) {
+        for handle in self.some(LOOKING) {
             let mut found = None;
             for _ in 0..LOOKS {
                 let request = Request::Get {
@@ -155,9 +155,9 @@ impl Judge {
                     is_mutable: true,
                 };
                 self.person.asked += 1;
-                let looked = door.dht.run(0, request).await;
+                let looked = handle.dht.run(0, request).await;
                 let list = looked.ok().and_then(|outcome| outcome.item);
-                let list = list.and_then(|list| self.stage.check_found(door.node, &list));
+                let list = list.and_then(|list| self.stage.check_found(handle.node, &list));
                 found = list.map(|list| list.sequence());
                 if found == sequence {
                     break;
@@ -168,7 +168,7 @@ impl Judge {
                 let message = format!(
                     "long {when}, a lookup finds list {found:?}, but the members have {sequence:?}"
                 );
-                self.fail("list-found", message, Some(door.node));
+                self.fail("list-found", message, Some(handle.node));
             }
         }
     }
@@ -212,10 +212,10 @@ impl Judge {
 
     /// A member announces what it has, and nothing else.
     async fn announcements(&mut self, when: &str) {
-        for (door, member) in self.stage.members() {
-            let Some(listed) = self.person.list(door.node).await else {
+        for (handle, member) in self.stage.members() {
+            let Some(listed) = self.person.list(handle.node).await else {
                 let message = format!("the node cannot list its blobs long {when}");
-                self.fail("blob-list", message, Some(door.node));
+                self.fail("blob-list", message, Some(handle.node));
                 continue;
             };
             let has: BTreeSet<Id> = listed
@@ -223,7 +223,7 @@ impl Judge {
                 .filter_map(|one| one.id.parse::<BlobId>().ok())
                 .map(BlobId::key)
                 .collect();
-            let Ok(kept) = door.dht.kept().await else {
+            let Ok(kept) = handle.dht.kept().await else {
                 continue;
             };
             let kept = kept.iter().filter(|one| one.kind == KeptKind::Peer);
@@ -232,12 +232,12 @@ impl Judge {
             if let Some(unsaid) = has.iter().find(|key| !kept.contains_key(key)) {
                 let message =
                     format!("long {when}, the node has {unsaid} but does not announce it");
-                self.fail("announces-what-it-has", message, Some(door.node));
+                self.fail("announces-what-it-has", message, Some(handle.node));
             }
             if let Some(untrue) = kept.keys().find(|key| !has.contains(key)) {
                 let message =
                     format!("long {when}, the node announces {untrue} but does not have it");
-                self.fail("announces-what-it-has", message, Some(door.node));
+                self.fail("announces-what-it-has", message, Some(handle.node));
             }
             // It is the same by the store's own account.
             if member.blobs.blobs().list(None, usize::MAX).len() != listed.len() {
@@ -245,7 +245,7 @@ impl Judge {
                     "the node lists {} blobs, but its store has a different number",
                     listed.len()
                 );
-                self.fail("blob-list", message, Some(door.node));
+                self.fail("blob-list", message, Some(handle.node));
             }
         }
     }
@@ -254,7 +254,7 @@ impl Judge {
     async fn blobs_are_found(&mut self, when: &str) {
         for blob in 0..BLOBS {
             let holders = self.stage.ledger().holders(blob);
-            let Some(door) = self.some(1).pop() else {
+            let Some(handle) = self.some(1).pop() else {
                 return;
             };
             if holders.is_empty() {
@@ -264,7 +264,7 @@ impl Judge {
             let mut providers = Vec::new();
             for _ in 0..LOOKS {
                 self.person.asked += 1;
-                let found = door.dht.get_peers(0, id.key()).await;
+                let found = handle.dht.get_peers(0, id.key()).await;
                 providers = found.map(|found| found.peers).unwrap_or_default();
                 if holders
                     .iter()
@@ -276,7 +276,7 @@ impl Judge {
             }
             self.person.draws.shuffle(&mut providers);
             let target = PathBuf::from(id.to_string());
-            let settings = self.stage.chosen.fetching(PATIENCE, self.mutant);
+            let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
             let fetched = fetch(&self.host, &self.http, id, &providers, &target, &settings).await;
             tell_fetched(&self.stage, &fetched);
             if let Err(error) = fetched {
@@ -284,7 +284,7 @@ impl Judge {
                     "long {when}, {id} cannot be fetched although members {holders:?} have it (known providers: \
                      {providers:?}): {error}"
                 );
-                self.fail("blob-found", message, Some(door.node));
+                self.fail("blob-found", message, Some(handle.node));
                 continue;
             }
             let most = self.stage.chosen.limits.blob_bytes;
@@ -296,7 +296,7 @@ impl Judge {
             let right = &self.stage.blobs[blob].content;
             if !read.await.is_ok_and(|bytes| bytes == *right) {
                 let message = format!("{id} was fetched with the wrong content");
-                self.fail("fetched-bytes", message, Some(door.node));
+                self.fail("fetched-bytes", message, Some(handle.node));
             }
         }
     }
@@ -349,13 +349,13 @@ impl Judge {
         }
         world.sleep_until(world.now() + ITEMS_EXPIRED).await;
         let item = self.stage.item.clone();
-        for door in self.some(1) {
+        for handle in self.some(1) {
             let request = Request::Get {
                 target: item.target(),
                 salt: item.salt.as_bytes().to_vec(),
                 is_mutable: true,
             };
-            if let Ok(outcome) = door.dht.run(0, request).await {
+            if let Ok(outcome) = handle.dht.run(0, request).await {
                 match outcome.item {
                     None => world.mark("list-forgotten"),
                     // Somebody has stored an old one again.

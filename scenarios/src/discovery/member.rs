@@ -2,13 +2,13 @@
 
 use super::{
     choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
-    stage::{Door, MemberDoor, Stage},
+    stage::{NodeHandle, MemberHandle, Stage},
 };
 use crate::cluster::Life;
 use holdfast_blobs::MAX_DRAFTS;
 use holdfast_host::{Disk, Host, OpenMode, write_all_at};
 use holdfast_node::{
-    Node, NodeError, Rig,
+    Node, NodeError, TestHooks,
     discovery::{DiscoveryError, seed_digits},
     race::{First, first},
 };
@@ -21,7 +21,7 @@ const LOOK: Duration = Duration::from_secs(3);
 const DRAIN: Duration = Duration::from_secs(2);
 
 /// Runs a member.
-pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: Arc<Vec<Notify>>) {
+pub(super) async fn live(stage: Stage, host: Host, node: u32, hooks: TestHooks, stops: Arc<Vec<Notify>>) {
     let world = &stage.world;
     let start = stage.process_began(node);
     stage.damage(node, start);
@@ -37,7 +37,7 @@ pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: A
         host.sleep(chosen.late).await;
     }
     let drafts = Taken::by(&stage, node).drafts;
-    let started = match Node::start_with(host.clone(), chosen.config(node, start), rig).await {
+    let started = match Node::start_with(host.clone(), chosen.config(node, start), hooks).await {
         Ok(started) => started,
         Err(NodeError::Discovery(error))
             if !kind.is_told && matches!(*error, DiscoveryError::NotFound { .. }) =>
@@ -64,11 +64,11 @@ pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: A
         world.fail("recovery", "a node is missing a service".into(), Some(node));
         return;
     };
-    let member = MemberDoor {
+    let member = MemberHandle {
         discovery: discovery.clone(),
         blobs: blobs.clone(),
     };
-    stage.open_door(Door {
+    stage.add_handle(NodeHandle {
         node,
         start,
         dht: dht.clone(),
@@ -82,7 +82,7 @@ pub(super) async fn live(stage: Stage, host: Host, node: u32, rig: Rig, stops: A
             First::Other(()) => {}
         }
     };
-    stage.close_door(node);
+    stage.remove_handle(node);
     life.end(started, told, DRAIN).await;
 }
 
@@ -100,7 +100,7 @@ fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
 }
 
 /// What must hold at any time.
-fn inspect(stage: &Stage, node: u32, member: &MemberDoor) {
+fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
     stage.check_known(node, &member.discovery.state());
     let taken = Taken::by(stage, node);
     let limits = stage.chosen.limits;

@@ -3,7 +3,7 @@
 //!
 //! The first machines are members: whole nodes, of which some are told nothing but the cluster's key, and some listen
 //! somewhere else after each start. The others are neighbours: nodes of the DHT, at which somebody fetches blobs to the
-//! disk. People store, read and delete blobs through the interface. Strangers say that they have blobs and lie, store old
+//! disk. People store, read and delete blobs through the interface. Untrusted peers falsely claim to have blobs, store old
 //! lists of members again, and give lists that the cluster's key has not signed.
 //!
 //! [`choose`] draws what a seed means, [`stage`] is what everybody knows together, [`ledger`] which blobs a member must
@@ -16,7 +16,7 @@ mod member;
 mod neighbour;
 mod people;
 mod stage;
-mod strangers;
+mod outsiders;
 
 use crate::{
     Outcome, Run, Scenario,
@@ -24,7 +24,7 @@ use crate::{
     info::lane,
     record::{full_plan, in_full_lane},
 };
-use holdfast_node::Rig;
+use holdfast_node::TestHooks;
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{full::Settings, plan::FaultPlan};
 use stage::Stage;
@@ -111,8 +111,8 @@ fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
         node: run.mutant.and_then(|planted| planted.node()),
     };
     let chosen = choose::choose(&plan);
-    // People, strangers, who forges, who operates, and the judge.
-    let clients = PEOPLE + chosen.liars + u32::from(chosen.forges) + 2;
+    // The users, the dishonest providers, the forger, the operator and the checker.
+    let clients = PEOPLE + chosen.dishonest_providers + u32::from(chosen.forges) + 2;
     let mut settings = Settings::new(plan, clients);
     settings.limit += LAST;
     in_full_lane(NAME, run, settings, MARKS, move |world| {
@@ -128,14 +128,14 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
     for node in 0..nodes {
         let (stage, stops) = (stage.clone(), stops.clone());
         if node < stage.chosen.count() {
-            let rig = Rig {
+            let hooks = TestHooks {
                 blobs_mutant: mutants.blobs,
                 node_mutant: mutants.node,
                 observer: Some(stage.observer(node)),
-                ..Rig::default()
+                ..TestHooks::default()
             };
             world.machine(&name(node), move |host| {
-                member::live(stage.clone(), host, node, rig.clone(), stops.clone())
+                member::live(stage.clone(), host, node, hooks.clone(), stops.clone())
             });
         } else {
             world.machine(&name(node), move |host| {
@@ -145,18 +145,18 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
     }
     // Clients are numbered after the machines, in this order.
     let mut machine = nodes;
-    for number in 0..stage.chosen.liars {
+    for number in 0..stage.chosen.dishonest_providers {
         let stage = stage.clone();
         drop(
             world.client(&format!("stranger-{}", number + 1), move |host| {
-                strangers::lie(stage, host, number, machine)
+                outsiders::lie(stage, host, number, machine)
             }),
         );
         machine += 1;
     }
     if stage.chosen.forges {
         let stage = stage.clone();
-        drop(world.client("forger", move |host| strangers::forge(stage, host, machine)));
+        drop(world.client("forger", move |host| outsiders::forge(stage, host, machine)));
     }
     let asked: Vec<_> = (0..PEOPLE)
         .map(|number| {

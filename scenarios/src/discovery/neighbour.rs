@@ -3,7 +3,7 @@
 
 use super::{
     choose::DOWNLOADS,
-    stage::{Door, Stage},
+    stage::{NodeHandle, Stage},
 };
 use holdfast_blobs::{BlobId, FetchError, Fetched, ProviderError, fetch};
 use holdfast_host::{Host, read_file};
@@ -21,7 +21,7 @@ use std::{
 use tokio::sync::Notify;
 
 /// How long a blob may take while faults fly.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Entities of [`Domain::Workload`].
 const NEIGHBOUR: u64 = 1 << 51;
 
@@ -43,7 +43,7 @@ pub(super) async fn live(
             return;
         }
     };
-    stage.open_door(Door {
+    stage.add_handle(NodeHandle {
         node,
         start,
         dht: dht.clone(),
@@ -61,7 +61,7 @@ pub(super) async fn live(
     };
     let stop = stops[node as usize].notified();
     if let First::One(()) = first(stop, downloader.run()).await {
-        stage.close_door(node);
+        stage.remove_handle(node);
         dht.shutdown().await;
         world.mark("shut-down-in-order");
     }
@@ -74,7 +74,7 @@ pub(super) fn client(host: &Host) -> Client {
         ..ClientConfig::default()
     };
     config.timeouts.connect = Duration::from_secs(5);
-    // Who says nothing for so long is not waited for: strangers do.
+    // A peer that is silent for this long is abandoned, since untrusted peers may hang.
     config.timeouts.head = Duration::from_secs(15);
     config.timeouts.body = Duration::from_secs(15);
     Client::new(host, config, &Roots::Bundled).expect("the settings make a client")
@@ -174,7 +174,7 @@ impl Downloader {
         let mut providers: Vec<SocketAddr> = found.peers;
         self.draws.shuffle(&mut providers);
         let target = PathBuf::from(DOWNLOADS).join(id.to_string());
-        let settings = self.stage.chosen.fetching(PATIENCE, self.mutant);
+        let settings = self.stage.chosen.fetching(TIMEOUT, self.mutant);
         let errors = self.stage.disk_errors(self.node);
         let (host, client) = (&self.host, &self.client);
         let fetched = fetch(host, client, id, &providers, &target, &settings).await;

@@ -40,7 +40,7 @@ pub(super) struct Stage {
 
 #[derive(Default)]
 struct Seen {
-    doors: BTreeMap<u32, Door>,
+    handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
     /// Where members ever were, or were told to be, by their numbers in the cluster.
     addresses: BTreeMap<u64, BTreeSet<String>>,
@@ -66,18 +66,18 @@ struct Known {
 
 /// The way to a process.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct NodeHandle {
     pub node: u32,
     /// Which of the machine's processes.
     pub start: u32,
     pub dht: DhtHandle,
     /// What a member has besides.
-    pub member: Option<MemberDoor>,
+    pub member: Option<MemberHandle>,
 }
 
 /// The way to what only a member has.
 #[derive(Clone)]
-pub(super) struct MemberDoor {
+pub(super) struct MemberHandle {
     pub discovery: DiscoveryHandle,
     pub blobs: NodeBlobs,
 }
@@ -122,7 +122,7 @@ impl Stage {
         let start = seen.starts.entry(node).or_default();
         *start += 1;
         let start = *start;
-        seen.doors.remove(&node);
+        seen.handles.remove(&node);
         drop(seen);
         if start == 2 {
             self.world.mark("node-restarted");
@@ -143,36 +143,36 @@ impl Stage {
     }
 
     /// A process can be asked.
-    pub(super) fn open_door(&self, door: Door) {
-        self.seen().doors.insert(door.node, door);
+    pub(super) fn add_handle(&self, handle: NodeHandle) {
+        self.seen().handles.insert(handle.node, handle);
     }
 
     /// A process ends in order.
-    pub(super) fn close_door(&self, node: u32) {
-        self.seen().doors.remove(&node);
+    pub(super) fn remove_handle(&self, node: u32) {
+        self.seen().handles.remove(&node);
     }
 
     /// The way to a machine's process, when it runs.
-    pub(super) fn door(&self, node: u32) -> Option<Door> {
+    pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
         let seen = self.seen();
-        let door = seen.doors.get(&node).cloned()?;
-        let is_last = seen.starts.get(&node) == Some(&door.start);
+        let handle = seen.handles.get(&node).cloned()?;
+        let is_last = seen.starts.get(&node) == Some(&handle.start);
         drop(seen);
-        (is_last && self.world.is_running(node)).then_some(door)
+        (is_last && self.world.is_running(node)).then_some(handle)
     }
 
     /// All neighbours that can be asked.
-    pub(super) fn neighbours(&self) -> Vec<Door> {
+    pub(super) fn neighbours(&self) -> Vec<NodeHandle> {
         let nodes = self.chosen.count()..self.world.plan().nodes;
-        nodes.filter_map(|node| self.door(node)).collect()
+        nodes.filter_map(|node| self.handle(node)).collect()
     }
 
     /// All members that can be asked.
-    pub(super) fn members(&self) -> Vec<(Door, MemberDoor)> {
+    pub(super) fn members(&self) -> Vec<(NodeHandle, MemberHandle)> {
         let nodes = 0..self.chosen.count();
-        let doors = nodes.filter_map(|node| self.door(node));
-        doors
-            .filter_map(|door| door.member.clone().map(|member| (door, member)))
+        let handles = nodes.filter_map(|node| self.handle(node));
+        handles
+            .filter_map(|handle| handle.member.clone().map(|member| (handle, member)))
             .collect()
     }
 
@@ -220,7 +220,7 @@ impl Stage {
                     format!("list {sequence} is not signed by the cluster's key"),
                 );
             }
-            if let Some(wrong) = self.stranger(known.roster()) {
+            if let Some(wrong) = self.unknown_member(known.roster()) {
                 let sequence = known.sequence();
                 fail(
                     "list-right",
@@ -257,7 +257,7 @@ impl Stage {
     }
 
     /// What is wrong with a list, if not all members are in it, or one is where it never was.
-    pub(super) fn stranger(&self, roster: &Roster) -> Option<String> {
+    pub(super) fn unknown_member(&self, roster: &Roster) -> Option<String> {
         let numbers = roster.members().keys().copied();
         if !numbers.eq(1..=u64::from(self.chosen.count())) {
             return Some(format!(
@@ -292,7 +292,7 @@ impl Stage {
                 "item {sequence} is not signed by the cluster's key"
             ));
         }
-        if let Some(wrong) = self.stranger(signed.roster()) {
+        if let Some(wrong) = self.unknown_member(signed.roster()) {
             return fail(format!("item {sequence}, {wrong}"));
         }
         self.seen().lists.insert(sequence, found.clone());

@@ -7,7 +7,7 @@ use crate::{
     Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
 };
 use holdfast_kv::{EtcdMutant as E, Kv};
-use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_node::{TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
 use holdfast_sim::{draw::Draws, full::World};
@@ -102,11 +102,11 @@ fn configure(config: &mut NodeConfig, draws: &mut Draws) {
     };
 }
 
-fn equip(world: &World, rig: &mut Rig) {
-    rig.snapshot_chunk_bytes = 8 << 10;
-    rig.observer = Some(Arc::new(Files {
+fn equip(world: &World, hooks: &mut TestHooks) {
+    hooks.snapshot_chunk_bytes = 8 << 10;
+    hooks.observer = Some(Arc::new(Files {
         world: world.clone(),
-        next: rig.observer.take().expect("every node has one"),
+        next: hooks.observer.take().expect("every node has one"),
         files: AtomicU64::new(0),
     }));
 }

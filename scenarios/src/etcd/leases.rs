@@ -134,10 +134,10 @@ async fn queue<Q: holdfast_etcd::Message, A: holdfast_etcd::Message + Default>(
     call: Call<Q, A>,
     request: &Q,
 ) -> Option<A> {
-    let patience = Duration::from_millis(client.draws.magnitude(100, 1_500));
+    let timeout = Duration::from_millis(client.draws.magnitude(100, 1_500));
     let node = client.any_node();
     release(client, lease);
-    match client.call_within(patience, node, call, request).await {
+    match client.call_within(timeout, node, call, request).await {
         Ok(answer) => {
             let mut book = client.book.open();
             book.leases.get_mut(&lease)?.released_at = None;

@@ -29,7 +29,7 @@ use book::Shared;
 use client::Client;
 use holdfast_host::Host;
 use holdfast_kv::EtcdMutant as E;
-use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_node::{TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_replica::Event;
 use holdfast_sim::{
@@ -180,7 +180,7 @@ impl Scenario for Etcd {
 struct Setup {
     mutant: Option<E>,
     configure: fn(&mut NodeConfig, &mut Draws),
-    equip: fn(&World, &mut Rig),
+    equip: fn(&World, &mut TestHooks),
 }
 
 fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Setup) -> Outcome {
@@ -251,13 +251,13 @@ fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
 
 /// The process of a node, which is tended until it fails.
 async fn live(world: World, host: Host, node: u32, config: NodeConfig, setup: Setup) {
-    let mut rig = Rig {
+    let mut hooks = TestHooks {
         planted: holdfast_node::http::Planted::default().with(setup.mutant),
         observer: Some(observer(&world, node, Snapshots(world.clone()))),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    (setup.equip)(&world, &mut rig);
-    cluster::live_tended(world, host, node, config, rig).await;
+    (setup.equip)(&world, &mut hooks);
+    cluster::live_tended(world, host, node, config, hooks).await;
 }
 
 /// Starts clients, each on its own machine.

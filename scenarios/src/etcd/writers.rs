@@ -130,7 +130,7 @@ fn past_reads(txn: &TxnRequest, found: &mut Vec<RangeRequest>) {
     }
 }
 
-/// Sends one request, and checks the reason of a refusal.
+/// Sends one request, and checks the reason of a rejection.
 async fn ask(client: &mut Client, node: u32) -> Option<()> {
     let (txn, mut reads) = (request(client), Vec::new());
     past_reads(&txn, &mut reads);

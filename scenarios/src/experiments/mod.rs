@@ -16,7 +16,7 @@ use crate::{
     zoo::zoo,
 };
 use holdfast_experiment::{Mutant, Report, calibration::CASES};
-use holdfast_node::{Rig, http as api};
+use holdfast_node::{TestHooks, http as api};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     check::Violation,
@@ -170,12 +170,12 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: api::Planted::default().with(mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
     // Each node cuts other files, and so reads the rows in another order.
-    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
+    cluster::start(&world, &hooks, Duration::from_millis(500), |node, config| {
         (
             config.experiments.enabled,
             config.columns.enabled,

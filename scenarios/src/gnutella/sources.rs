@@ -11,15 +11,15 @@ const FRONT_PORT: u16 = 8080;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Manner {
     /// It has all files, and sends wrong bytes, too few, or none.
-    Liar,
+    Dishonest,
     /// It has one file, and sends all of it whatever range is asked for.
     Simple,
 }
 
-/// Starts the three clients of a run. Only the simple source has the file `rare`, apart from the liar.
+/// Starts the three clients of a run. Only the simple source has the file `rare`, apart from the dishonest one.
 pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
     for (name, manner, files) in [
-        ("liar", Manner::Liar, 0..=rare),
+        ("liar", Manner::Dishonest, 0..=rare),
         ("simple", Manner::Simple, rare..=rare),
     ] {
         let own = stage.clone();
@@ -81,7 +81,7 @@ async fn answer(
         .find(|file| head.contains(&file.hash.to_string()));
     let mut bytes = file.ok_or(io::ErrorKind::NotFound)?.bytes.clone();
     let (mut length, place) = (bytes.len(), draws.range(0, bytes.len() as u64) as usize);
-    if manner == Manner::Liar {
+    if manner == Manner::Dishonest {
         match draws.range(0, 8) {
             0 => bytes.truncate(place),
             1 => host.sleep(Duration::from_secs(60)).await,

@@ -18,7 +18,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_kv::{KeyRange, Kv, KvCommand, Put, RangeLimits};
 use holdfast_node::{
-    Node, Rig,
+    Node, TestHooks,
     config::NodeConfig,
     race::{First, first},
 };
@@ -114,25 +114,25 @@ type Replicas = BTreeMap<(u32, usize), ReplicaHandle<Kv>>;
 
 /// The replicas of the processes that run.
 #[derive(Clone, Default)]
-struct Doors(Arc<Mutex<Replicas>>);
+struct Handles(Arc<Mutex<Replicas>>);
 
-impl Doors {
+impl Handles {
     fn lock(&self) -> MutexGuard<'_, Replicas> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn of(&self, world: &World, node: u32, group: usize) -> Option<ReplicaHandle<Kv>> {
-        let door = self.lock().get(&(node, group)).cloned();
-        door.filter(|_| world.is_running(node))
+        let handle = self.lock().get(&(node, group)).cloned();
+        handle.filter(|_| world.is_running(node))
     }
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     let plan = world.plan();
     let chosen = choose(&plan, mutant);
-    let doors = Doors::default();
+    let handles = Handles::default();
     for node in 0..plan.nodes {
-        let (outside, doors) = (world.clone(), doors.clone());
+        let (outside, handles) = (world.clone(), handles.clone());
         let config = cluster::config(node, plan.nodes, &chosen);
         world.machine(&name(node), move |host| {
             live(
@@ -140,16 +140,16 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
                 host,
                 node,
                 config.clone(),
-                doors.clone(),
+                handles.clone(),
                 mutant,
             )
         });
     }
     let programs: Vec<_> = (0..PROGRAMS)
         .map(|number| {
-            let (outside, doors) = (world.clone(), doors.clone());
+            let (outside, handles) = (world.clone(), handles.clone());
             world.client(&format!("program-{}", number + 1), move |host| {
-                write(outside, host, number, doors)
+                write(outside, host, number, handles)
             })
         })
         .collect();
@@ -163,11 +163,11 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
         for (group, keys) in written.iter().enumerate() {
-            judge(&outside, &host, &doors, group, keys).await;
+            judge(&outside, &host, &handles, group, keys).await;
         }
         if outside.failures().is_empty() && ending::change_members(&outside, &host).await {
             for (group, keys) in written.iter().enumerate() {
-                judge(&outside, &host, &doors, group, keys).await;
+                judge(&outside, &host, &handles, group, keys).await;
             }
         }
     });
@@ -183,24 +183,24 @@ async fn live(
     host: Host,
     node: u32,
     config: NodeConfig,
-    doors: Doors,
+    handles: Handles,
     mutant: Option<Mutant>,
 ) {
     let life = Life::begin(&outside, node);
-    let rig = Rig {
+    let hooks = TestHooks {
         observer: Some(observer(&outside, node, Nobody)),
         mutant,
-        ..Rig::default()
+        ..TestHooks::default()
     };
     loop {
-        let running = match Node::start_with(host.clone(), config.clone(), rig.clone()).await {
+        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
             Ok(running) => running,
             Err(error) => return life.cannot_start(&error),
         };
         let groups = async {
             for (group, name) in NAMES.iter().enumerate() {
                 match running.start_group(name, Kv::new()).await {
-                    Ok(replica) => drop(doors.lock().insert((node, group), replica)),
+                    Ok(replica) => drop(handles.lock().insert((node, group), replica)),
                     Err(error) => return life.cannot_start(&error),
                 }
             }
@@ -217,7 +217,7 @@ async fn live(
 }
 
 /// Writes keys until the last fault is over.
-async fn write(world: World, host: Host, number: u32, doors: Doors) -> Written {
+async fn write(world: World, host: Host, number: u32, handles: Handles) -> Written {
     let mut draws = Draws::new(
         world.plan().seed,
         Domain::Workload,
@@ -232,7 +232,7 @@ async fn write(world: World, host: Host, number: u32, doors: Doors) -> Written {
             .await;
         let node = draws.range(0, u64::from(world.plan().nodes)) as u32;
         let group = draws.range(0, NAMES.len() as u64) as usize;
-        let Some(replica) = doors.of(&world, node, group) else {
+        let Some(replica) = handles.of(&world, node, group) else {
             continue;
         };
         let rested = host.timeout(ATTEMPT, replica.status()).await;
@@ -261,7 +261,7 @@ async fn write(world: World, host: Host, number: u32, doors: Doors) -> Written {
 async fn judge(
     world: &World,
     host: &Host,
-    doors: &Doors,
+    handles: &Handles,
     group: usize,
     keys: &BTreeMap<String, bool>,
 ) {
@@ -269,7 +269,7 @@ async fn judge(
     loop {
         let mut seen = Vec::new();
         for node in 0..world.plan().nodes {
-            let Some(replica) = doors.of(world, node, group) else {
+            let Some(replica) = handles.of(world, node, group) else {
                 continue;
             };
             // It wakes the group, if that rests.

@@ -1,7 +1,7 @@
-//! Compares invoices, the ledger, the clerks' notes and the outside world once nothing is under way.
+//! Compares invoices, the ledger, the users' notes and the outside world once nothing is under way.
 
 use super::{
-    clerk::{self, Notes},
+    user::{self, Notes},
     outside::{Outside, Seen},
 };
 use holdfast_host::Host;
@@ -25,7 +25,7 @@ use std::{
 type Broken = (&'static str, String);
 
 /// The time that the cluster has to finish its tasks after the last fault.
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 /// Longer than the scheduler's pause, and than the provider takes to repeat an event.
 const QUIET: Duration = Duration::from_secs(3);
 
@@ -62,14 +62,14 @@ pub(super) async fn judge(
     notes: &[Notes],
     outside: &Outside,
 ) -> Result<(), Broken> {
-    let client = clerk::client(world, host, Duration::from_secs(60));
+    let client = user::client(world, host, Duration::from_secs(60));
     // The very first invoice may have had the wrong clock, which makes the right one look wrong.
     client
         .ask::<Resume>(&Default::default())
         .await
         .map_err(unanswered)?;
     let books = loop {
-        holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
+        holds(world.now() < world.horizon() + TIMEOUT, "liveness", || {
             "tasks are still pending long after the last fault".to_owned()
         })?;
         host.sleep(QUIET).await;

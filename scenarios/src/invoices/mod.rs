@@ -1,11 +1,11 @@
-//! `invoices`: clerks make, send, credit and cancel invoices while nodes fail, and money comes by hand, from the bank and from a
+//! `invoices`: users make, send, credit and cancel invoices while nodes fail, and money comes by hand, from the bank and from a
 //! payment provider.
 //!
-//! Clerks repeat their requests, the bank repeats its statements, and the provider its events. The provider, the mail server and the
+//! Users repeat their requests, the bank repeats its statements, and the provider its events. The provider, the mail server and the
 //! receiver of webhooks fail before and after they act. In some runs the clocks jump weeks ahead, so that invoices become overdue and
 //! subscriptions renew. In others one clock is most of a year ahead for some seconds.
 
-mod clerk;
+mod user;
 mod judge;
 mod outside;
 
@@ -18,7 +18,7 @@ use crate::{
     zoo::zoo,
 };
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
-use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_node::{TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -36,11 +36,11 @@ const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
 /// The error of a clock that is set wrong for some seconds.
 const WRONG: i64 = 300 * DAY as i64;
-const CLERKS: u32 = 4;
-/// The entities of [`Domain::Workload`] that draw the clocks' jumps, the failures outside, and what clerks do.
+const USERS: u32 = 4;
+/// The entities of [`Domain::Workload`] that draw the clocks' jumps, the failures outside, and what users do.
 const CLOCK: u64 = 1 << 49;
 const OUTSIDE: u64 = 1 << 50;
-const CLERK: u64 = 1 << 51;
+const USER: u64 = 1 << 51;
 
 /// The last four are the world's own.
 const MARKS: &[&str] = &[
@@ -131,8 +131,8 @@ impl Scenario for Invoices {
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
         let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Beside the clerks, the outside world and the judge.
-        let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
+        // Beside the users, the outside world and the judge.
+        let settings = Settings::new(full_plan(run, plan), USERS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant, check_mutant)
         })
@@ -170,13 +170,13 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: holdfast_node::http::Planted::default()
             .with(mutant)
             .with(check_mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
     work(world).await
 }
 
@@ -196,16 +196,16 @@ pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
     let outside = Outside::serve(&world);
-    let clerks = (0..CLERKS).map(|number| {
+    let users = (0..USERS).map(|number| {
         let own = world.clone();
         let outside = outside.clone();
         world.client(&format!("clerk-{}", number + 1), move |host| {
-            clerk::work(own, host, outside, number)
+            user::work(own, host, outside, number)
         })
     });
     let mut notes = Vec::new();
-    for clerk in clerks.collect::<Vec<_>>() {
-        notes.extend(clerk.await);
+    for user in users.collect::<Vec<_>>() {
+        notes.extend(user.await);
     }
     let (own, requests) = (
         world.clone(),

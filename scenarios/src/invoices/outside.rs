@@ -76,12 +76,12 @@ impl Outside {
                 listen(80).await.expect("a free port"),
                 listen(25).await.expect("a free port"),
             );
-            let patience = Duration::from_secs(60);
+            let timeout = Duration::from_secs(60);
             let limits = HttpLimits {
                 max_connections: 1_000,
                 max_head_bytes: 16 << 10,
-                head_timeout: patience,
-                write_timeout: patience,
+                head_timeout: timeout,
+                write_timeout: timeout,
             };
             let _server = Server::start(
                 &host,

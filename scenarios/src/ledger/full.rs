@@ -5,7 +5,7 @@
 
 use super::{
     NAME,
-    clerk::{Clerk, read_along},
+    user::{User, read_along},
 };
 use crate::{
     Outcome, Run,
@@ -15,7 +15,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_ledger::{Account, AccountStatus, Transfer, TransferStatus};
 use holdfast_ledger_service::{Client, Evicted, Mutant};
-use holdfast_node::{LedgerRig, Rig, config::NodeConfig};
+use holdfast_node::{LedgerTestHooks, TestHooks, config::NodeConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
@@ -36,7 +36,7 @@ const BATCH: u64 = 30;
 /// The number of records in a part of the history: small, so that there are many parts and merges.
 const PART: usize = 64;
 /// The longest time that a node may take to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest time until what has run out is released.
 const RELEASE: Duration = Duration::from_secs(30);
 /// The longest time after the last fault until all requests are answered, and until a node has told everything.
@@ -71,7 +71,7 @@ pub(super) fn run(run: &Run) -> Outcome {
     let menu = cluster::menu(NAME, 30 * SECOND, 120 * SECOND);
     let plan = full_plan(run, |seed| FaultPlan::draw(seed, &menu));
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    // Beside them, a clerk, a reader and the auditor.
+    // Beside them, a user, a reader and the auditor.
     let settings = Settings::new(plan, BANKERS + 3);
     in_full_lane(NAME, run, settings, MARKS, move |world| {
         simulate(world, mutant)
@@ -79,14 +79,14 @@ pub(super) fn run(run: &Run) -> Outcome {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let rig = Rig {
-        ledger: LedgerRig {
+    let hooks = TestHooks {
+        ledger: LedgerTestHooks {
             mutant,
             part: Some(PART),
         },
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::ZERO, adapt);
+    cluster::start(&world, &hooks, Duration::ZERO, adapt);
     work(world).await
 }
 
@@ -126,10 +126,10 @@ pub(crate) async fn work(world: World) -> u64 {
         read_along(&outside, &host, last).await
     }));
     let outside = world.clone();
-    let clerk = world.client("clerk", move |host| async move {
+    let user = world.client("clerk", move |host| async move {
         let limit = outside.horizon().saturating_sub(outside.now()) + SETTLING;
         let worked = host
-            .timeout(limit, Clerk::work(&outside, &host, booked))
+            .timeout(limit, User::work(&outside, &host, booked))
             .await;
         if worked.is_err() {
             outside.fail(
@@ -147,7 +147,7 @@ pub(crate) async fn work(world: World) -> u64 {
             None => return 0,
         }
     }
-    let Some(clerk) = clerk.await.flatten() else {
+    let Some(user) = user.await.flatten() else {
         return 0;
     };
     let count = books.transfers.len() as u64;
@@ -156,7 +156,7 @@ pub(crate) async fn work(world: World) -> u64 {
         for node in 0..outside.plan().nodes {
             let audit = async {
                 audit(&outside, &host, node, &books).await?;
-                clerk.audit(&host, node).await
+                user.audit(&host, node).await
             };
             match host.timeout(SETTLING, audit).await {
                 Ok(Ok(())) => {}
@@ -275,7 +275,7 @@ impl Banker<'_> {
             .collect();
         nodes.rotate_left(number as usize % world.plan().nodes as usize);
         let id = u128::from(number) + 1;
-        let mut client = Client::register(host, nodes, 0, PATIENCE, id).await?;
+        let mut client = Client::register(host, nodes, 0, TIMEOUT, id).await?;
         let accounts: Vec<Account> = (BANK..=ACCOUNTS).map(account).collect();
         for result in client.create_accounts(&accounts).await? {
             let is_there = matches!(
@@ -420,7 +420,7 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
     let nodes = vec![(name(node), PORT)];
     let told = |told: Evicted| format!("the audit client was evicted: {told:?}");
     let id = u128::from(BANKERS + 1 + node);
-    let mut client = Client::register(host, nodes, 0, PATIENCE, id)
+    let mut client = Client::register(host, nodes, 0, TIMEOUT, id)
         .await
         .map_err(told)?;
     let all: Vec<u128> = (BANK..=ACCOUNTS).collect();
@@ -434,7 +434,7 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
             .iter()
             .any(|account| books.waits_for(account, slowest_clock))
     {
-        host.sleep(PATIENCE).await;
+        host.sleep(TIMEOUT).await;
         accounts = client.lookup_accounts(&all).await.map_err(told)?;
     }
     for account in accounts {

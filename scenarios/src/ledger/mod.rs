@@ -3,7 +3,7 @@
 //! In the fast lane, its state on a disk is compared with the same ledger in memory. In the full lane, whole nodes are used through
 //! TigerBeetle's protocol.
 
-mod clerk;
+mod user;
 pub(crate) mod full;
 
 use crate::{

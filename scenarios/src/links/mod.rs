@@ -9,7 +9,7 @@
 //! When all is over, [`judge`] looks: [`expect`] says what a job must have found, [`polite`] what servers must not have
 //! seen.
 
-mod asker;
+mod requester;
 mod errand;
 mod expect;
 mod judge;
@@ -28,7 +28,7 @@ use crate::{
 };
 use errand::{Chosen, LEFT_OUT, MOST_JOBS};
 use holdfast_host::Host;
-use holdfast_node::{Node, Rig, config::NodeConfig};
+use holdfast_node::{Node, TestHooks, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -92,7 +92,7 @@ const SLOWEST_DISK: u32 = 40;
 /// How long a node that is shut down lets requests under way finish.
 const DRAIN: Duration = Duration::from_millis(500);
 /// The entity of [`Domain::Workload`] that draws how nodes are rigged.
-const RIG: u64 = 1 << 35;
+const TEST_HOOKS: u64 = 1 << 35;
 /// The one that draws how many links a checker has in mind.
 const OUTBOX: u64 = 1 << 59;
 /// The one that draws when clocks are set.
@@ -206,11 +206,11 @@ async fn simulate(
     let sites = Sites::new(&stage, &web);
     let nodes = plan.nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
-    let mut draws = Draws::new(plan.seed, Domain::Workload, RIG);
+    let mut draws = Draws::new(plan.seed, Domain::Workload, TEST_HOOKS);
     let snapshot_chunk_bytes = draws.magnitude(2_048, 65_536);
     let snapshot_window = snapshot_chunk_bytes * draws.range(2, 9);
     for node in 0..nodes {
-        let rig = Rig {
+        let hooks = TestHooks {
             mutant: mutants.replica,
             tables_mutant: mutants.tables,
             outbox: outbox(plan.seed),
@@ -219,14 +219,14 @@ async fn simulate(
             witness: Some(stage.replicas.witness(node)),
             snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
             snapshot_window,
-            ..Rig::default()
+            ..TestHooks::default()
         };
         let config = config(node, nodes, &chosen, &replicas);
         let (stage, stops, sites) = (stage.clone(), stops.clone(), sites.clone());
         world.machine(&name(node), move |host| {
-            let (config, rig) = (config.clone(), rig.clone());
+            let (config, hooks) = (config.clone(), hooks.clone());
             let (stage, sites) = (stage.clone(), sites.clone());
-            live(stage, host, node, config, rig, stops.clone(), sites)
+            live(stage, host, node, config, hooks, stops.clone(), sites)
         });
     }
     sites.serve(&chosen);
@@ -301,7 +301,7 @@ async fn live(
     host: Host,
     node: u32,
     config: NodeConfig,
-    rig: Rig,
+    hooks: TestHooks,
     stops: Arc<Vec<Notify>>,
     sites: Sites,
 ) {
@@ -310,7 +310,7 @@ async fn live(
     sites.observed.client_ended(World::ip(node));
     stage.process_began(node);
     let life = Life::begin(world, node);
-    let running = match Node::start_with(host.clone(), config, rig).await {
+    let running = match Node::start_with(host.clone(), config, hooks).await {
         Ok(running) => running,
         Err(error) => return life.cannot_start(&error),
     };

@@ -1,7 +1,7 @@
 //! People: those who have jobs, one who reads results while they come in, and one who operates the cluster.
 
 use super::{
-    asker::{Asker, Refused},
+    requester::{Requester, Refused},
     errand::Errand,
     stage::Stage,
 };
@@ -30,7 +30,7 @@ const READER_PAUSE_NS: u64 = 700_000_000;
 /// The mean pause of the operator.
 const OPERATOR_PAUSE_NS: u64 = 4_000_000_000;
 /// How long before the last fault ends the operator leaves the nodes alone.
-const HANDS_OFF: Duration = Duration::from_secs(2);
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
 /// How long an attempt of the operator may take.
 const ATTEMPT: Duration = Duration::from_secs(1);
 /// Results of one page: few, so that pages are turned while results come in.
@@ -57,7 +57,7 @@ pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) ->
     let entity = PERSON + u64::from(errand.number);
     let draws = Draws::new(stage.world.plan().seed, Domain::Workload, entity);
     let mut person = Person {
-        asker: Asker::new(&stage, &host, draws),
+        requester: Requester::new(&stage, &host, draws),
         end: stage.world.horizon() + Duration::from_nanos(stage.world.plan().liveness_ns),
         stage,
         host,
@@ -80,7 +80,7 @@ pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) ->
 struct Person {
     stage: Stage,
     host: Host,
-    asker: Asker,
+    requester: Requester,
     errand: Errand,
     end: Duration,
     changes: u32,
@@ -134,7 +134,7 @@ impl Person {
             }
         }
         while self.stage.world.now() < self.end {
-            match self.asker.read::<CheckJob>(&path).await {
+            match self.requester.read::<CheckJob>(&path).await {
                 Some(Ok(job)) if job.status.has_ended() => {
                     if was_stopped && job.status == Status::Completed {
                         self.stage.world.mark("job-completed-after-a-stop");
@@ -170,7 +170,7 @@ impl Person {
     ) -> Option<Result<CheckJob, Refused>> {
         self.changes += 1;
         let key = format!("\"person {}, {}\"", self.errand.number + 1, self.changes);
-        let asked = self.asker.change((&key, operation), path, body, self.end);
+        let asked = self.requester.change((&key, operation), path, body, self.end);
         asked.await
     }
 }
@@ -206,17 +206,17 @@ impl Known {
 /// known yet.
 pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<Notify>) {
     let draws = Draws::new(stage.world.plan().seed, Domain::Workload, READER);
-    let mut asker = Asker::new(&stage, &host, draws);
+    let mut requester = Requester::new(&stage, &host, draws);
     let mut known: BTreeMap<(u128, u64), Known> = BTreeMap::new();
     let mut after: BTreeMap<u128, String> = BTreeMap::new();
     let mut holding = 0;
     let mut ended = std::pin::pin!(done.notified());
     loop {
-        let pause = Duration::from_nanos(asker.draws.exponential(READER_PAUSE_NS));
+        let pause = Duration::from_nanos(requester.draws.exponential(READER_PAUSE_NS));
         if let First::One(()) = first(&mut ended, host.sleep(pause)).await {
             return;
         }
-        if let Some(now) = stage.replicas.read(&host, &mut asker.draws, holder).await
+        if let Some(now) = stage.replicas.read(&host, &mut requester.draws, holder).await
             && now != 0
         {
             let before = std::mem::replace(&mut holding, now);
@@ -225,14 +225,14 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
             }
         }
         let all = jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(&id) = all.get(asker.draws.range(0, all.len().max(1) as u64) as usize) else {
+        let Some(&id) = all.get(requester.draws.range(0, all.len().max(1) as u64) as usize) else {
             continue;
         };
         let mut path = format!("/v1/links/jobs/{id}/results?limit={PAGE}");
         if let Some(cursor) = after.get(&id.0) {
             path += &format!("&cursor={cursor}");
         }
-        let page = match asker.read::<ResultsReply>(&path).await {
+        let page = match requester.read::<ResultsReply>(&path).await {
             Some(Ok(page)) => page,
             Some(Err(refused)) => {
                 let message = format!("failed to read a result page of job {id}: {refused}");
@@ -294,13 +294,13 @@ pub(super) async fn operate(
     config.attempt_timeout = ATTEMPT;
     let client = Client::new(&host, config);
     let is_active = draws.chance(0.6);
-    while is_active && world.now() + HANDS_OFF < world.horizon() {
+    while is_active && world.now() + QUIET_PERIOD < world.horizon() {
         let pause = draws.exponential(OPERATOR_PAUSE_NS);
         host.sleep(Duration::from_nanos(pause)).await;
         let node = draws.range(0, u64::from(plan.nodes));
         let is_transfer = draws.chance(0.7);
         // To stop a node is a fault, too: there are none after the horizon.
-        if world.now() + HANDS_OFF >= world.horizon() {
+        if world.now() + QUIET_PERIOD >= world.horizon() {
             return;
         }
         if is_transfer {

@@ -63,7 +63,7 @@ pub(super) struct History {
     /// By revision.
     pub routes: BTreeMap<u64, Routes>,
     pub seen: Vec<Seen>,
-    /// Refusals that say that a node lacks a file.
+    /// Rejections that say that a node lacks a file.
     pub without_file: Vec<String>,
     pub has_ended: bool,
 }
@@ -140,9 +140,9 @@ impl History {
         // A node may miss the file of a version that is being deleted.
         for version in &self.routes.last_key_value()?.1.versions {
             let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(file(self.marks[version])));
-            let refusal = self.without_file.iter().find(|told| told.contains(&hash));
-            person.check(refusal.is_none(), "whole", || {
-                format!("version {version} was published, but its file is missing: {refusal:?}")
+            let rejection = self.without_file.iter().find(|told| told.contains(&hash));
+            person.check(rejection.is_none(), "whole", || {
+                format!("version {version} was published, but its file is missing: {rejection:?}")
             })?;
         }
         Some(())

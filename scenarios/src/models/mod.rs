@@ -16,7 +16,7 @@ use crate::{
 };
 use history::{History, Routes};
 use holdfast_models::Mutant;
-use holdfast_node::{Rig, config::NodeConfig, http as api};
+use holdfast_node::{TestHooks, config::NodeConfig, http as api};
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
@@ -154,11 +154,11 @@ impl Scenario for Models {
 }
 
 async fn simulate(world: World, planted: api::Planted) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted,
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
     work(world).await
 }
 

@@ -287,7 +287,7 @@ async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Aske
         Err(error) => error,
     };
     let (told, took) = (error.to_string(), person.world.now() - began);
-    match error.refusal()? {
+    match error.problem_kind()? {
         ProblemKind::BadRequest => {
             person.world.mark("one-request-failed");
             person.check(!asked.is_valid(), "answered-once", || {

@@ -17,7 +17,7 @@ use crate::{
 use holdfast_host::{Host, race::First, race::first, write_durably};
 use holdfast_http::tls::Mutual;
 use holdfast_node::{
-    Mutant, Node, Rig,
+    Mutant, Node, TestHooks,
     client::{Call, Client, ClientConfig, Condition, Effect},
     config::NodeConfig,
     http::{PeerNetwork, PlainPeers},
@@ -44,7 +44,7 @@ const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
 /// The time between two steps of the key's change. The last one comes after the last fault, so no restart takes it up.
 const KEY_STEP: Duration = Duration::from_secs(11);
 /// The longest time of one request after the last fault.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The time within which a leader whose disk hangs must have given way.
 const GIVE_WAY: Duration = Duration::from_secs(20);
 
@@ -154,7 +154,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     }
     let (taken, outside) = (operator.await.unwrap_or_default(), world.clone());
     let judge = world.client("judge", move |host| async move {
-        outside.sleep(PATIENCE).await;
+        outside.sleep(TIMEOUT).await;
         for node in 0..outside.plan().nodes {
             check_history(&outside, &host, node).await;
             check_port(&outside, &host, node).await;
@@ -202,12 +202,12 @@ async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: O
     let Some(deployed) = deploy(&world, &host).await else {
         return;
     };
-    let rig = Rig {
+    let hooks = TestHooks {
         observer: Some(observer(&world, node, Nobody)),
         node_mutant: mutant,
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    match Node::start_with(host.clone(), config, rig).await {
+    match Node::start_with(host.clone(), config, hooks).await {
         Ok(running) => {
             let beside = first(running.tend(), keep_deployed(&world, &host, Some(deployed)));
             let First::One(failure) = first(running.failed(), beside).await;
@@ -260,7 +260,7 @@ async fn check_port(world: &World, host: &Host, node: u32) {
         (host.clone(), "no key", false),
     ] {
         let met = host
-            .timeout(PATIENCE, meet(&caller, 99, u64::from(node) + 1, &address))
+            .timeout(TIMEOUT, meet(&caller, 99, u64::from(node) + 1, &address))
             .await;
         if matches!(met, Ok(Ok(_))) != is_member {
             world.fail(

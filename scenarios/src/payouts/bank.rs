@@ -1,4 +1,4 @@
-//! A bank with an account in euros and one in dollars. It knows what clerks have ordered, and so judges each file as it comes.
+//! A bank with an account in euros and one in dollars. It knows what users have ordered, and so judges each file as it comes.
 
 use super::{BANK, messages};
 use bytes::Bytes;
@@ -38,15 +38,15 @@ const HOLIDAYS: [&str; 2] = [
     "2026-01-19 2026-02-16 2026-05-25 2026-06-19 2026-11-26 2026-12-25 2027-01-01 2027-01-18 2027-02-15",
 ];
 
-/// The things that clerks have done with a payout, noted before they are asked for.
+/// The things that users have done with a payout, noted before they are asked for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ordered {
     pub amount: i64,
-    pub clerk: u32,
+    pub user: u32,
     pub is_acknowledged: bool,
     /// Its source is not there, so it can never be reserved.
     pub is_unfunded: bool,
-    /// It needs the approval of another clerk, and none has tried to give it.
+    /// It needs the approval of another user, and none has tried to give it.
     pub lacks_approval: bool,
     /// Somebody has tried to cancel or recall it.
     pub is_unwanted: bool,
@@ -459,8 +459,8 @@ impl Bank {
     }
 
     fn decide(&mut self, it: &Transfer, today: Date) -> State {
-        let (is_ach, luck) = (it.ach.is_some(), self.draws.range(0, 100));
-        let state = match luck {
+        let (is_ach, roll) = (it.ach.is_some(), self.draws.range(0, 100));
+        let state = match roll {
             _ if CLOSED.contains(&it.to.trim_start_matches('9')) => {
                 State::Paid(Some((today.plus(3), if is_ach { "R02" } else { "AC04" })))
             }
@@ -471,10 +471,10 @@ impl Bank {
         };
         match state {
             State::Rejected(code) => self.say(messages::status(it, "RJCT", Some(code))),
-            _ if is_ach && luck >= 85 && !it.to.starts_with('9') => {
+            _ if is_ach && roll >= 85 && !it.to.starts_with('9') => {
                 self.say(messages::correction(it, &format!("9{}", it.to)))
             }
-            _ if !is_ach && luck >= 60 => self.say(messages::status(
+            _ if !is_ach && roll >= 60 => self.say(messages::status(
                 it,
                 if it.is_instant { "ACCC" } else { "ACSC" },
                 None,

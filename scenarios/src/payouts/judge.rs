@@ -1,9 +1,9 @@
 //! An operator who acts only on alarms, and then compares payouts, the ledger, the bank and the webhook.
 
 use super::{
-    CLERKS, Shared,
+    USERS, Shared,
     bank::{Bank, PARTIAL_RETURN, State},
-    clerk::{self, FEE, ask},
+    user::{self, FEE, ask},
 };
 use holdfast_host::Host;
 use holdfast_ledger_service::api::{Accounts as LedgerAccounts, Reservations};
@@ -24,7 +24,7 @@ use std::{collections::BTreeMap, time::Duration};
 type Broken = (&'static str, String);
 
 /// The time that the cluster and the bank have after the last fault.
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 const PAUSE: Duration = Duration::from_secs(2);
 
 fn unanswered(error: ClientError) -> Broken {
@@ -57,13 +57,13 @@ async fn all<T: Typed<Reply = Page<I>>, I>(client: &Client) -> Result<Vec<I>, Cl
 
 pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(), Broken> {
     let (client, mut calm, mut waiting) = (
-        clerk::client(world, host, CLERKS, Duration::from_secs(60)),
+        user::client(world, host, USERS, Duration::from_secs(60)),
         0,
         String::new(),
     );
     // Twice, since a look is several requests.
     while calm < 2 {
-        holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
+        holds(world.now() < world.horizon() + TIMEOUT, "liveness", || {
             format!("long after the last fault: {waiting}")
         })?;
         host.sleep(PAUSE).await;
@@ -99,7 +99,7 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
     books(&client, bank, &payouts).await?;
     let events = all::<Events, _>(&client).await.map_err(unanswered)?;
     while !is_told(&bank.lock(), &events)? {
-        holds(world.now() < world.horizon() + PATIENCE, "webhooks", || {
+        holds(world.now() < world.horizon() + TIMEOUT, "webhooks", || {
             "the webhook has not received all events".to_owned()
         })?;
         host.sleep(PAUSE).await;
@@ -110,16 +110,16 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
 /// Does what the alarms ask for. Returns what is still under way, if anything is.
 async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String, ClientError> {
     let is_bank_done = bank.lock().is_done();
-    let troubles = ask::<Check>(client, json!({})).await?.troubles.join("\n");
-    if troubles.contains("payouts are paused") {
+    let warnings = ask::<Check>(client, json!({})).await?.troubles.join("\n");
+    if warnings.contains("payouts are paused") {
         ask::<Resume>(client, json!({})).await?;
     }
     let mut open = all::<List, _>(client).await?;
     for it in &open {
         let name = &it.attempts[0].end_to_end;
-        if troubles.contains(&format!("resolve {name} settled")) {
+        if warnings.contains(&format!("resolve {name} settled")) {
             ask::<Resolve>(client, json!({"payout": name, "outcome": "settled"})).await?;
-        } else if troubles.contains(&format!("{name} is held, and its file")) {
+        } else if warnings.contains(&format!("{name} is held, and its file")) {
             ask::<Approve>(client, json!({"payout": name})).await?;
         }
     }
@@ -130,27 +130,27 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
             .transfers
             .iter()
             .any(|own| own.reference == it.attempts[0].end_to_end && own.state == State::Lost);
-        if it.status == Status::AwaitingApproval && troubles.contains("awaits an approval") {
+        if it.status == Status::AwaitingApproval && warnings.contains("awaits an approval") {
             bank.lock()
                 .ordered
                 .entry(it.id.clone())
                 .or_default()
                 .is_unwanted = true;
             ask::<Cancel>(client, json!({"payout": it.id})).await?;
-        } else if is_lost && is_bank_done && troubles.contains("was to settle or reject") {
+        } else if is_lost && is_bank_done && warnings.contains("was to settle or reject") {
             world.mark("lost-payout-alarmed");
             ask::<Resolve>(client, json!({"payout": it.id, "outcome": "failed"})).await?;
         }
     }
     if let Some(first) = open.first() {
         return Ok(format!(
-            "{} is {}. Alarms: {troubles}",
+            "{} is {}. Alarms: {warnings}",
             first.id, first.status
         ));
     }
     if !is_bank_done || !bank.lock().is_done() {
         return Ok(format!(
-            "the bank has not finished processing. Alarms: {troubles}"
+            "the bank has not finished processing. Alarms: {warnings}"
         ));
     }
     let lines = all::<Unmatched, _>(client).await?;
@@ -159,7 +159,7 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
     }
     Ok(lines
         .first()
-        .map_or(troubles, |line| format!("{line:?} is unmatched")))
+        .map_or(warnings, |line| format!("{line:?} is unmatched")))
 }
 
 /// Assigns the lines that nothing can match for sure: interest, partial returns, and ACH files that were late or have equal sums.
@@ -185,7 +185,7 @@ async fn assign(
     }
     for request in requests {
         match ask::<Assign>(client, request).await {
-            Err(error) if error.refusal() == Some(ProblemKind::WrongStatus) => {}
+            Err(error) if error.problem_kind() == Some(ProblemKind::WrongStatus) => {}
             other => return other.map(|()| world.mark("line-assigned")),
         }
     }

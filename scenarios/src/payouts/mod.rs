@@ -1,11 +1,11 @@
-//! `payouts`: clerks order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
+//! `payouts`: users order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
 //!
 //! Half a day passes every second or so, in weeks that have holidays. The bank is slow, repeats itself, answers out of order, returns
 //! money on the third day, and now and then loses a payment without a word. It also contradicts itself: it rejects what it has
 //! paid, returns only a part, and changes the letter case of ids. Its WebDAV server fails before and after it acts.
 
 mod bank;
-mod clerk;
+mod user;
 mod judge;
 mod messages;
 mod server;
@@ -20,7 +20,7 @@ use crate::{
 };
 use bank::Bank;
 use holdfast_node::{
-    Rig,
+    TestHooks,
     config::{AuthKey, AuthMode},
     http::ApiKey,
 };
@@ -41,10 +41,10 @@ pub struct Payouts;
 
 const NAME: &str = "payouts";
 const SECOND: u64 = 1_000_000_000;
-const CLERKS: u32 = 3;
-/// The entities of the workload's domain that draw what the bank and the clerks do.
+const USERS: u32 = 3;
+/// The entities of the workload's domain that draw what the bank and the users do.
 const BANK: u64 = 1 << 50;
-const CLERK: u64 = 1 << 51;
+const USER: u64 = 1 << 51;
 
 /// The last four are the world's own.
 const MARKS: &[&str] = &[
@@ -130,8 +130,8 @@ impl Scenario for Payouts {
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
         let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Beside the clerks, the bank and the judge.
-        let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
+        // Beside the users, the bank and the judge.
+        let settings = Settings::new(full_plan(run, plan), USERS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant, check_mutant)
         })
@@ -144,7 +144,7 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-/// The bank, which the server, the clerks and the judge all reach.
+/// The bank, which the server, the users and the judge all reach.
 #[derive(Clone)]
 struct Shared(Arc<Mutex<Bank>>);
 
@@ -154,19 +154,19 @@ impl Shared {
     }
 }
 
-/// Returns the API key of a clerk. The one behind the last clerk's is the judge's.
+/// Returns the API key of a user. The one behind the last user's is the judge's.
 fn key(number: u32) -> ApiKey {
     ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: holdfast_node::http::Planted::default()
             .with(mutant)
             .with(check_mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
+    cluster::start(&world, &hooks, Duration::from_millis(500), |_, config| {
         let all = |key: ApiKey| AuthKey {
             id: key.id(),
             hash: key.hash(),
@@ -175,7 +175,7 @@ async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<Che
             name: String::new(),
         };
         (config.auth.mode, config.auth.keys) =
-            (AuthMode::Keys, (0..=CLERKS).map(key).map(all).collect());
+            (AuthMode::Keys, (0..=USERS).map(key).map(all).collect());
         (config.ledger.enabled, config.payouts.enabled) = (true, true);
         (config.payouts.outbox, config.payouts.inbox) = (
             Some(format!("{}/out", server::URL)),
@@ -184,15 +184,15 @@ async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<Che
     });
     let bank = Shared(Arc::new(Mutex::new(Bank::new(&world))));
     server::serve(&world, &bank);
-    let clerks = (0..CLERKS).map(|number| {
+    let users = (0..USERS).map(|number| {
         let (own, bank) = (world.clone(), bank.clone());
         world.client(&format!("clerk-{}", number + 1), move |host| {
-            clerk::work(own, host, bank, number)
+            user::work(own, host, bank, number)
         })
     });
     let mut requests = 0;
-    for clerk in clerks.collect::<Vec<_>>() {
-        requests += clerk.await.unwrap_or(0);
+    for user in users.collect::<Vec<_>>() {
+        requests += user.await.unwrap_or(0);
     }
     let own = world.clone();
     let judged = world.client("judge", move |host| async move {

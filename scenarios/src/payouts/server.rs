@@ -29,12 +29,12 @@ pub(super) fn serve(world: &World, bank: &Shared) {
             .listen((Ipv4Addr::UNSPECIFIED, 80).into())
             .await
             .expect("a free port");
-        let patience = Duration::from_secs(60);
+        let timeout = Duration::from_secs(60);
         let limits = HttpLimits {
             max_connections: 1_000,
             max_head_bytes: 16 << 10,
-            head_timeout: patience,
-            write_timeout: patience,
+            head_timeout: timeout,
+            write_timeout: timeout,
         };
         let _server = Server::start(
             &host,

@@ -231,7 +231,7 @@ pub fn key_range(keys: std::ops::Range<u32>) -> KeySet {
 
 /// Whether a call was turned away because of the moment, and not because of what it asks.
 pub fn is_passing(call: &Call, error: &ClientError) -> bool {
-    match error.refusal() {
+    match error.problem_kind() {
         Some(ProblemKind::ReadTimeout) => !is_command(call),
         // Between two pages.
         Some(ProblemKind::Compacted) => matches!(call, Call::Range { .. }),
@@ -241,7 +241,7 @@ pub fn is_passing(call: &Call, error: &ClientError) -> bool {
 
 /// Whether something was turned away because of the moment: a node that cannot serve now, or none that could be reached.
 pub fn is_passing_moment(error: &ClientError) -> bool {
-    error.refusal().is_none_or(|kind| {
+    error.problem_kind().is_none_or(|kind| {
         matches!(
             kind,
             ProblemKind::NoLeader

@@ -11,7 +11,7 @@ use crate::{
 };
 use holdfast_host::Host;
 use holdfast_node::{
-    Rig,
+    TestHooks,
     client::{Client, ClientConfig, ClientError},
     config::NodeConfig,
     http::{Planted, ProblemKind},
@@ -76,11 +76,11 @@ struct Seen {
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let rig = Rig {
+    let hooks = TestHooks {
         planted: Planted::default().with(mutant),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
     work(world).await
 }
 
@@ -123,7 +123,7 @@ async fn create(client: &Client) -> Result<(), ClientError> {
         definition: Some(definition("100000d")),
     };
     match client.ask::<Create>(&request).await {
-        Err(error) if error.refusal() != Some(ProblemKind::WrongStatus) => Err(error),
+        Err(error) if error.problem_kind() != Some(ProblemKind::WrongStatus) => Err(error),
         _ => Ok(()),
     }
 }
@@ -267,7 +267,7 @@ impl Person {
                 Ok(()) => self.seen.known.push((self.world.now(), told.version)),
                 Err(error)
                     if error
-                        .refusal()
+                        .problem_kind()
                         .is_some_and(|kind| kind.status().is_client_error()) =>
                 {
                     return self

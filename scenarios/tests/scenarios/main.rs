@@ -2,7 +2,7 @@
 
 mod catalog;
 mod chaos;
-mod doors;
+mod listeners;
 mod explore;
 mod lanes;
 mod links;

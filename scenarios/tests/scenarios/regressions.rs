@@ -6,7 +6,7 @@
 //! bugs are kept by seeds, in `regressions/seeds.json`. Those that a scenario declares itself are found by seed 0, unless that
 //! file names another.
 //!
-//! The engine changes, and with it what else happens in a run. So a plan may be played with other luck, and a seed may be followed
+//! The engine changes, and with it what else happens in a run. So a plan may be played with another seed offset, and a seed may be followed
 //! by the next ones, a few times.
 #![allow(
     clippy::disallowed_methods,
@@ -123,7 +123,7 @@ fn each_plan_or_seed_finds_its_bug_and_nothing_else() {
 }
 
 #[test]
-fn plans_of_mended_bugs_pass() {
+fn plans_of_fixed_bugs_pass() {
     let folder = std::fs::read_dir(file("seeds").with_file_name("")).expect("a folder");
     for path in folder.map(|entry| entry.expect("a file").path()) {
         if path == file("seeds") || mutants().iter().any(|planted| file(planted.name) == path) {

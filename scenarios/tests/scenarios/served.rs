@@ -41,8 +41,8 @@ impl Site {
         let rest = target.target.strip_prefix("http://").expect("plain HTTP");
         let (authority, path) = rest.split_once('/').expect("a path");
         let mut stream = TcpStream::connect(authority).expect("it listens");
-        let patience = Some(Duration::from_millis(500));
-        stream.set_read_timeout(patience).expect("not zero");
+        let timeout = Some(Duration::from_millis(500));
+        stream.set_read_timeout(timeout).expect("not zero");
         let request =
             format!("GET /{path} HTTP/1.1\r\nHost: {authority}\r\nConnection: close\r\n\r\n");
         stream

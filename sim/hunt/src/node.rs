@@ -116,9 +116,9 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         postcard::from_bytes(&buffer[..length]).expect("all machines speak alike")
     }
 
-    /// Receives the next message, or returns `None` once the timeout `patience` expires.
-    pub async fn receive_within(&self, patience: Duration) -> Option<(String, M)> {
-        self.host.timeout(patience, self.receive()).await.ok()
+    /// Receives the next message, or returns `None` once `timeout` expires.
+    pub async fn receive_within(&self, timeout: Duration) -> Option<(String, M)> {
+        self.host.timeout(timeout, self.receive()).await.ok()
     }
 
     /// Returns a random number in the range, determined by the seed.

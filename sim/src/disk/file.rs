@@ -22,7 +22,7 @@ static ZEROS: Page = [0; PAGE];
 #[derive(Clone, Debug, Default)]
 struct Slot {
     cache: Option<Arc<Page>>,
-    platter: Option<Arc<Page>>,
+    durable: Option<Arc<Page>>,
     /// Bit mask of the cached sectors that no completed sync has covered.
     dirty: u8,
 }
@@ -78,22 +78,22 @@ fn pages(len: u64) -> usize {
 impl Slot {
     /// Copies these sectors from the cache to durable storage.
     fn write_through(&mut self, sectors: u8) {
-        if self.cache.is_none() && self.platter.is_none() {
+        if self.cache.is_none() && self.durable.is_none() {
             return;
         }
         let cache = page_ref(&self.cache);
-        let platter = page_mut(&mut self.platter);
+        let durable = page_mut(&mut self.durable);
         let mut rest = sectors;
         while rest != 0 {
             let from = rest.trailing_zeros() as usize * SECTOR;
-            platter[from..from + SECTOR].copy_from_slice(&cache[from..from + SECTOR]);
+            durable[from..from + SECTOR].copy_from_slice(&cache[from..from + SECTOR]);
             rest &= rest - 1;
         }
     }
 
     /// Makes the durable copy share the cached page.
     fn share(&mut self) {
-        self.platter = self.cache.clone();
+        self.durable = self.cache.clone();
     }
 
     /// Applies a power cut to the page's dirty sectors.
@@ -113,8 +113,8 @@ impl Slot {
                 SectorFate::TornBefore(bytes) => &new[bytes..],
                 SectorFate::Garbage(mut noise) => {
                     // Garble only the bytes that changed; a sync covered the others.
-                    let platter = &mut page_mut(&mut self.platter)[at];
-                    for (old, new) in platter.iter_mut().zip(new) {
+                    let durable = &mut page_mut(&mut self.durable)[at];
+                    for (old, new) in durable.iter_mut().zip(new) {
                         let random = noise.bits() as u8;
                         if *old != *new {
                             *old = random;
@@ -127,7 +127,7 @@ impl Slot {
                 SectorFate::TornBefore(bytes) => at.start + bytes,
                 _ => at.start,
             };
-            page_mut(&mut self.platter)[from..from + fresh.len()].copy_from_slice(fresh);
+            page_mut(&mut self.durable)[from..from + fresh.len()].copy_from_slice(fresh);
         }
     }
 }
@@ -210,7 +210,7 @@ impl File {
         let (first, within) = ((len / PAGE as u64) as usize, len as usize % PAGE);
         for page in first..self.slots.len() {
             let slot = &mut self.slots[page];
-            if slot.cache.is_none() && slot.platter.is_none() {
+            if slot.cache.is_none() && slot.durable.is_none() {
                 continue;
             }
             if page > first || within == 0 {
@@ -262,7 +262,7 @@ impl File {
         let synced = self.dirty.is_empty() && self.len == self.durable_len;
         let same = |at: usize, slot: &Slot| {
             let end = (self.len as usize).saturating_sub(at * PAGE).min(PAGE);
-            page_ref(&slot.cache)[..end] == page_ref(&slot.platter)[..end]
+            page_ref(&slot.cache)[..end] == page_ref(&slot.durable)[..end]
         };
         let mut slots = self.slots.iter().enumerate();
         synced && (!self.deceived || slots.all(|(at, slot)| same(at, slot)))
@@ -281,7 +281,7 @@ impl File {
                     0 => slot.write_through(1 << sector),
                     1 => {
                         let at = sector * SECTOR..(sector + 1) * SECTOR;
-                        let old = &page_ref(&slot.platter)[at.clone()];
+                        let old = &page_ref(&slot.durable)[at.clone()];
                         page_mut(&mut slot.cache)[at].copy_from_slice(old);
                     }
                     _ => {}
@@ -313,7 +313,7 @@ impl File {
         self.deceived = false;
         self.slots.truncate(pages(len));
         for slot in &mut self.slots {
-            slot.cache = slot.platter.clone();
+            slot.cache = slot.durable.clone();
             slot.dirty = 0;
         }
         self.clear_past_end();
@@ -321,7 +321,7 @@ impl File {
             self.slots.get_mut(pages(len).max(1) - 1),
             !len.is_multiple_of(PAGE as u64),
         ) {
-            slot.platter = slot.cache.clone();
+            slot.durable = slot.cache.clone();
         }
     }
 
@@ -347,7 +347,7 @@ impl File {
         }
         let slot = &mut self.slots[page];
         page_mut(&mut slot.cache)[within] ^= mask;
-        page_mut(&mut slot.platter)[within] ^= mask;
+        page_mut(&mut slot.durable)[within] ^= mask;
         true
     }
 }

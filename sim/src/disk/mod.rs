@@ -156,11 +156,11 @@ impl SimDisk {
         }
     }
 
-    /// Reseeds subsequent random draws with the seed offset `luck`.
-    pub fn branch(&mut self, luck: u32) {
-        self.seed = crate::draw::draw(self.seed, Domain::Branch, 0, u64::from(luck));
-        self.time.branch(luck);
-        self.chances.branch(luck);
+    /// Reseeds subsequent random draws with the seed offset `seed_offset`.
+    pub fn branch(&mut self, seed_offset: u32) {
+        self.seed = crate::draw::draw(self.seed, Domain::Branch, 0, u64::from(seed_offset));
+        self.time.branch(seed_offset);
+        self.chances.branch(seed_offset);
     }
 
     /// Simulates the end of the process: closes its files and releases its locks. Written data is kept.

@@ -25,7 +25,7 @@ type Change = Vec<(String, Option<Entry>)>;
 #[derive(Clone, Debug, Default)]
 struct Directory {
     cache: BTreeMap<String, Entry>,
-    platter: BTreeMap<String, Entry>,
+    durable: BTreeMap<String, Entry>,
     /// Changes that are cached but not yet durable, in order.
     pending: Vec<Change>,
     /// Whether a sync has failed. The cache may then have names that no sync will persist.
@@ -108,7 +108,7 @@ impl Names {
         apply(&mut directory.cache, &change);
         directory.pending.push(change);
         if directory.pending.len() > MAX_PENDING {
-            apply(&mut directory.platter, &directory.pending.remove(0));
+            apply(&mut directory.durable, &directory.pending.remove(0));
         }
     }
 
@@ -125,7 +125,7 @@ impl Names {
                     let parent = &mut self.directories[at as usize];
                     let entry = Entry::Directory(new);
                     parent.cache.insert(name.to_owned(), entry);
-                    parent.platter.insert(name.to_owned(), entry);
+                    parent.durable.insert(name.to_owned(), entry);
                     new
                 }
                 Err(error) => return Err(error),
@@ -151,7 +151,7 @@ impl Names {
     pub(super) fn unsynced_name(&self, directory: u32, name: &str) -> Option<String> {
         let directory = &self.directories[directory as usize];
         let entry = directory.cache.get(name);
-        let is_new = entry.is_some() && entry != directory.platter.get(name);
+        let is_new = entry.is_some() && entry != directory.durable.get(name);
         is_new.then(|| name.to_owned())
     }
 
@@ -183,10 +183,10 @@ impl Names {
     pub(super) fn sync(&mut self, directory: u32) {
         let directory = &mut self.directories[directory as usize];
         for change in std::mem::take(&mut directory.pending) {
-            apply(&mut directory.platter, &change);
+            apply(&mut directory.durable, &change);
         }
         if directory.deceived {
-            directory.deceived = directory.cache != directory.platter;
+            directory.deceived = directory.cache != directory.durable;
         }
     }
 
@@ -204,11 +204,11 @@ impl Names {
             let kept = cut.names(number as u32, pending.len());
             for (change, kept) in pending.iter().zip(kept) {
                 match kept {
-                    true => apply(&mut directory.platter, change),
+                    true => apply(&mut directory.durable, change),
                     false => counts.names_lost += 1,
                 }
             }
-            directory.cache = directory.platter.clone();
+            directory.cache = directory.durable.clone();
             directory.deceived = false;
         }
     }
@@ -223,7 +223,7 @@ impl Names {
         };
         for directory in &self.directories {
             directory.cache.values().for_each(&mut add);
-            directory.platter.values().for_each(&mut add);
+            directory.durable.values().for_each(&mut add);
             let pending = directory.pending.iter().flatten();
             pending
                 .filter_map(|(_, entry)| entry.as_ref())

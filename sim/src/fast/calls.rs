@@ -6,11 +6,11 @@ use super::{
 };
 use crate::{
     draw::{Domain, draw},
-    plan::Twist,
+    plan::SwarmOption,
 };
 use holdfast_record::PlannedCall;
 
-/// The client timeout under [`Twist::LongWaits`], in nanoseconds.
+/// The client timeout under [`SwarmOption::LongWaits`], in nanoseconds.
 const LONG_WAIT_NS: u64 = 10_000_000_000;
 /// The period length for idle phases under that option, in nanoseconds. One period in three has no new calls.
 const LULL_NS: u64 = 3_000_000_000;
@@ -28,7 +28,7 @@ impl<W: Workload> Cluster<W> {
     pub(super) fn gives_up_at(&self) -> u64 {
         let plan = &self.setup.plan;
         let usual = self.now + self.setup.clients.attempt_timeout;
-        match plan.has(Twist::LongWaits) {
+        match plan.has(SwarmOption::LongWaits) {
             true => usual.max((self.now + LONG_WAIT_NS).min(plan.horizon_ns)),
             false => usual,
         }
@@ -37,7 +37,7 @@ impl<W: Workload> Cluster<W> {
     /// Returns the end of the current idle period, or the current time outside one.
     fn lull_ends_at(&self) -> u64 {
         let (plan, period) = (&self.setup.plan, self.now / LULL_NS);
-        let is_lull = plan.has(Twist::LongWaits)
+        let is_lull = plan.has(SwarmOption::LongWaits)
             && draw(plan.seed, Domain::Scenario, LULLS, period).is_multiple_of(3);
         match is_lull {
             true => ((period + 1) * LULL_NS).min(plan.horizon_ns).max(self.now),

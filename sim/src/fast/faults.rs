@@ -484,11 +484,11 @@ impl<W: Workload> Cluster<W> {
     }
 
     pub(super) fn fork(&mut self) {
-        let luck = self.setup.plan.fork.expect("it is planned").luck;
-        self.heap.branch(luck);
-        self.links.branch(luck);
+        let seed_offset = self.setup.plan.fork.expect("it is planned").luck;
+        self.heap.branch(seed_offset);
+        self.links.branch(seed_offset);
         for node in &mut self.nodes {
-            node.disk.branch(luck);
+            node.disk.branch(seed_offset);
         }
     }
 

@@ -164,7 +164,7 @@ impl<W: Workload> Cluster<W> {
         let rng = draw::node_rng(seed, node, incarnation, "replica", 0);
         let mut replica = Replica::new(settings, recovered, origin, rng, mono)
             .expect("the scenario's settings are valid");
-        if self.setup.plan.has_newcomers() && !is_old {
+        if self.setup.plan.has_joining_members() && !is_old {
             // The information that the other nodes would provide if they were reachable.
             let has_begun = self.setup.plan.spares > 0 && self.reference.applied() > 0;
             let own = u64::from(node) + 1;

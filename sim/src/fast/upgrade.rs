@@ -17,8 +17,8 @@ impl<W: Workload> Cluster<W> {
     /// Returns whether this node's process runs version 1. Any restart starts the current version.
     pub(super) fn is_old(&self, node: u32) -> bool {
         let plan = &self.setup.plan;
-        let founders = plan.nodes - plan.spares;
-        plan.upgrade && node < founders && self.nodes[node as usize].incarnation <= 1
+        let initial_members = plan.nodes - plan.spares;
+        plan.upgrade && node < initial_members && self.nodes[node as usize].incarnation <= 1
     }
 
     pub(super) fn schedule_upgrades(&mut self) {
@@ -26,9 +26,9 @@ impl<W: Workload> Cluster<W> {
         if !plan.upgrade {
             return;
         }
-        let founders = plan.nodes - plan.spares;
-        let pause = plan.horizon_ns / 2 / u64::from(founders);
-        for node in 0..founders {
+        let initial_members = plan.nodes - plan.spares;
+        let pause = plan.horizon_ns / 2 / u64::from(initial_members);
+        for node in 0..initial_members {
             let at = pause * u64::from(node + 1);
             self.heap.push(at, Event::Upgrade { node });
         }

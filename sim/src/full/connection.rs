@@ -200,7 +200,7 @@ impl Side {
     }
 
     /// Returns the retransmission timeout, measured from `progress_at` or the last attempt.
-    pub(super) fn patience(&self) -> u64 {
+    pub(super) fn timeout(&self) -> u64 {
         let first = match self.presence {
             Presence::Connecting => CONNECT_RETRY,
             _ => RETRANSMIT_FIRST,

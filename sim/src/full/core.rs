@@ -1,7 +1,7 @@
 //! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
-    agenda::{Agenda, Key},
+    event_queue::{EventQueue, Key},
     connection::{ConnectionKey, Connections, Control, End, Receipt},
     faults::Order,
     gate::Gate,
@@ -222,7 +222,7 @@ pub(super) struct Core {
     /// Simulated nanoseconds since the world began; a multiple of [`TICK`].
     pub(super) now: u64,
     pub(super) limit: u64,
-    pub(super) agenda: Agenda<Event>,
+    pub(super) event_queue: EventQueue<Event>,
     pub(super) nodes: Vec<Node>,
     pub(super) addresses: BTreeMap<IpAddr, u32>,
     pub(super) names: BTreeMap<String, Vec<IpAddr>>,
@@ -277,7 +277,7 @@ impl Core {
     ) -> bool {
         let at = next_tick(at);
         if let Some(set) = timer.as_ref().filter(|set| at > self.now && set.at == at)
-            && let Some(Event::Wake { waker, .. }) = self.agenda.get_mut(set.key)
+            && let Some(Event::Wake { waker, .. }) = self.event_queue.get_mut(set.key)
         {
             if !waker.will_wake(cx.waker()) {
                 let old = std::mem::replace(waker, cx.waker().clone());
@@ -292,13 +292,13 @@ impl Core {
             return true;
         }
         let waker = cx.waker().clone();
-        let key = self.agenda.insert(at, Event::Wake { node, waker });
+        let key = self.event_queue.insert(at, Event::Wake { node, waker });
         *timer = Some(Timer { key, at });
         false
     }
 
     pub(super) fn cancel_sleep(&mut self, timer: Timer) {
-        if let Some(Event::Wake { waker, .. }) = self.agenda.cancel(timer.key) {
+        if let Some(Event::Wake { waker, .. }) = self.event_queue.cancel(timer.key) {
             self.effects.bury(Some(waker));
         }
     }
@@ -310,7 +310,7 @@ impl Core {
         change: impl FnOnce(&mut NodeClock, u64) -> T,
     ) -> T {
         let result = change(&mut self.nodes[node as usize].clock, self.now);
-        for event in self.agenda.entries() {
+        for event in self.event_queue.entries() {
             if let Event::Wake { node: at, waker } = event
                 && *at == node
             {
@@ -416,7 +416,7 @@ impl Core {
             seed: plan.chance(),
             now: 0,
             limit: u64::try_from(settings.limit.as_nanos()).unwrap_or(u64::MAX),
-            agenda: Agenda::new(),
+            event_queue: EventQueue::new(),
             nodes: Vec::new(),
             addresses: BTreeMap::new(),
             names: BTreeMap::new(),

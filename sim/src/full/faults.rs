@@ -56,7 +56,7 @@ pub(super) async fn marshal(world: World) {
                 Phase::Begin => world.fault_begins(step.fault),
                 Phase::End => world.fault_ends(step.fault),
             },
-            Order::Fork(luck) => world.fork(luck),
+            Order::Fork(seed_offset) => world.fork(seed_offset),
             Order::Heal => world.heal(),
             Order::Start { node, incarnation } => {
                 if world.with(|core| core.is_dead(node, incarnation)) {
@@ -94,7 +94,7 @@ impl Core {
     }
 
     fn order_at(&mut self, at: u64, order: Order) {
-        self.agenda.insert(next_tick(at), Event::Order(order));
+        self.event_queue.insert(next_tick(at), Event::Order(order));
     }
 
     /// Hands a due order to the marshal task.
@@ -258,11 +258,11 @@ impl Core {
 }
 
 impl World {
-    fn fork(&self, luck: u32) {
-        self.links(|links| links.branch(luck));
+    fn fork(&self, seed_offset: u32) {
+        self.links(|links| links.branch(seed_offset));
         let machines = self.with(|core| core.nodes.len() as u32);
         for node in 0..machines {
-            self.disk(node, |disk| disk.branch(luck));
+            self.disk(node, |disk| disk.branch(seed_offset));
         }
     }
 

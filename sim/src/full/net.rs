@@ -42,7 +42,7 @@ pub(super) struct DatagramPort {
 
 /// Whether a listener can take a connection request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Door {
+pub(super) enum ListenerState {
     Open,
     Full,
     Closed,
@@ -167,20 +167,20 @@ impl Core {
         node: u32,
         local: SocketAddr,
         key: ConnectionKey,
-    ) -> Door {
+    ) -> ListenerState {
         let Some(listener) = self.nodes[node as usize].listeners.get_mut(&local.port()) else {
-            return Door::Closed;
+            return ListenerState::Closed;
         };
         if !hears(listener.address, local) {
-            return Door::Closed;
+            return ListenerState::Closed;
         }
         if listener.backlog.len() >= BACKLOG {
-            return Door::Full;
+            return ListenerState::Full;
         }
         listener.backlog.push_back(key);
         let waker = listener.waker.take();
         self.effects.wake(waker);
-        Door::Open
+        ListenerState::Open
     }
 
     /// Begins a connection from `node` to `remote`.
@@ -309,7 +309,7 @@ impl Core {
         let bytes = (payload + HEADERS) as u64;
         let deliveries = self.links.transmit(self.now, from, to, bytes);
         for at in deliveries.times() {
-            self.agenda.insert(next_tick(*at), Event::Packet(packet));
+            self.event_queue.insert(next_tick(*at), Event::Packet(packet));
         }
         if payload > 0 {
             self.draw_packet(from, to, deliveries.first(), || format!("{payload} bytes"));
@@ -338,7 +338,7 @@ impl Core {
         }
         for at in deliveries.times() {
             let parcel = Box::new(parcel.clone());
-            self.agenda.insert(next_tick(*at), Event::Datagram(parcel));
+            self.event_queue.insert(next_tick(*at), Event::Datagram(parcel));
         }
     }
 

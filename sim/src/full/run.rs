@@ -257,7 +257,7 @@ impl World {
 
 impl Core {
     fn step(&mut self) -> Option<u64> {
-        let Some(next) = self.agenda.next_at() else {
+        let Some(next) = self.event_queue.next_at() else {
             self.stop(
                 "deadlock",
                 "all tasks are blocked and no events are pending",
@@ -269,7 +269,7 @@ impl Core {
             return None;
         }
         self.now = self.now.max(next);
-        while let Some(event) = self.agenda.pop_due(self.now) {
+        while let Some(event) = self.event_queue.pop_due(self.now) {
             self.events_left = self.events_left.saturating_sub(1);
             self.happen(event);
         }

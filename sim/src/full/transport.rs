@@ -11,7 +11,7 @@ use super::{
         RETRANSMIT_FIRST, Receipt, Segment, WINDOW,
     },
     core::{Core, Event, Packet},
-    net::Door,
+    net::ListenerState,
 };
 use crate::draw::bytes_hash;
 use bytes::Bytes;
@@ -92,8 +92,8 @@ impl Core {
         let side = self.held_side(key, end);
         if !side.timer {
             side.timer = true;
-            let at = now + side.patience();
-            self.agenda.insert(at, Event::Retransmit { key, end });
+            let at = now + side.timeout();
+            self.event_queue.insert(at, Event::Retransmit { key, end });
         }
     }
 
@@ -127,7 +127,7 @@ impl Core {
         if side.retries == 0 && now < last_news + RETRANSMIT_FIRST {
             side.timer = true;
             let at = last_news + RETRANSMIT_FIRST;
-            self.agenda.insert(at, Event::Retransmit { key, end });
+            self.event_queue.insert(at, Event::Retransmit { key, end });
             return;
         }
         if now >= last_news + GIVE_UP {
@@ -266,7 +266,7 @@ impl Core {
         }
         if delay {
             let event = Event::DelayedReceipt { key, end: at };
-            self.agenda.insert(self.now + DELAYED_ACK, event);
+            self.event_queue.insert(self.now + DELAYED_ACK, event);
         }
     }
 
@@ -370,7 +370,7 @@ impl Core {
             return;
         }
         match self.enqueue_connection(node, local, key) {
-            Door::Open => {
+            ListenerState::Open => {
                 let now = self.now;
                 let side = self.held_side(key, End::Server);
                 side.presence = Presence::Held;
@@ -378,8 +378,8 @@ impl Core {
                 side.heard_at = now;
                 self.send_control(key, End::Server, Control::Grant);
             }
-            Door::Full => {}
-            Door::Closed => self.send_control(key, End::Server, Control::Reset),
+            ListenerState::Full => {}
+            ListenerState::Closed => self.send_control(key, End::Server, Control::Reset),
         }
     }
 }

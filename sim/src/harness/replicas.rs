@@ -29,7 +29,7 @@ pub struct Replicas {
 #[derive(Default)]
 struct Seen {
     /// The tables of the nodes whose process is running.
-    doors: BTreeMap<u32, TablesHandle>,
+    handles: BTreeMap<u32, TablesHandle>,
     /// Acknowledged changes: operation and resource.
     acknowledged: Vec<(String, String)>,
     /// Earlier states of the tables.
@@ -64,18 +64,18 @@ impl Replicas {
 
     /// Registers a node's tables when its process starts.
     pub fn open(&self, node: u32, tables: TablesHandle) {
-        self.seen().doors.insert(node, tables);
+        self.seen().handles.insert(node, tables);
     }
 
     /// Unregisters a node's tables when its process ends.
     pub fn close(&self, node: u32) {
-        self.seen().doors.remove(&node);
+        self.seen().handles.remove(&node);
     }
 
     /// Returns the tables of a node, if its process is running.
     pub fn of(&self, node: u32) -> Option<TablesHandle> {
         let is_running = self.world.is_running(node);
-        self.seen().doors.get(&node).filter(|_| is_running).cloned()
+        self.seen().handles.get(&node).filter(|_| is_running).cloned()
     }
 
     /// Records that a client got an acknowledgement for an operation on a resource.

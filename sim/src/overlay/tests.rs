@@ -145,7 +145,7 @@ fn churn_replaces_who_goes_and_timers_do_not_pile_up() {
     assert!(waiting < 300 * 8, "{waiting} events wait");
 }
 
-/// Says to whoever asks that there is nobody, and knocks at a door now and then.
+/// Responds to every query with no nodes, and occasionally sends a query itself.
 #[derive(Clone, Default)]
 struct Knocks(u32);
 

@@ -3,7 +3,7 @@
 
 use super::{
     Affliction, DiskProfile, FaultPlan, Menu, NetworkProfile, Outcast, PLAN_VERSION, PacketOrder,
-    PowerCutProfile, Recipe, Twist, recipe::Episodes,
+    PowerCutProfile, Recipe, SwarmOption, recipe::Episodes,
 };
 use crate::{
     clock::ClockProfile,
@@ -21,9 +21,9 @@ enum Part {
     Disk,
     Clocks,
     Outcasts,
-    Spares,
+    ExtraNodes,
     Upgrade,
-    Twists,
+    SwarmOptions,
     /// The first episode. Each later episode uses the next entity.
     Episode = 1_000,
 }
@@ -37,8 +37,8 @@ impl FaultPlan {
         let part = |part: Part| Draws::new(seed, Domain::Plan, part as u64);
         let mut shape = part(Part::Shape);
         let members = *shape.pick(&menu.node_counts);
-        let spares = spares(&mut part(Part::Spares), menu);
-        let nodes = members + spares;
+        let extra_nodes = draw_extra_nodes(&mut part(Part::ExtraNodes), menu);
+        let nodes = members + extra_nodes;
         let mut clock_draws = part(Part::Clocks);
         let drift = drift_bound(&mut clock_draws, menu);
         let mut plan = FaultPlan {
@@ -48,10 +48,10 @@ impl FaultPlan {
             seed,
             luck: 0,
             tight: false,
-            twists: twists(&mut part(Part::Twists), menu),
+            twists: swarm_options(&mut part(Part::SwarmOptions), menu),
             nodes,
-            spares,
-            upgrade: spares > 0 && part(Part::Upgrade).chance(menu.upgrades),
+            spares: extra_nodes,
+            upgrade: extra_nodes > 0 && part(Part::Upgrade).chance(menu.upgrades),
             horizon_ns: menu.horizon_ns,
             liveness_ns: menu.liveness_ns,
             network: network(&mut part(Part::Network), menu),
@@ -60,7 +60,7 @@ impl FaultPlan {
             drift_bound_ppm: drift,
             faults: Vec::new(),
             // With spare nodes, the final membership is not known yet.
-            outcasts: match spares {
+            outcasts: match extra_nodes {
                 0 => outcasts(&mut part(Part::Outcasts), menu, nodes),
                 _ => Vec::new(),
             },
@@ -90,9 +90,9 @@ impl FaultPlan {
     }
 }
 
-fn twists(draws: &mut Draws, menu: &Menu) -> Vec<Twist> {
+fn swarm_options(draws: &mut Draws, menu: &Menu) -> Vec<SwarmOption> {
     let on = menu.twists.iter().filter(|(_, share)| draws.chance(*share));
-    on.map(|(twist, _)| *twist).collect()
+    on.map(|(option, _)| *option).collect()
 }
 
 /// Draws a probability rounded to millionths, so that it round-trips through JSON.
@@ -219,7 +219,7 @@ fn clocks(draws: &mut Draws, menu: &Menu, bound: u32, nodes: u32) -> Vec<ClockPr
 }
 
 /// Draws the number of nodes that are not initial members.
-fn spares(draws: &mut Draws, menu: &Menu) -> u32 {
+fn draw_extra_nodes(draws: &mut Draws, menu: &Menu) -> u32 {
     let some = draws.range(1, 3) as u32;
     match draws.chance(menu.spares) {
         true => some,

@@ -1,6 +1,6 @@
 //! The faults and limits from which a scenario's plans are generated.
 
-use super::Twist;
+use super::SwarmOption;
 
 /// A pattern of one or more related faults, injected together as an episode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,7 +103,7 @@ pub struct Menu {
     /// The recipes that may be enabled.
     pub recipes: Vec<Recipe>,
     /// The swarm options that may be enabled, each with its probability.
-    pub twists: Vec<(Twist, f64)>,
+    pub twists: Vec<(SwarmOption, f64)>,
     /// The range from which each seed draws its mean number of episodes.
     pub episodes: (u32, u32),
     /// The approximate failover time, which sets the pace of faults aimed at leaders.

@@ -14,9 +14,10 @@ mod read;
 mod recipe;
 mod shrink;
 mod turn;
-mod twist;
+mod swarm_option;
 pub(crate) mod words;
 
+pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
 pub use check::{MAX_FAULTS, MAX_NODES, MAX_RUN_NS, PlanError};
 pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
@@ -24,7 +25,7 @@ pub use menu::{Menu, Recipe};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
 pub use shrink::{Trial, shrink};
 pub use turn::turn;
-pub use twist::Twist;
+pub use swarm_option::SwarmOption;
 
 use crate::clock::ClockProfile;
 use holdfast_record::{Lane, PlannedCall};
@@ -60,7 +61,7 @@ pub struct FaultPlan {
     pub tight: bool,
     /// The swarm options enabled in this run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub twists: Vec<Twist>,
+    pub twists: Vec<SwarmOption>,
     /// The number of nodes.
     pub nodes: u32,
     /// The number of nodes, counted from the last, that are not initial members. If nonzero, members are added, removed
@@ -182,13 +183,13 @@ impl FaultPlan {
     }
 
     /// Returns whether a swarm option is enabled.
-    pub fn has(&self, twist: Twist) -> bool {
-        self.twists.contains(&twist)
+    pub fn has(&self, option: SwarmOption) -> bool {
+        self.twists.contains(&option)
     }
 
     /// Returns whether some nodes must query the group's state before they join: new members, and nodes that lose their
     /// disks.
-    pub fn has_newcomers(&self) -> bool {
+    pub fn has_joining_members(&self) -> bool {
         let loses = |fault: &Fault| matches!(fault.kind, FaultKind::LoseDisk { .. });
         self.spares > 0 || self.faults.iter().any(loses)
     }

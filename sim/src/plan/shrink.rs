@@ -1,7 +1,7 @@
 //! Shrinks a fault plan that violates a property.
 
 use super::{
-    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, Twist, usual_drift_bound,
+    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, SwarmOption, usual_drift_bound,
 };
 use holdfast_record::PlannedCall;
 
@@ -79,7 +79,7 @@ pub fn shrink(
         );
     }
     story.end_early(SLACK_NS);
-    story.simplify_twists(1);
+    story.simplify_swarm_options(1);
     for effort in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
         story.attempt_with(
@@ -127,8 +127,8 @@ impl Story<'_, '_> {
             self.leave_out_calls(effort);
             self.leave_out_faults(effort);
             self.leave_out_nodes(effort.courses);
-            self.mend_surroundings();
-            self.simplify_twists(effort.courses);
+            self.simplify_environment();
+            self.simplify_swarm_options(effort.courses);
             self.end_early(SLACK_NS);
             // Tight timing rarely reproduces under other seed offsets, so shorten times last.
             if !self.is_long() {
@@ -258,17 +258,17 @@ impl Story<'_, '_> {
         }
     }
 
-    fn simplify_twists(&mut self, courses: u32) {
-        for twist in [Twist::ShortValues, Twist::NoHandovers] {
-            if self.plan.calls.is_some() && !self.plan.has(twist) {
+    fn simplify_swarm_options(&mut self, courses: u32) {
+        for option in [SwarmOption::ShortValues, SwarmOption::NoHandovers] {
+            if self.plan.calls.is_some() && !self.plan.has(option) {
                 let mut plan = self.plan.clone();
-                plan.twists.push(twist);
+                plan.twists.push(option);
                 self.attempt_with(courses.max(2), vec![plan]);
             }
         }
-        for twist in [Twist::TinyLimits, Twist::LongWaits, Twist::OddRequests] {
+        for option in [SwarmOption::TinyLimits, SwarmOption::LongWaits, SwarmOption::OddRequests] {
             let mut plan = self.plan.clone();
-            plan.twists.retain(|other| *other != twist);
+            plan.twists.retain(|other| *other != option);
             self.attempt(vec![plan]);
         }
     }
@@ -290,7 +290,7 @@ impl Story<'_, '_> {
     }
 
     /// Makes the network, disks and clocks as reliable as the failure allows.
-    fn mend_surroundings(&mut self) {
+    fn simplify_environment(&mut self) {
         let changes: [fn(&mut FaultPlan); 11] = [
             |plan| plan.network = NetworkProfile::default(),
             |plan| plan.disk = Default::default(),

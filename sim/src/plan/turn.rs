@@ -16,8 +16,8 @@ pub fn turn(
     broken: &mut dyn FnMut(&[FaultPlan]) -> u32,
 ) -> Option<TurnInfo> {
     let mut forks = |at_ns: u64| {
-        let fork = |luck| FaultPlan {
-            fork: Some(Fork { at_ns, luck }),
+        let fork = |seed_offset| FaultPlan {
+            fork: Some(Fork { at_ns, luck: seed_offset }),
             ..plan.clone()
         };
         let plans: Vec<_> = (0..FORKS).map(fork).collect();

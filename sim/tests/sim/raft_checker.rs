@@ -113,7 +113,7 @@ fn commit_and_term_never_fall_while_a_node_is_up() {
 }
 
 #[test]
-fn a_promise_is_on_the_platter() {
+fn a_promise_is_durable() {
     let durable = |term, vote| HardState {
         term,
         vote,

@@ -134,7 +134,7 @@ impl<'a> House<'a> {
                 continue;
             };
             findings.extend(self.arrows(member, layer));
-            findings.extend(self.strangers(member, layer));
+            findings.extend(self.disallowed_dependencies(member, layer));
         }
         findings
     }
@@ -192,7 +192,7 @@ impl<'a> House<'a> {
     }
 
     /// Reports banned third-party crates anywhere in the member's dependency tree.
-    fn strangers(&self, member: &Package, layer: Layer) -> Vec<Finding> {
+    fn disallowed_dependencies(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (name, reason) in layer.banned() {
             let Some(path) = self.path_to(&member.id, name) else {

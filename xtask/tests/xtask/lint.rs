@@ -50,14 +50,14 @@ impl House {
         for (name, folder, _) in ROOMS {
             workspace += &format!("{name} = {{ path = \"{folder}\" }}\n");
         }
-        for stranger in ["madsim", "polars", "rusqlite", "wrapper"] {
-            workspace += &format!("{stranger} = {{ path = \"../others/{stranger}\" }}\n");
-            let dependencies: &[&str] = if stranger == "wrapper" {
+        for disallowed in ["madsim", "polars", "rusqlite", "wrapper"] {
+            workspace += &format!("{disallowed} = {{ path = \"../others/{disallowed}\" }}\n");
+            let dependencies: &[&str] = if disallowed == "wrapper" {
                 &["madsim = { path = \"../madsim\" }"]
             } else {
                 &[]
             };
-            house.package(&format!("../others/{stranger}"), stranger, dependencies);
+            house.package(&format!("../others/{disallowed}"), disallowed, dependencies);
         }
         house.write("Cargo.toml", &workspace);
         for file in [

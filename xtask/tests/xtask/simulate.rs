@@ -214,7 +214,7 @@ fn a_seed_that_kills_its_worker_is_a_failure_and_the_others_run() {
 
 #[test]
 fn a_worker_that_hangs_is_a_failure_of_its_seed() {
-    let impatient = |worker: Worker| worker.with_patience(Duration::from_millis(500));
+    let impatient = |worker: Worker| worker.with_timeout(Duration::from_millis(500));
     let run = Run::with(impatient, arguments("hangs", Lane::Full));
     let failures = &run.outcome().failures;
     assert_eq!(failures.len(), 1, "{failures:#?}");

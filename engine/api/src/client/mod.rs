@@ -131,7 +131,7 @@ impl ClientError {
     }
 
     /// Returns the problem kind, if a node rejected the request.
-    pub fn refusal(&self) -> Option<ProblemKind> {
+    pub fn problem_kind(&self) -> Option<ProblemKind> {
         match self {
             ClientError::Refused(problem) => Some(problem.kind),
             _ => None,
@@ -295,7 +295,7 @@ impl Client {
         let body = read_answer(&shared.host, body, shared.config.attempt_timeout)
             .await
             .unwrap_or_default();
-        Err(refusal(&Answer { status, body }))
+        Err(response_error(&Answer { status, body }))
     }
 
     /// Returns the configured endpoints.
@@ -368,7 +368,7 @@ impl Client {
             let shared = &self.shared;
             let deadline = match shared.config.retry {
                 Retry::Never => shared.host.now(),
-                Retry::For(patience) => shared.host.now().saturating_add(patience),
+                Retry::For(timeout) => shared.host.now().saturating_add(timeout),
             };
             let is_named = |(name, _): &(HeaderName, String)| name == IDEMPOTENCY_KEY_HEADER;
             let is_named = ticket.is_some() || call.headers.iter().any(is_named);
@@ -402,7 +402,7 @@ impl Client {
                         error => error,
                     };
                     // Quotas are checked before the session could detect an earlier attempt.
-                    let is_full = error.refusal() == Some(ProblemKind::QuotaReached);
+                    let is_full = error.problem_kind() == Some(ProblemKind::QuotaReached);
                     return Err(match unknown {
                         Some(unknown) if is_full && ticket.is_some() => unknown,
                         unknown => overall(error, unknown),
@@ -468,7 +468,7 @@ impl Client {
             if answer.status.is_success() {
                 return Ok(answer);
             }
-            Err(refusal(&answer))
+            Err(response_error(&answer))
         })
     }
 }
@@ -509,7 +509,7 @@ fn is_passing(kind: ProblemKind) -> bool {
     )
 }
 
-fn refusal(answer: &Answer) -> ClientError {
+fn response_error(answer: &Answer) -> ClientError {
     let problem = serde_json::from_slice(&answer.body)
         .ok()
         .and_then(Problem::from_document)

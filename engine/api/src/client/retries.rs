@@ -37,11 +37,11 @@ impl<'a> Retries<'a> {
             return Err(error);
         }
         self.client.go_on();
-        let patience = match shared.config.retry {
+        let timeout = match shared.config.retry {
             Retry::Never => Duration::ZERO,
-            Retry::For(patience) => patience,
+            Retry::For(timeout) => timeout,
         };
-        let end = shared.host.now().saturating_add(patience);
+        let end = shared.host.now().saturating_add(timeout);
         let deadline = *self.deadline.get_or_insert(end);
         if !self.client.pause(self.attempt, deadline).await {
             return Err(error);

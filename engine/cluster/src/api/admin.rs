@@ -29,7 +29,7 @@ impl State {
             Some(_) => Some(self.digest_of_tables().await?),
             None => None,
         };
-        let birth = self.replica.disk().standing().borrow().birth;
+        let cluster_id = self.replica.disk().standing().borrow().birth;
         let status = StatusReply {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.about.cluster.clone(),
@@ -55,12 +55,12 @@ impl State {
             tables_digest: tables_digest.map(|digest| format!("{digest:016x}")),
             failed: self.backend.failure(),
             groups: self.group_replies().await,
-            data_id: match birth {
+            data_id: match cluster_id {
                 0 => String::new(),
-                birth => format!("{birth:016x}"),
+                cluster_id => format!("{cluster_id:016x}"),
             },
             bytes: store.size().bytes,
-            alarms: self.upkeep.read(None).await.alarms(),
+            alarms: self.maintenance.read(None).await.alarms(),
         };
         let tasks = self.task_replies();
         Ok(json_reply(&NodeStatus { status, tasks }))
@@ -117,7 +117,7 @@ impl State {
     ) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
         let request: TransferRequest = call.json().await?;
-        let status = self.replica.status().await.map_err(super::refusal)?;
+        let status = self.replica.status().await.map_err(super::to_problem)?;
         if !status.members.iter().any(|member| member.id == request.to) {
             return Err(Problem::bad_request(format!(
                 "node {} is not a member of this cluster",
@@ -125,7 +125,7 @@ impl State {
             )));
         }
         let asked = self.replica.transfer_leader(request.to);
-        asked.map_err(super::refusal)?;
+        asked.map_err(super::to_problem)?;
         let mut response = json_reply(&request);
         // The transfer is asynchronous: the status shows whether it succeeded.
         *response.status_mut() = StatusCode::ACCEPTED;
@@ -136,7 +136,7 @@ impl State {
     pub(super) fn openapi_document(&self) -> Response<ReplyBody> {
         // Built on first request, because building it takes longer than the rest of startup.
         let described = self.described.get_or_init(|| {
-            let described = openapi::document(self.upkeep.catalog.services);
+            let described = openapi::document(self.maintenance.catalog.services);
             let described = match self.asks_for_keys {
                 true => described,
                 false => openapi::open_to_all(described),
@@ -173,7 +173,7 @@ impl State {
             (RequestError::Stopped, Some(failure)) => {
                 Problem::new(ProblemKind::Unavailable, failure)
             }
-            (error, _) => super::refusal(error),
+            (error, _) => super::to_problem(error),
         }
     }
 }

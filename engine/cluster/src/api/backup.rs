@@ -4,7 +4,7 @@ use super::{Call, Problem, ProblemKind, State};
 use crate::{
     backup::{Backup, BlobSource, Origin},
     config::Config,
-    upkeep::Upkeep,
+    maintenance::Maintenance,
 };
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, Query, ReplyBody, auth::Actor, call::consistency};
@@ -19,14 +19,14 @@ const PIECES: usize = 4;
 /// Takes a node's backups, one at a time. Clones share state.
 #[derive(Clone)]
 pub(super) struct Backups {
-    pub node: Upkeep,
+    pub node: Maintenance,
     origin: Origin,
     /// Held while a backup is being sent.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Backups {
-    pub fn new(config: &Config, node: &Upkeep) -> Backups {
+    pub fn new(config: &Config, node: &Maintenance) -> Backups {
         Backups {
             node: node.clone(),
             origin: Origin {

@@ -1,10 +1,10 @@
 //! Lists the members of the cluster, and adds, replaces and removes them.
 
-use super::{Call, Problem, ProblemKind, State, json_reply, refusal};
+use super::{Call, Problem, ProblemKind, State, json_reply, to_problem};
 use crate::wire::cluster::{ClusterMember, ClusterReply, MemberRequest};
 use holdfast_api::{Query, ReplyBody};
 use holdfast_raft::Waiting;
-use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus, Status, meet};
+use holdfast_replica::{GroupCommand, MembershipError, MemberRole, MemberStatus, Status, meet};
 use http::{Response, StatusCode};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const MEETING: Duration = Duration::from_secs(3);
 impl State {
     pub(super) async fn cluster(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
-        let status = self.replica.status().await.map_err(refusal)?;
+        let status = self.replica.status().await.map_err(to_problem)?;
         Ok(json_reply(&self.cluster_reply(&status).await))
     }
 
@@ -29,7 +29,7 @@ impl State {
             address,
             replaces,
         } = request;
-        let status = self.replica.status().await.map_err(refusal)?;
+        let status = self.replica.status().await.map_err(to_problem)?;
         let mut others = status.members.iter().filter(|member| member.id != node);
         if let Some(other) = others.find(|member| member.address == address) {
             let detail = format!("node {} already uses the address {address}", other.id);
@@ -79,30 +79,30 @@ impl State {
         let until = self.host.now().saturating_add(MEETING);
         let outcome = loop {
             let outcome = self.replica.change_group(command.clone()).await;
-            let outcome = outcome.map_err(refusal)?;
-            if outcome != Err(GroupRefusal::NotAble) || self.host.now() >= until {
+            let outcome = outcome.map_err(to_problem)?;
+            if outcome != Err(MembershipError::NotAble) || self.host.now() >= until {
                 break outcome;
             }
             self.host.sleep(MEETING / 16).await;
         };
         outcome.map_err(|why| {
             let kind = match why {
-                GroupRefusal::Invalid => ProblemKind::BadRequest,
-                GroupRefusal::NotMember => ProblemKind::NotFound,
-                GroupRefusal::Full => ProblemKind::QuotaReached,
-                GroupRefusal::IsMember | GroupRefusal::LastVoter | GroupRefusal::NotAble => {
+                MembershipError::Invalid => ProblemKind::BadRequest,
+                MembershipError::NotMember => ProblemKind::NotFound,
+                MembershipError::Full => ProblemKind::QuotaReached,
+                MembershipError::IsMember | MembershipError::LastVoter | MembershipError::NotAble => {
                     ProblemKind::WrongStatus
                 }
             };
             let node = match &command {
-                GroupCommand::Replace { old, .. } if why == GroupRefusal::NotMember => *old,
+                GroupCommand::Replace { old, .. } if why == MembershipError::NotMember => *old,
                 GroupCommand::Replace { new, .. } => *new,
                 GroupCommand::Add { node, .. } | GroupCommand::Remove { node } => *node,
                 _ => return Problem::new(kind, why.to_string()),
             };
             Problem::new(kind, format!("node {node}: {why}"))
         })?;
-        let status = self.replica.status().await.map_err(refusal)?;
+        let status = self.replica.status().await.map_err(to_problem)?;
         let mut response = json_reply(&self.cluster_reply(&status).await);
         // The change is accepted and proceeds in steps, even across leader changes.
         *response.status_mut() = StatusCode::ACCEPTED;

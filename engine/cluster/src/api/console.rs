@@ -49,7 +49,7 @@ pub const PATHS: &[Path] = &[
         operations: &[operation(|call| {
             let asked = call.path.get("file");
             let asked = std::str::from_utf8(&asked).unwrap_or_default();
-            let answer = found(state(&call).upkeep.catalog.services, asked).map(|text| match asked
+            let answer = found(state(&call).maintenance.catalog.services, asked).map(|text| match asked
                 .ends_with(".css")
             {
                 true => file("text/css", text),

@@ -1,10 +1,10 @@
 //! Readiness checks for HTTP and gRPC probes.
 
 use super::{Problem, ProblemKind};
-use crate::{groups::Groups, upkeep::Upkeep};
+use crate::{groups::Groups, maintenance::Maintenance};
 use holdfast_api::{
     Backend, Listeners,
-    backend::refusal,
+    backend::to_problem,
     grpc::{GrpcServices, Reflection},
     launch::Manifest,
     table::{Access, Service},
@@ -53,7 +53,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    pub fn new(backend: &Arc<Backend>, node: &Upkeep) -> Readiness {
+    pub fn new(backend: &Arc<Backend>, node: &Maintenance) -> Readiness {
         Readiness {
             backend: backend.clone(),
             replica: node.replica.clone(),
@@ -100,7 +100,7 @@ impl Readiness {
                 let detail = "no quorum has confirmed that this node's state is current";
                 Err(Problem::new(ProblemKind::Unavailable, detail))
             }
-            Ok(Err(error)) => Err(refusal(error)),
+            Ok(Err(error)) => Err(to_problem(error)),
         }
     }
 

@@ -4,7 +4,7 @@ use super::{
     Problem, State,
     admin::{ROLES, text_reply},
 };
-use crate::upkeep::{ALARMS, Reading};
+use crate::maintenance::{ALARMS, Reading};
 use holdfast_api::{
     ReplyBody,
     metrics::{Kind, Page},
@@ -30,14 +30,14 @@ impl State {
             "Panics that failed a request or stopped a service.",
             self.host.supervisor().map_or(0, Supervisor::panics) as f64,
         );
-        let reading = self.upkeep.read(Some(&mut page)).await;
+        let reading = self.maintenance.read(Some(&mut page)).await;
         write_groups(&mut page, &reading.groups);
         // A stopped replica has no metrics, but the remaining ones are still useful.
         if let Some(status) = &reading.main {
             write_replica(&mut page, status);
         }
         write_timings(&mut page, &reading);
-        self.write_upkeep(&mut page, &reading);
+        self.write_maintenance(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",
             "Groups whose data on this node is corrupt and cannot be repaired automatically.",
@@ -89,7 +89,7 @@ impl State {
         );
     }
 
-    fn write_upkeep(&self, page: &mut Page, reading: &Reading) {
+    fn write_maintenance(&self, page: &mut Page, reading: &Reading) {
         let alarms = reading.alarms();
         page.family(
             "holdfast_alarm",
@@ -97,7 +97,7 @@ impl State {
             "1 while an alarm is raised; see `engine status` for details.",
         );
         let own = ALARMS.iter().map(|(name, _)| (*name).to_owned());
-        for name in own.chain(self.upkeep.catalog.alarms()) {
+        for name in own.chain(self.maintenance.catalog.alarms()) {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
             page.sample(&[("name", &name)], f64::from(u8::from(is_raised)));
         }
@@ -113,7 +113,7 @@ impl State {
             Kind::Gauge,
             "Earliest expiry of a port's certificate and its CA certificates, in seconds since the Unix epoch.",
         );
-        for (port, end) in self.upkeep.credentials.expiries() {
+        for (port, end) in self.maintenance.credentials.expiries() {
             page.sample(&[("port", port)], (end.as_nanos() / 1_000_000_000) as f64);
         }
         page.counter(

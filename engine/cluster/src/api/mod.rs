@@ -12,7 +12,7 @@ mod table;
 pub use backup::blobs_disabled;
 pub use table::{MANIFEST, SERVICE};
 
-use crate::{config::Config, groups::Groups, upkeep::Upkeep};
+use crate::{config::Config, groups::Groups, maintenance::Maintenance};
 use backup::Backups;
 use bytes::Bytes;
 use health::Readiness;
@@ -21,7 +21,7 @@ use holdfast_api::{
     ServerStats,
     audit::LogAudit,
     auth::Authenticator,
-    backend::refusal,
+    backend::to_problem,
     call::{json_reply, json_response},
     table::{Call, scopes},
 };
@@ -50,7 +50,7 @@ struct State {
     about: About,
     http: Arc<ServerStats>,
     readiness: Readiness,
-    upkeep: Upkeep,
+    maintenance: Maintenance,
     backups: Backups,
     etcd: Etcd,
 }
@@ -71,15 +71,15 @@ fn state<'a>(call: &Call<'a>) -> &'a State {
 /// connect at `address`.
 pub fn start(
     config: &Config,
-    upkeep: &Upkeep,
+    maintenance: &Maintenance,
     tables: TablesHandle,
     authenticator: Authenticator,
     http: Arc<ServerStats>,
     planted: &Planted,
     (pulse, address): (Arc<Pulse>, SocketAddr),
 ) -> Dispatcher {
-    let (host, replica, groups) = (&upkeep.host, upkeep.replica.clone(), &upkeep.groups);
-    let services = upkeep.catalog.services;
+    let (host, replica, groups) = (&maintenance.host, maintenance.replica.clone(), &maintenance.groups);
+    let services = maintenance.catalog.services;
     let limits = &config.limits;
     let listeners = Listeners::new(limits.watches);
     let backend = Arc::new(Backend {
@@ -110,13 +110,13 @@ pub fn start(
         range_bytes: limits.range_bytes,
     };
     let kv = KvApi::new(backend.clone(), replica.clone(), kv);
-    parts.insert(kv.kept_by(upkeep.keeper.clone()));
-    let readiness = Readiness::new(&backend, upkeep);
-    let backups = Backups::new(config, upkeep);
+    parts.insert(kv.kept_by(maintenance.keeper.clone()));
+    let readiness = Readiness::new(&backend, maintenance);
+    let backups = Backups::new(config, maintenance);
     let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);
     let mut grpc = etcd.add_to(health::grpc_services(
         readiness.clone(),
-        upkeep.catalog.manifests,
+        maintenance.catalog.manifests,
     ));
     parts.insert(etcd.clone());
     for begin in services.iter().filter_map(|service| service.begin) {
@@ -142,7 +142,7 @@ pub fn start(
         groups: groups.clone(),
         http,
         readiness,
-        upkeep: upkeep.clone(),
+        maintenance: maintenance.clone(),
         backups,
         etcd,
     });

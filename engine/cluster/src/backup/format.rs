@@ -286,8 +286,8 @@ mod tests {
     #[test]
     fn a_later_version_is_refused_by_name() {
         let later = encoded(&frames(DATA_VERSION + 1)).concat();
-        let refusal = decoded(&later, 64).expect_err("later").to_string();
-        assert!(refusal.contains("from engine 9.0.0"), "{refusal}");
+        let error = decoded(&later, 64).expect_err("later").to_string();
+        assert!(error.contains("from engine 9.0.0"), "{error}");
         assert!(decoded(&encoded(&frames(DATA_VERSION - 1)).concat(), 64).is_ok());
     }
 }

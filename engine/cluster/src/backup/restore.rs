@@ -15,7 +15,7 @@ use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durabl
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
 use holdfast_planted::planted;
 use holdfast_replica::{
-    DiskMachine, Founding, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
+    DiskMachine, GroupRecord, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
 };
 use holdfast_tables::{Tables, TablesOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -149,19 +149,19 @@ fn fill(
         BTreeMap::new(),
     );
     for (name, place) in &head.groups {
-        let founding = Founding {
+        let record = GroupRecord {
             number: place.number,
             founders: vec![node],
         };
         let directory = folder.join(GROUP).join(name);
-        let options = store_options(founding.identity(first), node);
+        let options = store_options(record.identity(first), node);
         restored((), place, 0).write(disk, &directory, options, &directory.join(ARRIVED))?;
-        groups.insert(name.clone(), founding);
+        groups.insert(name.clone(), record);
     }
-    let (birth, directory) = (target.birth.max(1), replica_of(folder));
+    let (cluster_id, directory) = (target.birth.max(1), replica_of(folder));
     let main = Restored {
         groups,
-        ..restored(keys, &head.main, birth)
+        ..restored(keys, &head.main, cluster_id)
     };
     main.write(
         disk,
@@ -170,7 +170,7 @@ fn fill(
         &directory.join(ARRIVED),
     )?;
     Identity::new(&name, cluster, node, [node])
-        .born(birth)
+        .born(cluster_id)
         .write(disk, folder)?;
     disk.remove(&folder.join(RESTORING))?;
     Ok(disk.sync_dir(folder)?)
@@ -203,14 +203,14 @@ fn clear_parts(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
     parts.try_for_each(|part| clear(disk, &folder.join(part)))
 }
 
-fn restored<S>(machine: S, place: &Place, birth: u64) -> Restored<S> {
+fn restored<S>(machine: S, place: &Place, cluster_id: u64) -> Restored<S> {
     Restored {
         machine,
         index: place.index,
         term: place.term,
         time: place.time,
         on_disk: place.on_disk,
-        birth,
+        birth: cluster_id,
         groups: BTreeMap::new(),
     }
 }

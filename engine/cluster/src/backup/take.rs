@@ -4,7 +4,7 @@ use super::{
     BLOB, Frame, GROUP, Head, KEYS, Place, TABLES,
     format::{Encoder, FRAME_BYTES},
 };
-use crate::{Mutant, folder::replica_of, upkeep::Upkeep};
+use crate::{Mutant, folder::replica_of, maintenance::Maintenance};
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
@@ -81,7 +81,7 @@ impl Backup {
     /// are created, so every captured transaction has its description. Take one backup at a time, and call
     /// [`clear_up`](Backup::clear_up) after each.
     pub async fn take(
-        node: &Upkeep,
+        node: &Maintenance,
         origin: Origin,
         mut consistency: Consistency,
         blobs: Option<Arc<dyn BlobSource>>,
@@ -95,7 +95,7 @@ impl Backup {
         let is_stale = consistency == Consistency::Stale;
         let founded = node.replica.cluster().borrow().groups.clone();
         let (mut groups, mut files, mut left_out) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (name, founding) in founded {
+        for (name, record) in founded {
             let Some(taken) = node
                 .groups
                 .capture(&name, consistency, spare(node, &name))
@@ -104,7 +104,7 @@ impl Backup {
                 left_out.push(name);
                 continue;
             };
-            let (Taken { place, file }, number) = (taken?, founding.number);
+            let (Taken { place, file }, number) = (taken?, record.number);
             files.push((format!("{GROUP}{name}"), file));
             groups.insert(name, Place { number, ..place });
         }
@@ -152,7 +152,7 @@ impl Backup {
     }
 
     /// Removes the temporary copies of tables.
-    pub async fn clear_up(node: &Upkeep) {
+    pub async fn clear_up(node: &Maintenance) {
         for part in [TABLES].into_iter().chain(node.catalog.table_groups()) {
             let spare = spare(node, part);
             // If removal fails, the next backup reports it.
@@ -184,7 +184,7 @@ impl Backup {
 
 /// Returns the path for a temporary copy of a part. Only tables are copied. Files ending in `.tmp` are removed at
 /// startup.
-fn spare(node: &Upkeep, part: &str) -> PathBuf {
+fn spare(node: &Maintenance, part: &str) -> PathBuf {
     replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
 

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_names_its_cause() {
+    fn an_error_names_its_cause() {
         for (text, cause) in [
             ("", "must begin with a country"),
             ("DE89ä", "only letters"),
@@ -113,8 +113,8 @@ mod tests {
             ("DE89370400440532013001", "check digits"),
             ("DE89370400440523013000", "check digits"),
         ] {
-            let refusal = iban(text).expect_err(text);
-            assert!(refusal.contains(cause), "{refusal}");
+            let error = iban(text).expect_err(text);
+            assert!(error.contains(cause), "{error}");
         }
     }
 }

@@ -67,7 +67,7 @@ async fn a_sleep_is_never_early(site: Site) {
     for nanos in [1, 999, 1_000, 250_000, 1_000_000, 1_500_001, 20_000_000] {
         let duration = Duration::from_nanos(nanos);
         let before = site.host.now();
-        site.within_patience(site.host.sleep(duration)).await;
+        site.within_timeout(site.host.sleep(duration)).await;
         let slept = site.host.now().since(before);
         assert!(
             slept >= duration,
@@ -89,7 +89,7 @@ async fn a_sleep_that_is_over_is_ready_at_its_first_poll(site: Site) {
     let mut not_polled = site.host.sleep(TICK);
     let mut polled = site.host.sleep(TICK);
     let _ = once(polled.as_mut()).await;
-    site.within_patience(site.host.sleep(TICK * 2)).await;
+    site.within_timeout(site.host.sleep(TICK * 2)).await;
     assert_eq!(
         once(not_polled.as_mut()).await,
         Poll::Ready(()),
@@ -109,7 +109,7 @@ async fn a_sleep_wakes_the_last_task_that_polled_it(site: Site) {
         (Poll::Pending, Poll::Pending),
         "sleep: completes no earlier than the duration"
     );
-    site.within_patience(site.host.sleep(TICK * 10)).await;
+    site.within_timeout(site.host.sleep(TICK * 10)).await;
     assert!(
         wakes.count() > 0,
         "a future wakes the task that polled it last"
@@ -125,7 +125,7 @@ async fn a_dropped_sleep_wakes_nobody(site: Site) {
     let woken_before = wakes.count();
     drop(sleep);
     drop(site.host.sleep(TICK));
-    site.within_patience(site.host.sleep(TICK * 10)).await;
+    site.within_timeout(site.host.sleep(TICK * 10)).await;
     assert_eq!(
         wakes.count(),
         woken_before,
@@ -140,7 +140,7 @@ async fn sleeps_run_beside_each_other(site: Site) {
         .map(|n| on(&site.host, site.host.sleep(TICK * (4 + n % 3))))
         .collect();
     for sleeper in sleepers {
-        site.within_patience(sleeper).await;
+        site.within_timeout(sleeper).await;
     }
     let took = site.host.now().since(before);
     assert!(
@@ -155,7 +155,7 @@ async fn a_timeout_returns_what_was_ready(site: Site) {
     let host = site.host.clone();
     let later = site
         .host
-        .timeout(super::PATIENCE, async move {
+        .timeout(super::TIMEOUT, async move {
             host.sleep(TICK).await;
             8
         })
@@ -199,7 +199,7 @@ async fn the_wall_clock_is_plausible_and_advances(site: Site) {
         "unix_time: nanoseconds since 1970, but the resulting year is {year}"
     );
     let (moment, time) = (site.host.now(), site.host.unix_time());
-    site.within_patience(site.host.sleep(TICK * 10)).await;
+    site.within_timeout(site.host.sleep(TICK * 10)).await;
     let by_time = site
         .host
         .unix_time()

@@ -55,7 +55,7 @@ impl Beacon {
             }
         }));
         let address = site
-            .within_patience(address_of)
+            .within_timeout(address_of)
             .await
             .expect("bind: a socket");
         Beacon {
@@ -77,7 +77,7 @@ async fn a_datagram_arrives_with_its_senders_address(site: Site) {
     let beacon = Beacon::start(&site, address, vec![b"hello".to_vec()]).await;
     let mut buffer = [9; 100];
     let (len, from) = site
-        .within_patience(socket.receive(&mut buffer))
+        .within_timeout(socket.receive(&mut buffer))
         .await
         .expect("receive");
     assert_eq!(
@@ -99,7 +99,7 @@ async fn a_datagram_is_cut_to_the_buffer(site: Site) {
     for _ in 0..2 {
         let mut buffer = [0; 4];
         let (len, _) = site
-            .within_patience(socket.receive(&mut buffer))
+            .within_timeout(socket.receive(&mut buffer))
             .await
             .expect("receive: a long datagram is not an error");
         assert_eq!(len, 4, "receive: truncates to the buffer's length");
@@ -115,7 +115,7 @@ async fn datagrams_arrive_one_by_one(site: Site) {
     let mut buffer = vec![0; 2000];
     while !missing.is_empty() {
         let (len, _) = site
-            .within_patience(socket.receive(&mut buffer))
+            .within_timeout(socket.receive(&mut buffer))
             .await
             .expect("receive");
         let datagram = &buffer[..len];
@@ -134,7 +134,7 @@ async fn the_largest_datagram_arrives_and_a_larger_one_is_refused(site: Site) {
     let _beacon = Beacon::start(&site, socket.local_addr(), vec![largest.clone()]).await;
     let mut buffer = vec![0; LARGEST + 1];
     let (len, _) = site
-        .within_patience(socket.receive(&mut buffer))
+        .within_timeout(socket.receive(&mut buffer))
         .await
         .expect("receive");
     assert!(
@@ -163,7 +163,7 @@ async fn a_datagram_to_nobody_harms_nobody(site: Site) {
     let _beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
     let mut buffer = [0; 100];
     let (len, _) = site
-        .within_patience(socket.receive(&mut buffer))
+        .within_timeout(socket.receive(&mut buffer))
         .await
         .expect("receive: an earlier datagram's fate is not its error");
     assert_eq!(&buffer[..len], b"still here");
@@ -213,7 +213,7 @@ async fn a_dropped_receive_leaves_the_socket_working(site: Site) {
     let _beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
     let mut buffer = [0; 100];
     let (len, _) = site
-        .within_patience(socket.receive(&mut buffer))
+        .within_timeout(socket.receive(&mut buffer))
         .await
         .expect("every future may be dropped at any await");
     assert_eq!(&buffer[..len], b"now");
@@ -228,7 +228,7 @@ async fn one_task_polls_many_sockets_and_is_woken_by_each(site: Site) {
         let datagrams = vec![text.as_bytes().to_vec()];
         let beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
         // Wait on both sockets; data on either one wakes the task.
-        let received = site.within_patience(std::future::poll_fn(|cx| {
+        let received = site.within_timeout(std::future::poll_fn(|cx| {
             for socket in [&first, &second] {
                 while let Poll::Ready(received) = socket.poll_receive(cx, &mut buffer) {
                     let (len, from) = received.expect("poll_receive");
@@ -309,7 +309,7 @@ async fn a_name_resolves_in_a_stable_order(site: Site) {
 async fn no_such_name_is_not_found(site: Site) {
     for name in ["no-such-host.invalid", "not a name", ""] {
         let error = site
-            .within_patience(site.host.network.resolve(name, 80))
+            .within_timeout(site.host.network.resolve(name, 80))
             .await
             .expect_err("resolve: NotFound for no such name");
         assert_eq!(

@@ -72,7 +72,7 @@ macro_rules! table {
 use table;
 
 /// The timeout for an expected event. It is generous, because it only determines when a check gives up.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Site {
     /// Returns the remote host and its address.
@@ -122,16 +122,16 @@ impl Site {
             far(host, stream).await
         });
         let (stream, _) = self
-            .within_patience(listener.accept())
+            .within_timeout(listener.accept())
             .await
             .expect("accept: the next stream and its far end");
         (stream, far)
     }
 
     /// Awaits `future`, and panics on timeout.
-    async fn within_patience<F: Future>(&self, future: F) -> F::Output {
+    async fn within_timeout<F: Future>(&self, future: F) -> F::Output {
         self.host
-            .timeout(PATIENCE, future)
+            .timeout(TIMEOUT, future)
             .await
             .expect("what this check waits for never happened")
     }

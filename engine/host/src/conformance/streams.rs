@@ -1,6 +1,6 @@
 //! Conformance tests for opening and closing streams.
 
-use super::{PATIENCE, Site, on, once, table};
+use super::{TIMEOUT, Site, on, once, table};
 use crate::{Host, Listener, Stream};
 use std::{collections::BTreeSet, io, net::SocketAddr, time::Duration};
 use tokio::{
@@ -69,12 +69,12 @@ async fn both_ends_know_their_addresses(site: Site) {
         addresses
     });
     let (stream, from) = site
-        .within_patience(listener.accept())
+        .within_timeout(listener.accept())
         .await
         .expect("accept");
     let (near_local, near_peer) = (stream.local_addr(), stream.peer_addr());
     drop(stream);
-    let (far_local, far_peer) = site.within_patience(far).await;
+    let (far_local, far_peer) = site.within_timeout(far).await;
     assert_eq!(
         far_peer, address,
         "peer_addr: returns the address passed to connect"
@@ -128,7 +128,7 @@ async fn nobody(site: &Site) -> SocketAddr {
         let listener = host.network.listen(SocketAddr::new(ip, 0)).await;
         listener.expect("listen").local_addr()
     });
-    site.within_patience(address).await
+    site.within_timeout(address).await
 }
 
 async fn nobody_listening_refuses(site: Site) {
@@ -136,7 +136,7 @@ async fn nobody_listening_refuses(site: Site) {
     for _ in 0..3 {
         let address = nobody(&site).await;
         match site
-            .within_patience(site.host.network.connect(address))
+            .within_timeout(site.host.network.connect(address))
             .await
         {
             Ok(_) => {}
@@ -165,17 +165,17 @@ async fn a_dropped_listener_refuses_but_its_streams_live_on(site: Site) {
         stream.shutdown().await.expect("shutdown");
     });
     let (mut stream, _) = site
-        .within_patience(listener.accept())
+        .within_timeout(listener.accept())
         .await
         .expect("accept");
     drop(listener);
     let _ = dropped.send(());
     let mut received = Vec::new();
-    site.within_patience(stream.read_to_end(&mut received))
+    site.within_timeout(stream.read_to_end(&mut received))
         .await
         .expect("read");
     assert_eq!(received, b"alive", "accepted streams outlive the listener");
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn a_dropped_accept_loses_no_connection(site: Site) {
@@ -201,7 +201,7 @@ async fn a_dropped_accept_loses_no_connection(site: Site) {
     let started = site.host.now();
     while seen.len() < usize::from(CLIENTS) {
         assert!(
-            site.host.now().since(started) < PATIENCE,
+            site.host.now().since(started) < TIMEOUT,
             "a dropped accept loses no connection, but of {CLIENTS} only {seen:?} arrived"
         );
         // Most of these accepts are polled once and dropped, at any stage of connection setup.
@@ -215,7 +215,7 @@ async fn a_dropped_accept_loses_no_connection(site: Site) {
             }
         }
     }
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn a_dropped_connect_is_undone(site: Site) {
@@ -236,12 +236,12 @@ async fn a_dropped_connect_is_undone(site: Site) {
     });
     loop {
         let (mut stream, _) = site
-            .within_patience(listener.accept())
+            .within_timeout(listener.accept())
             .await
             .expect("accept: what others dropped is not its error");
         let mut received = Vec::new();
         match site
-            .within_patience(stream.read_to_end(&mut received))
+            .within_timeout(stream.read_to_end(&mut received))
             .await
         {
             Ok(_) if received == b"real" => break,
@@ -249,7 +249,7 @@ async fn a_dropped_connect_is_undone(site: Site) {
             Err(error) => assert_gone(&error),
         }
     }
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn shutdown_ends_one_direction_only(site: Site) {
@@ -271,7 +271,7 @@ async fn shutdown_ends_one_direction_only(site: Site) {
     stream.write_all(b"question").await.expect("write");
     stream.shutdown().await.expect("shutdown");
     let mut answer = Vec::new();
-    site.within_patience(stream.read_to_end(&mut answer))
+    site.within_timeout(stream.read_to_end(&mut answer))
         .await
         .expect("the other direction still works");
     assert_eq!(answer, b"answer after the end of the question");
@@ -279,7 +279,7 @@ async fn shutdown_ends_one_direction_only(site: Site) {
         let read = stream.read(&mut [0; 10]).await.expect("read");
         assert_eq!(read, 0, "reads keep returning EOF");
     }
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn shutdown_sends_what_was_written(site: Site) {
@@ -294,7 +294,7 @@ async fn shutdown_sends_what_was_written(site: Site) {
     // All data must arrive even if the peer has dropped its stream by now.
     site.host.sleep(Duration::from_millis(5)).await;
     let mut received = Vec::new();
-    site.within_patience(stream.read_to_end(&mut received))
+    site.within_timeout(stream.read_to_end(&mut received))
         .await
         .expect("shutdown: sends what was written and then the end");
     assert!(
@@ -302,7 +302,7 @@ async fn shutdown_sends_what_was_written(site: Site) {
         "shutdown: flushes written data: {} of {LEN} bytes arrived",
         received.len()
     );
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn reading_from_a_dropped_peer_ends(site: Site) {
@@ -313,7 +313,7 @@ async fn reading_from_a_dropped_peer_ends(site: Site) {
         .await;
     let mut received = Vec::new();
     let read = site
-        .within_patience(stream.read_to_end(&mut received))
+        .within_timeout(stream.read_to_end(&mut received))
         .await;
     if let Err(error) = read {
         assert_eq!(
@@ -326,14 +326,14 @@ async fn reading_from_a_dropped_peer_ends(site: Site) {
         b"last words".starts_with(&received),
         "the received data is a prefix of the written data"
     );
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn writing_to_a_dropped_peer_fails_in_the_end(site: Site) {
     let (mut stream, far) = site.stream(|_, stream| async move { drop(stream) }).await;
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
     for _ in 0..10_000 {
-        match site.within_patience(stream.write(&[0; 1024])).await {
+        match site.within_timeout(stream.write(&[0; 1024])).await {
             Err(error) => return assert_gone(&error),
             Ok(written) => assert!(written > 0, "write: at least one byte"),
         }

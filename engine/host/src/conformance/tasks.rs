@@ -8,7 +8,7 @@ table! { "tasks":
     a_panic_is_reported_and_harms_nobody_else,
     an_aborted_task_ends_and_is_dropped,
     aborting_after_the_end_changes_nothing,
-    a_task_aborted_at_birth_ends,
+    a_task_aborted_at_spawn_ends,
     a_dropped_handle_lets_the_task_run_on,
     tasks_run_beside_each_other,
     a_blocking_job_returns_its_result,
@@ -19,7 +19,7 @@ table! { "tasks":
 
 /// Awaits the end of a task, and checks that a second poll gives the same result.
 async fn end_of(site: &Site, mut task: TaskHandle) -> TaskEnd {
-    let end = site.within_patience(&mut task).await;
+    let end = site.within_timeout(&mut task).await;
     assert_eq!(
         once(Pin::new(&mut task)).await,
         Poll::Ready(end),
@@ -62,7 +62,7 @@ async fn an_aborted_task_ends_and_is_dropped(site: Site) {
     running.await.expect("spawn: starts a task");
     task.abort();
     assert_eq!(end_of(&site, task).await, TaskEnd::Aborted);
-    site.within_patience(dropped)
+    site.within_timeout(dropped)
         .await
         .expect_err("abort: ends the task, and with it what it owned");
 }
@@ -82,7 +82,7 @@ async fn aborting_after_the_end_changes_nothing(site: Site) {
     );
 }
 
-async fn a_task_aborted_at_birth_ends(site: Site) {
+async fn a_task_aborted_at_spawn_ends(site: Site) {
     let (held, dropped) = oneshot::channel::<()>();
     let task = site.host.spawn("conformance stillborn", async move {
         let _held = held;
@@ -90,7 +90,7 @@ async fn a_task_aborted_at_birth_ends(site: Site) {
     });
     task.abort();
     assert_eq!(end_of(&site, task).await, TaskEnd::Aborted);
-    site.within_patience(dropped)
+    site.within_timeout(dropped)
         .await
         .expect_err("abort: ends the task, and with it what it owned");
 }
@@ -102,7 +102,7 @@ async fn a_dropped_handle_lets_the_task_run_on(site: Site) {
         host.sleep(Duration::from_millis(2)).await;
         let _ = send.send(());
     }));
-    site.within_patience(receive)
+    site.within_timeout(receive)
         .await
         .expect("spawn: dropping the handle lets the task run on");
 }
@@ -124,14 +124,14 @@ async fn tasks_run_beside_each_other(site: Site) {
             }
         }
     });
-    site.within_patience(ping).await;
-    site.within_patience(pong).await;
+    site.within_timeout(ping).await;
+    site.within_timeout(pong).await;
 }
 
 async fn a_blocking_job_returns_its_result(site: Site) {
     let words = ["one".to_owned(), "two".to_owned()];
     let joined = site
-        .within_patience(site.host.blocking(move |_| words.join(" ")))
+        .within_timeout(site.host.blocking(move |_| words.join(" ")))
         .await;
     assert_eq!(joined, "one two", "blocking: runs the job");
 }
@@ -152,7 +152,7 @@ async fn a_blocking_job_ends_although_its_future_is_dropped(site: Site) {
     }));
     let _ = once(job.as_mut()).await;
     drop(job);
-    let written = site.within_patience(receive).await;
+    let written = site.within_timeout(receive).await;
     assert_eq!(
         written,
         Ok(64 * 4096),
@@ -186,7 +186,7 @@ async fn many_blocking_jobs_end(site: Site) {
         .collect();
     let mut sum = 0;
     for job in jobs {
-        sum += site.within_patience(job).await;
+        sum += site.within_timeout(job).await;
     }
     assert_eq!(sum, 328_350, "blocking: every job runs once");
 }

@@ -55,15 +55,15 @@ async fn an_echo_comes_back(site: Site) {
         stream.write_all(&sent).await.expect("write");
         stream.flush().await.expect("flush");
         let mut received = vec![0; sent.len()];
-        site.within_patience(stream.read_exact(&mut received))
+        site.within_timeout(stream.read_exact(&mut received))
             .await
             .expect("what was written arrives without waiting for more");
         assert!(received == sent, "reliable and ordered: {len} bytes");
     }
     stream.shutdown().await.expect("shutdown");
-    let rest = site.within_patience(stream.read(&mut [0; 10])).await;
+    let rest = site.within_timeout(stream.read(&mut [0; 10])).await;
     assert_eq!(rest.expect("read"), 0, "no extra bytes arrive");
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn bytes_are_read_in_pieces(site: Site) {
@@ -79,7 +79,7 @@ async fn bytes_are_read_in_pieces(site: Site) {
     loop {
         let mut piece = [0; 3];
         let read = site
-            .within_patience(stream.read(&mut piece))
+            .within_timeout(stream.read(&mut piece))
             .await
             .expect("read");
         received.extend_from_slice(&piece[..read]);
@@ -91,7 +91,7 @@ async fn bytes_are_read_in_pieces(site: Site) {
         received, b"abcdefghij",
         "a stream has no message boundaries"
     );
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn a_dropped_read_loses_no_byte(site: Site) {
@@ -116,7 +116,7 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
     let started = site.host.now();
     loop {
         assert!(
-            site.host.now().since(started) < super::PATIENCE,
+            site.host.now().since(started) < super::TIMEOUT,
             "timed out waiting for EOF"
         );
         let mut piece = [0; 2];
@@ -137,7 +137,7 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
         pattern_from(0, 20),
         "a dropped read consumes no data"
     );
-    site.within_patience(far).await;
+    site.within_timeout(far).await;
 }
 
 async fn a_mebibyte_arrives_in_order(site: Site) {
@@ -149,11 +149,11 @@ async fn a_mebibyte_arrives_in_order(site: Site) {
         })
         .await;
     let bytes = pattern_from(0, MEBIBYTE);
-    site.within_patience(stream.write_all(&bytes))
+    site.within_timeout(stream.write_all(&bytes))
         .await
         .expect("write");
     stream.shutdown().await.expect("shutdown");
-    let received = site.within_patience(far).await;
+    let received = site.within_timeout(far).await;
     assert_eq!(received, MEBIBYTE as u64, "reliable: all data arrives");
 }
 
@@ -167,10 +167,10 @@ async fn both_directions_flow_at_once(site: Site) {
         }
         write.shutdown().await.expect("shutdown");
     });
-    let received = site.within_patience(read_pattern(&mut read)).await;
+    let received = site.within_timeout(read_pattern(&mut read)).await;
     assert_eq!(received, LEN as u64);
-    site.within_patience(writer).await;
-    site.within_patience(far).await;
+    site.within_timeout(writer).await;
+    site.within_timeout(far).await;
 }
 
 async fn a_reader_that_stops_stops_the_writer(site: Site) {
@@ -199,12 +199,12 @@ async fn a_reader_that_stops_stops_the_writer(site: Site) {
     }
     let _ = resume.send(());
     let rest = pattern_from(written, 1000);
-    site.within_patience(stream.write_all(&rest))
+    site.within_timeout(stream.write_all(&rest))
         .await
         .expect("the writer goes on when the reader does");
     stream.shutdown().await.expect("shutdown");
     assert_eq!(
-        site.within_patience(far).await,
+        site.within_timeout(far).await,
         written + 1000,
         "all bytes reported as written arrive, and none from a dropped write"
     );
@@ -225,10 +225,10 @@ async fn streams_do_not_mix(site: Site) {
     }
     for (n, (mut stream, far)) in streams.into_iter().enumerate() {
         let mut received = Vec::new();
-        site.within_patience(stream.read_to_end(&mut received))
+        site.within_timeout(stream.read_to_end(&mut received))
             .await
             .expect("read");
         assert_eq!(received, vec![n as u8; 1000 + n], "stream {n}");
-        site.within_patience(far).await;
+        site.within_timeout(far).await;
     }
 }

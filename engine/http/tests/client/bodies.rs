@@ -11,15 +11,15 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 #[test]
 fn codings_are_undone_and_counted() {
-    run(|lab| async move {
+    run(|env| async move {
         let text = "a page about things. ".repeat(1_000);
         let body = gzip(text.as_bytes());
         let encoded = body.len() as u64;
-        let site = lab.serve(Spoken::Http1, move |asked| {
+        let site = env.serve(Spoken::Http1, move |asked| {
             Answer::ok(body.clone()).header("content-encoding", &asked.path[1..])
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let response = get(&client, site.url("/gzip")).await;
         is_ok(&response, text.as_bytes());
         let bytes = response.expect("a response").bytes;
@@ -45,8 +45,8 @@ fn codings_are_undone_and_counted() {
 
 #[test]
 fn every_bound_ends_a_body() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| match asked.path.as_str() {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
             "/bomb" => Answer::ok(gzip(&vec![0; 20 << 20])).header("content-encoding", "gzip"),
             "/small-bomb" => Answer::ok(gzip(&vec![0; 1 << 19])).header("content-encoding", "gzip"),
             path => Answer::ok(vec![b'x'; path[1..].parse().expect("a size")]),
@@ -55,7 +55,7 @@ fn every_bound_ends_a_body() {
         let mut config = ClientConfig::default();
         config.limits.max_encoded = 200_000;
         config.limits.max_decoded = 100_000_000;
-        let client = lab.client(config);
+        let client = env.client(config);
         failed(get(&client, site.url("/200001")).await, "body-too-large");
         is_ok(
             &get(&client, site.url("/200000")).await,
@@ -84,12 +84,12 @@ fn every_bound_ends_a_body() {
 
 #[test]
 fn the_policy_is_told_the_head() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| {
             Answer::ok("body").header("content-type", &asked.path[1..])
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let pages = |head: &holdfast_http::Head| match head.media_type().as_str() {
             "text/html" => BodyPolicy::Collect { max: 100 },
             _ => BodyPolicy::Discard,

@@ -18,9 +18,9 @@ fn config() -> ClientConfig {
 fn check(bytes: impl Into<Vec<u8>>, expected: Result<&str, &str>) {
     let bytes = bytes.into();
     let told = String::from_utf8_lossy(&bytes[..bytes.len().min(80)]).into_owned();
-    let outcome = run(|lab| async move {
-        let site = lab.bytes(bytes).await;
-        get(&lab.client(config()), site.url("/")).await
+    let outcome = run(|env| async move {
+        let site = env.bytes(bytes).await;
+        get(&env.client(config()), site.url("/")).await
     });
     match expected {
         Ok(body) => assert_eq!(outcome.expect(&told).body, body, "{told}"),
@@ -115,8 +115,8 @@ fn large_heads_are_taken_and_larger_ones_are_not() {
 
 #[test]
 fn large_http2_heads_are_taken_and_larger_ones_are_not() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http2, |asked| {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http2, |asked| {
             let count: usize = asked.path[1..].parse().expect("a count");
             let mut answer = Answer::ok("ok");
             for n in 0..count {
@@ -129,7 +129,7 @@ fn large_http2_heads_are_taken_and_larger_ones_are_not() {
             plain: Plain::Http2,
             ..config()
         };
-        let client = lab.client(config);
+        let client = env.client(config);
         is_ok(&get(&client, site.url("/16")).await, b"ok");
         assert!(get(&client, site.url("/80")).await.is_err());
         is_ok(&get(&client, site.url("/0")).await, b"ok");
@@ -150,7 +150,7 @@ fn noise_is_never_a_panic_nor_a_hang() {
     .prop_map(<[u8]>::to_vec);
     let noise = proptest::collection::vec(any::<u8>(), 0..40);
     let answer = proptest::collection::vec(prop_oneof![3 => valid, 1 => noise], 0..8);
-    run(|lab| async move {
+    run(|env| async move {
         let mut runner = TestRunner::deterministic();
         for _ in 0..300 {
             let bytes = answer
@@ -159,8 +159,8 @@ fn noise_is_never_a_panic_nor_a_hang() {
                 .current()
                 .concat();
             for plain in [Plain::Http1, Plain::Http2] {
-                let site = lab.bytes(bytes.clone()).await;
-                let client = lab.client(ClientConfig { plain, ..config() });
+                let site = env.bytes(bytes.clone()).await;
+                let client = env.client(ClientConfig { plain, ..config() });
                 let fetched = fetch(&client, site.url("/")).await;
                 if let Err(error) = &fetched.outcome {
                     assert!(!error.to_string().is_empty());

@@ -1,6 +1,6 @@
 use crate::support::*;
 use holdfast_host::{BoxFuture, Moment, TaskEnd};
-use holdfast_http::{ClientConfig, FetchError, Gate, Origin, Refusal, Request, Stage};
+use holdfast_http::{ClientConfig, FetchError, Gate, Origin, GateError, Request, Stage};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -16,10 +16,10 @@ struct Seen {
     most: usize,
 }
 
-async fn watching(lab: &Lab, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
+async fn watching(env: &TestEnv, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
     let seen = Arc::new(Mutex::new(Seen::default()));
-    let (host, log) = (lab.host.clone(), seen.clone());
-    let site = lab.serve_slowly(Spoken::Http1, move |asked| {
+    let (host, log) = (env.host.clone(), seen.clone());
+    let site = env.serve_slowly(Spoken::Http1, move |asked| {
         let (host, log) = (host.clone(), log.clone());
         async move {
             {
@@ -42,15 +42,15 @@ fn starts(seen: &Mutex<Seen>) -> Vec<Moment> {
 }
 
 /// Asks so many times at once and waits for all.
-async fn ask_all(lab: &Lab, client: &holdfast_http::Client, site: &Site, count: usize) {
+async fn ask_all(env: &TestEnv, client: &holdfast_http::Client, site: &Site, count: usize) {
     let mut tasks = Vec::new();
     for n in 0..count {
         let (client, url) = (client.clone(), site.url(&format!("/{n}")));
-        tasks.push(lab.host.spawn("asker", async move {
+        tasks.push(env.host.spawn("asker", async move {
             is_ok(&get(&client, url).await, b"x");
         }));
         // They queue in this order.
-        lab.host.sleep(2 * MS).await;
+        env.host.sleep(2 * MS).await;
     }
     for task in tasks {
         assert_eq!(task.await, TaskEnd::Returned);
@@ -73,21 +73,21 @@ fn check_distances(began: Moment, starts: &[Moment], gaps: &[u32]) {
 
 #[test]
 fn requests_of_an_origin_keep_their_distance_and_their_order() {
-    run(|lab| async move {
-        let (site, seen) = watching(&lab, MS).await;
+    run(|env| async move {
+        let (site, seen) = watching(&env, MS).await;
         let config = ClientConfig {
             gap: 80 * MS,
             ..ClientConfig::default()
         };
-        let client = lab.client(config);
+        let client = env.client(config);
         // Another origin waits for nothing.
-        let (other, _) = watching(&lab, MS).await;
-        let began = lab.host.now();
+        let (other, _) = watching(&env, MS).await;
+        let began = env.host.now();
         let (one, two) = (client.clone(), other.url("/"));
-        let quick = lab.host.spawn("quick", async move {
+        let quick = env.host.spawn("quick", async move {
             is_ok(&get(&one, two).await, b"x");
         });
-        ask_all(&lab, &client, &site, 6).await;
+        ask_all(&env, &client, &site, 6).await;
         quick.await;
         check_distances(began, &starts(&seen), &[80; 5]);
         let seen = seen.lock().expect("no panic");
@@ -98,12 +98,12 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
 
 #[test]
 fn requests_of_an_origin_are_few_at_a_time() {
-    run(|lab| async move {
-        let (site, seen) = watching(&lab, 30 * MS).await;
+    run(|env| async move {
+        let (site, seen) = watching(&env, 30 * MS).await;
         let mut config = ClientConfig::default();
         config.limits.max_per_origin = 3;
-        let client = lab.client(config);
-        ask_all(&lab, &client, &site, 12).await;
+        let client = env.client(config);
+        ask_all(&env, &client, &site, 12).await;
         let seen = seen.lock().expect("no panic");
         assert_eq!(seen.most, 3);
         assert_eq!(site.connections(), 3);
@@ -114,7 +114,7 @@ fn requests_of_an_origin_are_few_at_a_time() {
 struct Slow(Duration);
 
 impl Gate for Slow {
-    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
@@ -125,12 +125,12 @@ impl Gate for Slow {
 
 #[test]
 fn who_asks_for_a_longer_gap_keeps_it_whoever_came_before() {
-    run(|lab| async move {
-        let (site, seen) = watching(&lab, MS).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let (site, seen) = watching(&env, MS).await;
+        let client = env.client(ClientConfig::default());
         let origin = Origin::of(&site.url("/")).expect("a web URL");
         client.set_gap(&origin, 20 * MS).expect("room");
-        let began = lab.host.now();
+        let began = env.host.now();
         for own in [0, 80, 0, 80, 5] {
             let request = Request::get(site.url("/"));
             let fetched = client.fetch(&request, &Slow(own * MS), &all).await;
@@ -142,32 +142,32 @@ fn who_asks_for_a_longer_gap_keeps_it_whoever_came_before() {
 
 #[test]
 fn a_gap_may_be_set_while_others_wait() {
-    run(|lab| async move {
-        let (site, seen) = watching(&lab, MS).await;
-        let client = lab.client(ClientConfig {
+    run(|env| async move {
+        let (site, seen) = watching(&env, MS).await;
+        let client = env.client(ClientConfig {
             gap: Duration::from_secs(100),
             ..ClientConfig::default()
         });
         let origin = Origin::of(&site.url("/")).expect("a web URL");
-        let (same, host, of) = (client.clone(), lab.host.clone(), origin.clone());
-        lab.host.spawn("setter", async move {
+        let (same, host, of) = (client.clone(), env.host.clone(), origin.clone());
+        env.host.spawn("setter", async move {
             host.sleep(50 * MS).await;
             same.set_gap(&of, 60 * MS).expect("room");
         });
-        let began = lab.host.now();
-        ask_all(&lab, &client, &site, 4).await;
+        let began = env.host.now();
+        ask_all(&env, &client, &site, 4).await;
         check_distances(began, &starts(&seen), &[60; 3]);
-        assert!(lab.host.now().since(began) < Duration::from_secs(10));
+        assert!(env.host.now().since(began) < Duration::from_secs(10));
     });
 }
 
 #[test]
 fn a_request_that_is_made_again_keeps_its_distance_too() {
-    run(|lab| async move {
+    run(|env| async move {
         let starts = Arc::new(Mutex::new(Vec::new()));
-        let (host, log) = (lab.host.clone(), starts.clone());
+        let (host, log) = (env.host.clone(), starts.clone());
         // Answers the first request of a connection, and closes it at the second without a word.
-        let site = lab.script(move |mut stream, _| {
+        let site = env.script(move |mut stream, _| {
             let (host, log) = (host.clone(), log.clone());
             async move {
                 read_head(&mut stream).await;
@@ -179,11 +179,11 @@ fn a_request_that_is_made_again_keeps_its_distance_too() {
             }
         });
         let site = site.await;
-        let client = lab.client(ClientConfig {
+        let client = env.client(ClientConfig {
             gap: 80 * MS,
             ..ClientConfig::default()
         });
-        let began = lab.host.now();
+        let began = env.host.now();
         is_ok(&get(&client, site.url("/")).await, b"x");
         is_ok(&get(&client, site.url("/")).await, b"x");
         let starts = starts.lock().expect("no panic");
@@ -194,14 +194,14 @@ fn a_request_that_is_made_again_keeps_its_distance_too() {
 
 #[test]
 fn an_origin_may_be_blocked_for_a_while() {
-    run(|lab| async move {
-        let (site, seen) = watching(&lab, MS).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let (site, seen) = watching(&env, MS).await;
+        let client = env.client(ClientConfig::default());
         let origin = Origin::of(&site.url("/")).expect("a web URL");
-        let until = lab.host.now().saturating_add(200 * MS);
+        let until = env.host.now().saturating_add(200 * MS);
         client.block_until(&origin, until).expect("room");
         // An earlier end is no end.
-        client.block_until(&origin, lab.host.now()).expect("room");
+        client.block_until(&origin, env.host.now()).expect("room");
         let response = get(&client, site.url("/")).await.expect("a response");
         assert!(response.timings.queue >= 150 * MS);
         let seen = seen.lock().expect("no panic");
@@ -211,24 +211,24 @@ fn an_origin_may_be_blocked_for_a_while() {
 
 #[test]
 fn a_waiter_that_goes_gives_its_turn_back() {
-    run(|lab| async move {
+    run(|env| async move {
         // Long enough for all that wait meanwhile to have gone, however busy the machine is.
-        let (site, seen) = watching(&lab, 1_000 * MS).await;
+        let (site, seen) = watching(&env, 1_000 * MS).await;
         let mut config = ClientConfig {
             gap: 50 * MS,
             ..ClientConfig::default()
         };
         config.limits.max_per_origin = 1;
-        let client = lab.client(config);
+        let client = env.client(config);
         let first = {
             let (client, url) = (client.clone(), site.url("/first"));
-            lab.host.spawn("first", async move {
+            env.host.spawn("first", async move {
                 is_ok(&get(&client, url).await, b"x");
             })
         };
-        lab.host.sleep(5 * MS).await;
+        env.host.sleep(5 * MS).await;
         for _ in 0..20 {
-            let waiter = lab.host.timeout(MS, get(&client, site.url("/gone")));
+            let waiter = env.host.timeout(MS, get(&client, site.url("/gone")));
             assert!(waiter.await.is_err());
         }
         is_ok(&get(&client, site.url("/last")).await, b"x");
@@ -241,18 +241,18 @@ fn a_waiter_that_goes_gives_its_turn_back() {
 
 #[test]
 fn queues_are_bounded_in_length_and_time() {
-    run(|lab| async move {
-        let (site, _) = watching(&lab, 500 * MS).await;
+    run(|env| async move {
+        let (site, _) = watching(&env, 500 * MS).await;
         let mut config = ClientConfig::default();
         config.limits.max_per_origin = 1;
         config.limits.max_waiting = 2;
         config.timeouts.queue = 100 * MS;
-        let client = lab.client(config);
+        let client = env.client(config);
         let ask = || {
             let (client, url) = (client.clone(), site.url("/"));
             let outcome = Arc::new(Mutex::new(None));
             let told = outcome.clone();
-            let task = lab.host.spawn("asker", async move {
+            let task = env.host.spawn("asker", async move {
                 *told.lock().expect("no panic") = Some(get(&client, url).await);
             });
             (task, outcome)
@@ -260,7 +260,7 @@ fn queues_are_bounded_in_length_and_time() {
         let mut asked = Vec::new();
         for _ in 0..4 {
             asked.push(ask());
-            lab.host.sleep(5 * MS).await;
+            env.host.sleep(5 * MS).await;
         }
         let mut outcomes = Vec::new();
         for (task, outcome) in asked {

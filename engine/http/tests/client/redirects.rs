@@ -1,6 +1,6 @@
 use crate::support::*;
 use holdfast_host::BoxFuture;
-use holdfast_http::{ClientConfig, CookieJar, FetchError, Gate, Hop, OpenGate, Refusal, Request};
+use holdfast_http::{ClientConfig, CookieJar, FetchError, Gate, Hop, OpenGate, GateError, Request};
 use http::Method;
 use std::sync::{
     Arc, Mutex,
@@ -9,8 +9,8 @@ use std::sync::{
 use url::Url;
 
 /// A site whose paths redirect: `/301/there` answers 301 to `/there`, and anything else answers what was asked.
-async fn site(lab: &Lab) -> Site {
-    lab.serve(Spoken::Http1, |asked| {
+async fn site(env: &TestEnv) -> Site {
+    env.serve(Spoken::Http1, |asked| {
         let mut parts = asked.path[1..].splitn(2, '/');
         let status = parts.next().and_then(|part| part.parse().ok());
         match (status, parts.next()) {
@@ -28,9 +28,9 @@ async fn site(lab: &Lab) -> Site {
 
 #[test]
 fn every_hop_is_told() {
-    run(|lab| async move {
-        let site = site(&lab).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let site = site(&env).await;
+        let client = env.client(ClientConfig::default());
         let fetched = fetch(&client, site.url("/301/302/303/307/308/end?q#frag")).await;
         is_ok(&fetched.outcome, b"GET /end?q 0");
         let told: Vec<_> = fetched
@@ -59,9 +59,9 @@ fn every_hop_is_told() {
 
 #[test]
 fn methods_change_as_they_should() {
-    run(|lab| async move {
-        let site = site(&lab).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let site = site(&env).await;
+        let client = env.client(ClientConfig::default());
         for (status, method, expected) in [
             (301, Method::POST, "GET /x 0"),
             (302, Method::POST, "GET /x 0"),
@@ -84,15 +84,15 @@ fn methods_change_as_they_should() {
 
 #[test]
 fn what_is_no_redirect_is_an_answer() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| match asked.path.as_str() {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
             "/300" => Answer::to(300, "/x"),
             "/304" => Answer::to(304, "/x"),
             "/201" => Answer::to(201, "/x"),
             _ => Answer::new(302),
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         for (path, status) in [("/300", 300), ("/304", 304), ("/201", 201), ("/302", 302)] {
             let fetched = fetch(&client, site.url(path)).await;
             let response = fetched.outcome.expect("a response");
@@ -107,8 +107,8 @@ fn what_is_no_redirect_is_an_answer() {
 
 #[test]
 fn locations_that_cannot_be_followed() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| match asked.path.as_str() {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
             "/bad" => Answer::to(301, "http://[::bad/"),
             "/mail" => Answer::to(301, "mailto:someone@a.test"),
             "/file" => Answer::to(301, "file:///etc/passwd"),
@@ -119,7 +119,7 @@ fn locations_that_cannot_be_followed() {
             _ => Answer::ok("?"),
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         for (path, name) in [
             ("/bad", "bad-redirect"),
             ("/two", "bad-redirect"),
@@ -140,10 +140,10 @@ fn locations_that_cannot_be_followed() {
 
 #[test]
 fn loops_end_and_long_chains_too() {
-    run(|lab| async move {
+    run(|env| async move {
         let count = Arc::new(AtomicUsize::new(0));
         let asked_times = count.clone();
-        let site = lab.serve(Spoken::Http1, move |asked| {
+        let site = env.serve(Spoken::Http1, move |asked| {
             asked_times.fetch_add(1, Ordering::SeqCst);
             match asked.path.as_str() {
                 "/self" => Answer::to(301, "/self"),
@@ -156,7 +156,7 @@ fn loops_end_and_long_chains_too() {
             }
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let fetched = fetch(&client, site.url("/self#z")).await;
         failed(fetched.outcome, "redirect-loop");
         assert_eq!(count.swap(0, Ordering::SeqCst), 1);
@@ -173,8 +173,8 @@ fn loops_end_and_long_chains_too() {
 
 #[test]
 fn a_cookie_makes_the_same_url_another_question() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| {
             let cookie = asked.header("cookie");
             match (asked.path.as_str(), cookie.contains("seen=1")) {
                 // Passed at the second time, as many a front page does it.
@@ -185,7 +185,7 @@ fn a_cookie_makes_the_same_url_another_question() {
             }
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let fetched = fetch(&client, site.url("/door")).await;
         is_ok(&fetched.outcome, b"seen=1");
         assert_eq!(fetched.cookies.cookies().len(), 1);
@@ -200,8 +200,8 @@ fn a_cookie_makes_the_same_url_another_question() {
 
 #[test]
 fn secrets_stay_with_their_origin() {
-    run(|lab| async move {
-        let other = lab.serve(Spoken::Http1, |asked| {
+    run(|env| async move {
+        let other = env.serve(Spoken::Http1, |asked| {
             let told = [
                 "authorization",
                 "cookie",
@@ -216,13 +216,13 @@ fn secrets_stay_with_their_origin() {
         // Another name of the same machine: cookies do not mind ports, but names.
         let elsewhere = format!("http://localhost:{}/", other.address.port());
         let target = elsewhere.clone();
-        let site = lab.serve(Spoken::Http1, move |asked| match asked.path.as_str() {
+        let site = env.serve(Spoken::Http1, move |asked| match asked.path.as_str() {
             "/out" => Answer::to(302, &target).header("set-cookie", "secret=1; Path=/"),
             "/in" => Answer::to(302, "/here").header("set-cookie", "secret=1; Path=/"),
             _ => Answer::ok(asked.header("authorization") + "|" + &asked.header("cookie")),
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let request = |path: &str| {
             Request::get(site.url(path))
                 .header("authorization", "Bearer x")
@@ -242,10 +242,10 @@ fn secrets_stay_with_their_origin() {
 struct Robots(Mutex<Vec<String>>);
 
 impl Gate for Robots {
-    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         self.0.lock().expect("no panic").push(hop.path().to_owned());
         let admitted = match hop.path().starts_with("/private") {
-            true => Err(Refusal {
+            true => Err(GateError {
                 name: "robots",
                 detail: "robots.txt says so".into(),
             }),
@@ -257,16 +257,16 @@ impl Gate for Robots {
 
 #[test]
 fn the_gate_is_asked_before_every_hop() {
-    run(|lab| async move {
-        let site = site(&lab).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let site = site(&env).await;
+        let client = env.client(ClientConfig::default());
         let robots = Robots(Mutex::default());
         let request = Request::get(site.url("/301/302/private"));
         let fetched = client.fetch(&request, &robots, &all).await;
         let error = failed(fetched.outcome, "not-admitted");
         assert!(matches!(
             error,
-            FetchError::NotAdmitted(Refusal { name: "robots", .. })
+            FetchError::NotAdmitted(GateError { name: "robots", .. })
         ));
         assert_eq!(fetched.hops.len(), 2);
         assert_eq!(fetched.url.path(), "/private");
@@ -282,7 +282,7 @@ fn the_gate_is_asked_before_every_hop() {
 struct Wary;
 
 impl Gate for Wary {
-    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
@@ -294,8 +294,8 @@ impl Gate for Wary {
 
 #[test]
 fn a_gate_may_leave_a_redirect_alone() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| match asked.path.as_str() {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
             "/start" => Answer::to(302, "/next"),
             "/next" => Answer::to(301, "/other"),
             "/cookie" => Answer::to(302, "/start").header("set-cookie", "a=b"),
@@ -303,7 +303,7 @@ fn a_gate_may_leave_a_redirect_alone() {
             _ => Answer::ok("there"),
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let get = async |path: &str| {
             let request = Request::get(site.url(path));
             client.fetch(&request, &Wary, &all).await
@@ -323,13 +323,13 @@ fn a_gate_may_leave_a_redirect_alone() {
 
 #[test]
 fn the_head_is_told_where_the_body_cannot_be_read() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |asked| match asked.path.as_str() {
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |asked| match asked.path.as_str() {
             "/start" => Answer::to(302, "/page"),
             _ => Answer::ok("no gzip").header("content-encoding", "gzip"),
         });
         let site = site.await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let fetched = fetch(&client, site.url("/start")).await;
         failed(fetched.outcome, "bad-content-coding");
         let head = fetched.head.expect("a head");

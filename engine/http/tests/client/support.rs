@@ -34,16 +34,16 @@ const LIMIT: Duration = Duration::from_secs(60);
 pub const MS: Duration = Duration::from_millis(1);
 
 /// Runs a test on a runtime of its own.
-pub fn run<F: Future>(test: impl FnOnce(Lab) -> F) -> F::Output {
+pub fn run<F: Future>(test: impl FnOnce(TestEnv) -> F) -> F::Output {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
         .expect("a runtime");
     let host = tokio_host::host(".".into(), runtime.handle().clone());
-    let lab = Lab { host: host.clone() };
+    let env = TestEnv { host: host.clone() };
     runtime.block_on(async {
-        host.timeout(LIMIT, test(lab))
+        host.timeout(LIMIT, test(env))
             .await
             .expect("it ends in time")
     })
@@ -134,11 +134,11 @@ impl Site {
 }
 
 #[derive(Clone)]
-pub struct Lab {
+pub struct TestEnv {
     pub host: Host,
 }
 
-impl Lab {
+impl TestEnv {
     /// Runs `script` on every connection; it is told how many came before.
     pub async fn script<F>(
         &self,

@@ -73,11 +73,11 @@ fn https(site: &Site) -> Url {
 }
 
 /// Asks so many times at once, and is answered with `body` each time.
-async fn ask_at_once(lab: &Lab, client: &Client, url: &Url, times: usize, body: &'static [u8]) {
+async fn ask_at_once(env: &TestEnv, client: &Client, url: &Url, times: usize, body: &'static [u8]) {
     let tasks: Vec<_> = (0..times)
         .map(|_| {
             let (client, url) = (client.clone(), url.clone());
-            lab.host.spawn("asker", async move {
+            env.host.spawn("asker", async move {
                 is_ok(&get(&client, url).await, body);
             })
         })
@@ -89,16 +89,16 @@ async fn ask_at_once(lab: &Lab, client: &Client, url: &Url, times: usize, body: 
 
 #[test]
 fn http2_is_agreed_on_and_connections_are_shared() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost", "127.0.0.1"]));
-        let site = lab.serve(lab.tls(&chain, &key), |asked| {
+        let site = env.serve(env.tls(&chain, &key), |asked| {
             assert_eq!(asked.version, Version::HTTP_2);
             Answer::ok(asked.path)
         });
         let site = site.await;
-        let client = lab.trusting(config(), &authority.root());
-        ask_at_once(&lab, &client, &https(&site), 6, b"/path").await;
+        let client = env.trusting(config(), &authority.root());
+        ask_at_once(&env, &client, &https(&site), 6, b"/path").await;
         assert_eq!(site.connections(), 1);
         let by_address = format!("https://{}/path", site.address);
         let url = Url::parse(&by_address).expect("a URL");
@@ -112,19 +112,19 @@ fn http2_is_agreed_on_and_connections_are_shared() {
 
 #[test]
 fn http1_is_spoken_with_those_who_know_no_other() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
-        let config = tls::server(&lab.host, &chain, &key).expect("good certificates");
+        let config = tls::server(&env.host, &chain, &key).expect("good certificates");
         let mut config = (*config).clone();
         config.alpn_protocols.clear();
         let spoken = Spoken::Tls(Arc::new(config));
-        let site = lab.serve(spoken, |asked| {
+        let site = env.serve(spoken, |asked| {
             assert_eq!(asked.version, Version::HTTP_11);
             Answer::ok(asked.header("host"))
         });
         let site = site.await;
-        let client = lab.trusting(self::config(), &authority.root());
+        let client = env.trusting(self::config(), &authority.root());
         let host = format!("localhost:{}", site.address.port());
         for _ in 0..3 {
             is_ok(&get(&client, https(&site)).await, host.as_bytes());
@@ -137,9 +137,9 @@ fn http1_is_spoken_with_those_who_know_no_other() {
 #[track_caller]
 fn check(root: &Authority, (chain, key): (String, String), expected: &str) -> TlsReason {
     let root = root.root();
-    let error = run(|lab| async move {
-        let site = lab.serve(lab.tls(&chain, &key), |_| Answer::ok("x")).await;
-        let client = lab.trusting(config(), &root);
+    let error = run(|env| async move {
+        let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+        let client = env.trusting(config(), &root);
         failed(get(&client, https(&site)).await, "tls")
     });
     let FetchError::Tls { reason } = error else {
@@ -166,8 +166,8 @@ fn bad_certificates_are_told_apart() {
     let names = ["other.test", "*.third.test"].map(String::from).to_vec();
     assert_eq!(reason, TlsReason::WrongHost { names });
 
-    let stranger = Authority::new("another root");
-    let unknown = stranger.sign(&named(&["localhost"]));
+    let other_authority = Authority::new("another root");
+    let unknown = other_authority.sign(&named(&["localhost"]));
     check(&root, unknown, "certificate-unknown-issuer");
 
     let key = KeyPair::generate().expect("a key");
@@ -204,9 +204,9 @@ fn a_servers_own_certificate_can_be_trusted() {
         (certificate.pem(), key.serialize_pem())
     };
     let asked = |(chain, key): (String, String)| {
-        run(|lab| async move {
-            let site = lab.serve(lab.tls(&chain, &key), |_| Answer::ok("x")).await;
-            let client = lab.trusting(config(), &chain);
+        run(|env| async move {
+            let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+            let client = env.trusting(config(), &chain);
             get(&client, https(&site)).await
         })
     };
@@ -222,11 +222,11 @@ fn a_servers_own_certificate_can_be_trusted() {
 
 #[test]
 fn a_root_that_is_bundled_does_not_know_ours() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
-        let site = lab.serve(lab.tls(&chain, &key), |_| Answer::ok("x")).await;
-        let client = lab.client(config());
+        let site = env.serve(env.tls(&chain, &key), |_| Answer::ok("x")).await;
+        let client = env.client(config());
         let error = failed(get(&client, https(&site)).await, "tls");
         assert!(error.to_string().contains("issuer"), "{error}");
     });
@@ -241,18 +241,18 @@ async fn reason(client: &Client, site: &Site) -> TlsReason {
 
 #[test]
 fn servers_that_do_not_speak_it_right() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
-        let client = lab.trusting(config(), &authority.root());
+        let client = env.trusting(config(), &authority.root());
 
-        let plain = lab.script(|mut stream, _| async move {
+        let plain = env.script(|mut stream, _| async move {
             let _ = stream.read(&mut [0; 1_000]).await;
             let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await;
             let _ = stream.read_to_end(&mut Vec::new()).await;
         });
         assert_eq!(reason(&client, &plain.await).await.name(), "protocol-error");
 
-        let closing = lab.script(|mut stream, _| async move {
+        let closing = env.script(|mut stream, _| async move {
             let _ = stream.read(&mut [0; 10_000]).await;
             let _ = stream.shutdown().await;
         });
@@ -260,7 +260,7 @@ fn servers_that_do_not_speak_it_right() {
         assert_eq!(reason(&client, &closing).await, TlsReason::Closed);
 
         // A fatal alert: handshake_failure, as RFC 8446 writes it.
-        let refusing = lab.script(|mut stream, _| async move {
+        let refusing = env.script(|mut stream, _| async move {
             let _ = stream.read(&mut [0; 10_000]).await;
             let _ = stream.write_all(&[21, 3, 3, 0, 2, 2, 40]).await;
             let _ = stream.read_to_end(&mut Vec::new()).await;
@@ -272,14 +272,14 @@ fn servers_that_do_not_speak_it_right() {
 
 #[test]
 fn a_response_that_tls_does_not_end_is_cut() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
-        let config = tls::server(&lab.host, &chain, &key).expect("good certificates");
+        let config = tls::server(&env.host, &chain, &key).expect("good certificates");
         let mut config = (*config).clone();
         config.alpn_protocols.clear();
         let acceptor = TlsAcceptor::from(Arc::new(config));
-        let site = lab.script(move |stream, number| {
+        let site = env.script(move |stream, number| {
             let acceptor = acceptor.clone();
             async move {
                 let mut stream = acceptor.accept(stream).await.expect("a client");
@@ -296,7 +296,7 @@ fn a_response_that_tls_does_not_end_is_cut() {
             }
         });
         let site = site.await;
-        let client = lab.trusting(self::config(), &authority.root());
+        let client = env.trusting(self::config(), &authority.root());
         failed(get(&client, https(&site)).await, "connection-closed");
         is_ok(&get(&client, https(&site)).await, b"to the end");
     });
@@ -304,17 +304,17 @@ fn a_response_that_tls_does_not_end_is_cut() {
 
 #[test]
 fn a_slow_handshake_brings_no_two_requests_together() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
-        let config = tls::server(&lab.host, &chain, &key).expect("good certificates");
+        let config = tls::server(&env.host, &chain, &key).expect("good certificates");
         let mut config = (*config).clone();
         config.alpn_protocols.clear();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let starts = Arc::new(Mutex::new(Vec::new()));
-        let (host, log) = (lab.host.clone(), starts.clone());
+        let (host, log) = (env.host.clone(), starts.clone());
         // Only the first handshake is slow, and slower than the gap is long.
-        let site = lab.script(move |stream, number| {
+        let site = env.script(move |stream, number| {
             let (host, log, acceptor) = (host.clone(), log.clone(), acceptor.clone());
             async move {
                 if number == 0 {
@@ -335,8 +335,8 @@ fn a_slow_handshake_brings_no_two_requests_together() {
             gap: 60 * MS,
             ..self::config()
         };
-        let client = lab.trusting(config, &authority.root());
-        ask_at_once(&lab, &client, &https(&site), 4, b"x").await;
+        let client = env.trusting(config, &authority.root());
+        ask_at_once(&env, &client, &https(&site), 4, b"x").await;
         let starts = starts.lock().expect("no panic");
         assert_eq!(starts.len(), 4);
         for pair in starts.windows(2) {
@@ -348,7 +348,7 @@ fn a_slow_handshake_brings_no_two_requests_together() {
 
 #[test]
 fn tls_1_2_is_spoken_too() {
-    run(|lab| async move {
+    run(|env| async move {
         let authority = Authority::new("our root");
         let (chain, key) = authority.sign(&named(&["localhost"]));
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -361,27 +361,27 @@ fn tls_1_2_is_spoken_too() {
             .with_single_cert(chain, key)
             .expect("a pair");
         let spoken = Spoken::Tls(Arc::new(config));
-        let site = lab.serve(spoken, |_| Answer::ok("x")).await;
-        let client = lab.trusting(self::config(), &authority.root());
+        let site = env.serve(spoken, |_| Answer::ok("x")).await;
+        let client = env.trusting(self::config(), &authority.root());
         is_ok(&get(&client, https(&site)).await, b"x");
     });
 }
 
 #[test]
 fn settings_that_cannot_be_are_told() {
-    run(|lab| async move {
+    run(|env| async move {
         let check = |outcome: Result<(), TlsError>, what: &str| {
             let error = outcome.expect_err("no settings").to_string();
             assert!(error.contains(what), "{error}");
         };
-        let client = |pem: &str| tls::client(&lab.host, &Roots::Pem(pem.into())).map(drop);
+        let client = |pem: &str| tls::client(&env.host, &Roots::Pem(pem.into())).map(drop);
         check(client("nothing"), "no certificate");
         let broken = "-----BEGIN CERTIFICATE-----\n!!!\n-----END CERTIFICATE-----\n";
         check(client(broken), "roots");
         let root = Authority::new("our root");
         let (chain, key) = root.sign(&named(&["localhost"]));
         let (_, other_key) = root.sign(&named(&["localhost"]));
-        let server = |chain: &str, key: &str| tls::server(&lab.host, chain, key).map(drop);
+        let server = |chain: &str, key: &str| tls::server(&env.host, chain, key).map(drop);
         assert!(server(&chain, &key).is_ok());
         check(server("", &key), "certificate chain");
         check(server(&chain, ""), "private key");

@@ -29,16 +29,16 @@ fn quick() -> ClientConfig {
 
 #[test]
 fn a_request_says_who_asks_and_for_what() {
-    run(|lab| async move {
+    run(|env| async move {
         let asked = Arc::new(Mutex::new(Vec::new()));
         let log = asked.clone();
-        let site = lab
+        let site = env
             .serve(Spoken::Http1, move |asked| {
                 log.lock().expect("no panic").push(asked);
                 Answer::ok("hello")
             })
             .await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let mut url = site.url("/a/|b?c={d}|\"#not-sent");
         url.set_username("us er").expect("a host");
         url.set_password(Some("päss")).expect("a host");
@@ -72,14 +72,14 @@ fn a_request_says_who_asks_and_for_what() {
 
 #[test]
 fn a_body_is_sent_and_head_has_none() {
-    run(|lab| async move {
-        let site = lab
+    run(|env| async move {
+        let site = env
             .serve(Spoken::Http1, |asked| {
                 Answer::ok(format!("{} {}", asked.method, asked.body.len()))
                     .header("content-encoding", "identity")
             })
             .await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let post = Request::new(Method::POST, site.url("/")).body(vec![1; 100_000]);
         is_ok(&client.send(&post, &all).await, b"POST 100000");
         let head = Request::head(site.url("/"));
@@ -92,18 +92,18 @@ fn a_body_is_sent_and_head_has_none() {
 
 #[test]
 fn connections_are_used_again_until_they_are_idle_for_too_long() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
         let mut config = ClientConfig::default();
         config.timeouts.idle = 300 * MS;
-        let client = lab.client(config);
+        let client = env.client(config);
         for number in 0..10 {
             let response = get(&client, site.url("/")).await.expect("a response");
             assert_eq!(response.is_reused, number > 0);
         }
         assert_eq!(site.connections(), 1);
         assert_eq!(client.holdings().idle, 1);
-        lab.host.sleep(600 * MS).await;
+        env.host.sleep(600 * MS).await;
         // Nobody asked: the connection ended by itself.
         assert_eq!(client.holdings().connections, 0);
         is_ok(&get(&client, site.url("/")).await, b"x");
@@ -113,13 +113,13 @@ fn connections_are_used_again_until_they_are_idle_for_too_long() {
 
 #[test]
 fn connections_are_bounded_and_idle_ones_make_room() {
-    run(|lab| async move {
+    run(|env| async move {
         let mut config = ClientConfig::default();
         config.limits.max_connections = 2;
-        let client = lab.client(config);
+        let client = env.client(config);
         let mut sites = Vec::new();
         for _ in 0..5 {
-            let host = lab.host.clone();
+            let host = env.host.clone();
             let slow = move |_| {
                 let host = host.clone();
                 async move {
@@ -127,14 +127,14 @@ fn connections_are_bounded_and_idle_ones_make_room() {
                     Answer::ok("x")
                 }
             };
-            sites.push(lab.serve_slowly(Spoken::Http1, slow).await);
+            sites.push(env.serve_slowly(Spoken::Http1, slow).await);
         }
         let most = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..30)
             .map(|n| {
                 let (client, url) = (client.clone(), sites[n % 5].url("/"));
                 let most = most.clone();
-                lab.host.spawn("asker", async move {
+                env.host.spawn("asker", async move {
                     is_ok(&get(&client, url).await, b"x");
                     most.fetch_max(client.holdings().connections, Ordering::SeqCst);
                 })
@@ -149,12 +149,12 @@ fn connections_are_bounded_and_idle_ones_make_room() {
 
 #[test]
 fn idle_connections_are_bounded() {
-    run(|lab| async move {
+    run(|env| async move {
         let mut config = ClientConfig::default();
         config.limits.max_idle = 2;
-        let client = lab.client(config);
+        let client = env.client(config);
         for _ in 0..5 {
-            let site = lab.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+            let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
             is_ok(&get(&client, site.url("/")).await, b"x");
         }
         assert_eq!(client.holdings().idle, 2);
@@ -162,8 +162,8 @@ fn idle_connections_are_bounded() {
 }
 
 /// A server that answers one request on a connection and closes it when the next has come.
-async fn forgetful(lab: &Lab) -> Site {
-    lab.script(|mut stream, _| async move {
+async fn forgetful(env: &TestEnv) -> Site {
+    env.script(|mut stream, _| async move {
         read_head(&mut stream).await;
         let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx";
         stream.write_all(answer).await.expect("it reads");
@@ -174,9 +174,9 @@ async fn forgetful(lab: &Lab) -> Site {
 
 #[test]
 fn a_kept_connection_that_was_closed_is_made_up_for_once() {
-    run(|lab| async move {
-        let site = forgetful(&lab).await;
-        let client = lab.client(ClientConfig::default());
+    run(|env| async move {
+        let site = forgetful(&env).await;
+        let client = env.client(ClientConfig::default());
         is_ok(&get(&client, site.url("/")).await, b"x");
         is_ok(&get(&client, site.url("/")).await, b"x");
         assert_eq!(site.connections(), 2);
@@ -190,7 +190,7 @@ fn a_kept_connection_that_was_closed_is_made_up_for_once() {
         ));
         assert_eq!(site.connections(), 2);
         // A new connection that is closed is no stale one.
-        let never = lab.script(|mut stream, _| async move {
+        let never = env.script(|mut stream, _| async move {
             read_head(&mut stream).await;
         });
         let never = never.await;
@@ -201,15 +201,15 @@ fn a_kept_connection_that_was_closed_is_made_up_for_once() {
 
 #[test]
 fn a_connection_that_was_closed_while_idle_is_not_used() {
-    run(|lab| async move {
-        let site = lab
+    run(|env| async move {
+        let site = env
             .bytes("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx")
             .await;
-        let client = lab.client(ClientConfig::default());
+        let client = env.client(ClientConfig::default());
         let post = Request::new(Method::POST, site.url("/"));
         for _ in 0..5 {
             is_ok(&client.send(&post, &all).await, b"x");
-            lab.host.sleep(20 * MS).await;
+            env.host.sleep(20 * MS).await;
         }
         assert_eq!(site.connections(), 5);
     });
@@ -217,20 +217,20 @@ fn a_connection_that_was_closed_while_idle_is_not_used() {
 
 #[test]
 fn names_that_are_none_and_ports_that_are_closed() {
-    run(|lab| async move {
-        let client = lab.client(quick());
+    run(|env| async move {
+        let client = env.client(quick());
         let url = |text: &str| Url::parse(text).expect("a URL");
         let error = failed(
             get(&client, url("http://nobody.invalid/")).await,
             "name-not-found",
         );
         assert!(error.to_string().contains("nobody.invalid"));
-        let site = lab.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
         let localhost = format!("http://localhost:{}/", site.address.port());
         // IPv6 refuses, IPv4 answers.
         is_ok(&get(&client, url(&localhost)).await, b"x");
         let any = "127.0.0.1:0".parse().expect("an address");
-        let listener = lab.host.network.listen(any).await.expect("a port");
+        let listener = env.host.network.listen(any).await.expect("a port");
         let closed = format!("http://{}/", listener.local_addr());
         drop(listener);
         let error = failed(get(&client, url(&closed)).await, "connection-refused");
@@ -244,13 +244,13 @@ fn names_that_are_none_and_ports_that_are_closed() {
 
 #[test]
 fn private_addresses_are_kept_out_when_asked() {
-    run(|lab| async move {
-        let site = lab.serve(Spoken::Http1, |_| Answer::ok("x")).await;
+    run(|env| async move {
+        let site = env.serve(Spoken::Http1, |_| Answer::ok("x")).await;
         let config = ClientConfig {
             addresses: Addresses::Public,
             ..quick()
         };
-        let client = lab.client(config);
+        let client = env.client(config);
         failed(get(&client, site.url("/")).await, "address-not-allowed");
         let name = format!("http://localhost:{}/", site.address.port());
         let url = Url::parse(&name).expect("a URL");
@@ -269,25 +269,25 @@ fn is_late(error: &FetchError, expected: Stage) {
 
 #[test]
 fn every_stage_has_its_end() {
-    run(|lab| async move {
-        let client = lab.client(quick());
-        let silent = lab.script(|mut stream, _| async move {
+    run(|env| async move {
+        let client = env.client(quick());
+        let silent = env.script(|mut stream, _| async move {
             let _ = stream.read_to_end(&mut Vec::new()).await;
         });
         let silent = silent.await;
-        let began = lab.host.now();
+        let began = env.host.now();
         is_late(
             &failed(get(&client, silent.url("/")).await, "timeout"),
             Stage::Head,
         );
-        let took = lab.host.now().since(began);
+        let took = env.host.now().since(began);
         assert!(took >= 300 * MS && took < 1_000 * MS, "{took:?}");
 
         let tls = format!("https://{}/", silent.address);
         let tls = Url::parse(&tls).expect("a URL");
         is_late(&failed(get(&client, tls).await, "timeout"), Stage::Tls);
 
-        let stuck = lab.script(|mut stream, _| async move {
+        let stuck = env.script(|mut stream, _| async move {
             read_head(&mut stream).await;
             let head = b"HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\n12345";
             let _ = stream.write_all(head).await;
@@ -300,8 +300,8 @@ fn every_stage_has_its_end() {
         );
 
         // A byte now and then is never late by itself.
-        let host = lab.host.clone();
-        let drip = lab.script(move |mut stream, _| {
+        let host = env.host.clone();
+        let drip = env.script(move |mut stream, _| {
             let host = host.clone();
             async move {
                 read_head(&mut stream).await;
@@ -313,17 +313,17 @@ fn every_stage_has_its_end() {
             }
         });
         let drip = drip.await;
-        let began = lab.host.now();
+        let began = env.host.now();
         is_late(
             &failed(get(&client, drip.url("/")).await, "timeout"),
             Stage::Total,
         );
-        let took = lab.host.now().since(began);
+        let took = env.host.now().since(began);
         assert!(took >= 2_000 * MS && took < 3_000 * MS, "{took:?}");
 
         // The same with a head.
-        let host = lab.host.clone();
-        let drip = lab.script(move |mut stream, _| {
+        let host = env.host.clone();
+        let drip = env.script(move |mut stream, _| {
             let host = host.clone();
             async move {
                 read_head(&mut stream).await;
@@ -338,33 +338,33 @@ fn every_stage_has_its_end() {
             &failed(get(&client, drip.url("/")).await, "timeout"),
             Stage::Head,
         );
-        lab.host.sleep(20 * MS).await;
+        env.host.sleep(20 * MS).await;
         assert_eq!(client.holdings().connections, 0);
     });
 }
 
 #[test]
 fn a_dropped_request_is_cut() {
-    run(|lab| async move {
-        let client = lab.client(ClientConfig::default());
-        let silent = lab.script(|mut stream, _| async move {
+    run(|env| async move {
+        let client = env.client(ClientConfig::default());
+        let silent = env.script(|mut stream, _| async move {
             let _ = stream.read_to_end(&mut Vec::new()).await;
         });
         let silent = silent.await;
         for _ in 0..20 {
-            let asked = lab.host.timeout(20 * MS, get(&client, silent.url("/")));
+            let asked = env.host.timeout(20 * MS, get(&client, silent.url("/")));
             assert!(asked.await.is_err());
         }
-        lab.host.sleep(20 * MS).await;
+        env.host.sleep(20 * MS).await;
         assert_eq!(client.holdings().connections, 0);
     });
 }
 
 #[test]
 fn http2_serves_all_on_one_connection() {
-    run(|lab| async move {
-        let host = lab.host.clone();
-        let site = lab.serve_slowly(Spoken::Http2, move |asked| {
+    run(|env| async move {
+        let host = env.host.clone();
+        let site = env.serve_slowly(Spoken::Http2, move |asked| {
             let host = host.clone();
             async move {
                 host.sleep(30 * MS).await;
@@ -381,12 +381,12 @@ fn http2_serves_all_on_one_connection() {
             },
             ..quick()
         };
-        let client = lab.client(config);
-        let began = lab.host.now();
+        let client = env.client(config);
+        let began = env.host.now();
         let tasks: Vec<_> = (0..20)
             .map(|n| {
                 let (client, url) = (client.clone(), site.url(&format!("/{n}")));
-                lab.host.spawn("asker", async move {
+                env.host.spawn("asker", async move {
                     is_ok(&get(&client, url).await, format!("/{n}").as_bytes());
                 })
             })
@@ -395,18 +395,18 @@ fn http2_serves_all_on_one_connection() {
             assert_eq!(task.await, holdfast_host::TaskEnd::Returned);
         }
         assert_eq!(site.connections(), 1);
-        assert!(lab.host.now().since(began) < 20 * 30 * MS);
+        assert!(env.host.now().since(began) < 20 * 30 * MS);
         assert_eq!(client.holdings().connections, 1);
     });
 }
 
 #[test]
 fn a_shared_connection_that_falls_silent_serves_nobody_new() {
-    run(|lab| async move {
-        let host = lab.host.clone();
+    run(|env| async move {
+        let host = env.host.clone();
         let count = Arc::new(AtomicUsize::new(0));
         // The first two requests are never answered.
-        let site = lab.serve_slowly(Spoken::Http2, move |_| {
+        let site = env.serve_slowly(Spoken::Http2, move |_| {
             let (host, number) = (host.clone(), count.fetch_add(1, Ordering::SeqCst));
             async move {
                 if number < 1 {
@@ -420,7 +420,7 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
             plain: Plain::Http2,
             ..quick()
         };
-        let client = lab.client(config);
+        let client = env.client(config);
         is_late(
             &failed(get(&client, site.url("/")).await, "timeout"),
             Stage::Head,
@@ -432,15 +432,15 @@ fn a_shared_connection_that_falls_silent_serves_nobody_new() {
 
 #[test]
 fn a_body_that_is_not_wanted_costs_little_and_poisons_nothing() {
-    run(|lab| async move {
+    run(|env| async move {
         for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
             let is_http2 = plain == Plain::Http2;
-            let site = lab.serve(spoken, |asked| {
+            let site = env.serve(spoken, |asked| {
                 let size: usize = asked.path[1..].parse().expect("a size");
                 Answer::ok(vec![7; size])
             });
             let site = site.await;
-            let client = lab.client(ClientConfig { plain, ..quick() });
+            let client = env.client(ClientConfig { plain, ..quick() });
             let discard = |_: &_| BodyPolicy::Discard;
             let prefix = |_: &_| BodyPolicy::Prefix { max: 1_000 };
             for (size, new_connections) in [(0, 1), (10_000, 1), (20_000_000, 1), (100, 2)] {
@@ -468,10 +468,10 @@ fn a_body_that_is_not_wanted_costs_little_and_poisons_nothing() {
 
 #[test]
 fn a_shared_connection_that_was_closed_is_made_up_for() {
-    run(|lab| async move {
-        let host = lab.host.clone();
+    run(|env| async move {
+        let host = env.host.clone();
         // Each connection serves for a while and is then gone without a word.
-        let site = lab.script(move |stream, _| {
+        let site = env.script(move |stream, _| {
             let host = host.clone();
             async move {
                 let handler = Arc::new(|_| async { Answer::ok("x") });
@@ -480,13 +480,13 @@ fn a_shared_connection_that_was_closed_is_made_up_for() {
             }
         });
         let site = site.await;
-        let client = lab.client(ClientConfig {
+        let client = env.client(ClientConfig {
             plain: Plain::Http2,
             ..quick()
         });
         for _ in 0..40 {
             is_ok(&get(&client, site.url("/")).await, b"x");
-            lab.host.sleep(10 * MS).await;
+            env.host.sleep(10 * MS).await;
         }
         assert!((4..=20).contains(&site.connections()));
     });
@@ -494,12 +494,12 @@ fn a_shared_connection_that_was_closed_is_made_up_for() {
 
 #[test]
 fn connections_end_with_their_client() {
-    run(|lab| async move {
+    run(|env| async move {
         for (spoken, plain) in [(Spoken::Http1, Plain::Http1), (Spoken::Http2, Plain::Http2)] {
             let ended = Arc::new(AtomicUsize::new(0));
-            let (host, count) = (lab.host.clone(), ended.clone());
+            let (host, count) = (env.host.clone(), ended.clone());
             let is_http2 = matches!(spoken, Spoken::Http2);
-            let site = lab.script(move |stream, _| {
+            let site = env.script(move |stream, _| {
                 let (host, count) = (host.clone(), count.clone());
                 async move {
                     let handler = Arc::new(|_| async { Answer::ok("x") });
@@ -508,11 +508,11 @@ fn connections_end_with_their_client() {
                 }
             });
             let site = site.await;
-            let client = lab.client(ClientConfig { plain, ..quick() });
+            let client = env.client(ClientConfig { plain, ..quick() });
             is_ok(&get(&client, site.url("/")).await, b"x");
             assert_eq!(ended.load(Ordering::SeqCst), 0);
             drop(client);
-            lab.host.sleep(50 * MS).await;
+            env.host.sleep(50 * MS).await;
             assert_eq!(ended.load(Ordering::SeqCst), 1);
         }
     });
@@ -520,8 +520,8 @@ fn connections_end_with_their_client() {
 
 #[test]
 fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
-    run(|lab| async move {
-        let host = lab.host.clone();
+    run(|env| async move {
+        let host = env.host.clone();
         let slow = move |_| {
             let host = host.clone();
             async move {
@@ -529,19 +529,19 @@ fn waiting_for_a_connection_is_in_no_timeout_but_the_queues() {
                 Answer::ok("x")
             }
         };
-        let one = lab.serve_slowly(Spoken::Http1, slow.clone()).await;
-        let other = lab.serve_slowly(Spoken::Http1, slow).await;
+        let one = env.serve_slowly(Spoken::Http1, slow.clone()).await;
+        let other = env.serve_slowly(Spoken::Http1, slow).await;
         let mut config = quick();
         config.limits.max_connections = 1;
         config.timeouts.total = 300 * MS;
-        let client = lab.client(config);
+        let client = env.client(config);
         let first = {
             let (client, url) = (client.clone(), one.url("/"));
-            lab.host.spawn("first", async move {
+            env.host.spawn("first", async move {
                 is_ok(&get(&client, url).await, b"x");
             })
         };
-        lab.host.sleep(10 * MS).await;
+        env.host.sleep(10 * MS).await;
         let response = get(&client, other.url("/")).await.expect("a response");
         assert!(response.timings.queue > 100 * MS);
         assert_eq!(first.await, holdfast_host::TaskEnd::Returned);

@@ -25,16 +25,16 @@ const PAUSE: Duration = Duration::from_millis(150);
 /// A client for a set of nodes.
 pub(crate) struct Rest {
     client: Client,
-    patience: Duration,
+    timeout: Duration,
     keys: Mutex<ChaCha8Rng>,
     answered: AtomicU64,
 }
 
 impl Rest {
-    pub fn new(host: &Host, endpoints: Vec<String>, patience: Duration) -> Rest {
+    pub fn new(host: &Host, endpoints: Vec<String>, timeout: Duration) -> Rest {
         Rest {
             client: Client::new(host, ClientConfig::single_attempt(endpoints)),
-            patience,
+            timeout,
             keys: Mutex::new(host.rng("shop")),
             answered: AtomicU64::new(0),
         }
@@ -92,7 +92,7 @@ impl Rest {
     /// Polls a target until its response satisfies `is_done`.
     pub async fn wait(&self, target: &str, is_done: impl Fn(&Value) -> bool) -> Result<Value> {
         let host = self.client.host();
-        let deadline = host.now().saturating_add(self.patience);
+        let deadline = host.now().saturating_add(self.timeout);
         loop {
             let answer = self.get(target).await?;
             if is_done(&answer) {
@@ -120,7 +120,7 @@ impl Rest {
     fn send(&self, call: Call) -> BoxFuture<'_, Result<Value>> {
         Box::pin(async move {
             let host = self.client.host();
-            let deadline = host.now().saturating_add(self.patience);
+            let deadline = host.now().saturating_add(self.timeout);
             let mut pause = Duration::from_millis(2);
             loop {
                 let answer = self.client.send(&call).await;
@@ -148,7 +148,7 @@ impl Rest {
 
 /// Returns whether the same request may succeed later.
 fn may_pass(error: &ClientError) -> bool {
-    error.refusal().is_none_or(|kind| match kind {
+    error.problem_kind().is_none_or(|kind| match kind {
         ProblemKind::Internal => false,
         // A cluster accepts a service's first command only while all members are reachable.
         ProblemKind::WrongStatus | ProblemKind::RequestTimeout => true,

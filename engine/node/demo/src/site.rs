@@ -9,12 +9,12 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 /// Serves the site until the returned server is dropped.
 pub fn serve_site(host: &Host, listener: Listener) -> Server {
-    let patience = Duration::from_secs(60);
+    let timeout = Duration::from_secs(60);
     let limits = HttpLimits {
         max_connections: 256,
         max_head_bytes: 16 << 10,
-        head_timeout: patience,
-        write_timeout: patience,
+        head_timeout: timeout,
+        write_timeout: timeout,
     };
     Server::start(host, listener, None, limits, Arc::default(), Arc::new(Site))
 }

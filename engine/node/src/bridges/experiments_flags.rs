@@ -1,7 +1,7 @@
 //! Lets experiments change flags, and records flag evaluations as exposures.
 
 use holdfast_api::{Planted, launch::StartContext};
-use holdfast_experiments::{Experiments, FlagChange, FlagTables, Lab, Refresh};
+use holdfast_experiments::{Experiments, FlagChange, FlagTables, ExperimentsHandle, Refresh};
 use holdfast_flags_service::{
     LiveFlags,
     holds::{Edit, Overlay, is_off},
@@ -28,9 +28,9 @@ pub(crate) fn record_exposures(context: &mut StartContext) {
         .part()
         .cloned()
         .expect("`experiments` enables `flags`");
-    let lab: Lab = context.part().cloned().expect("experiments have started");
+    let handle: ExperimentsHandle = context.part().cloned().expect("experiments have started");
     flags.tell(Box::new(move |id, terms, context| {
-        lab.witness(id, terms, context)
+        handle.witness(id, terms, context)
     }));
     context.add_part(Refresh(Box::new(move || {
         let flags = flags.clone();

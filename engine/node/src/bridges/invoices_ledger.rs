@@ -1,7 +1,7 @@
 //! Books invoice entries in the ledger.
 
 use holdfast_api::{
-    Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext,
+    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext,
 };
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, types::Entry};
@@ -48,7 +48,7 @@ fn late(id: &str) -> String {
 
 impl Ledger {
     async fn ask<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
-        let asked = Asked::by_service::<T>(&self.backend, &self.parts, "invoices");
+        let asked = RequestContext::by_service::<T>(&self.backend, &self.parts, "invoices");
         Ok(T::carry_out(asked, request).await?.into_reply())
     }
 

@@ -1,7 +1,7 @@
 //! Books payout transfers in the ledger.
 
 use holdfast_api::{
-    Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed,
+    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind, Typed,
     backend::unread,
     launch::{Launcher, NodeSettings, StartContext, Step},
 };
@@ -58,8 +58,8 @@ fn named(name: &str) -> Result<AccountName, Problem> {
 }
 
 impl Ledger {
-    fn asked<T: Typed>(&self) -> Asked<'_> {
-        Asked::by_service::<T>(&self.backend, &self.parts, "payouts")
+    fn asked<T: Typed>(&self) -> RequestContext<'_> {
+        RequestContext::by_service::<T>(&self.backend, &self.parts, "payouts")
     }
 
     fn check(&self) -> Result<(), Problem> {
@@ -150,13 +150,13 @@ impl Books for Ledger {
             let results = results.ok_or_else(|| {
                 Problem::new(ProblemKind::Internal, "unexpected response from the ledger")
             })?;
-            let refusal = |status| {
+            let rejection = |status| {
                 (!matches!(status, TransferStatus::Created | TransferStatus::Exists))
                     .then(|| TransferStatus::name(status))
             };
             Ok(results
                 .iter()
-                .map(|result| refusal(result.status))
+                .map(|result| rejection(result.status))
                 .collect())
         })
     }

@@ -209,7 +209,7 @@ fn the_world_is_let_in_only_on_purpose() {
         let open = parse(&on_purpose).expect("fine");
         open.validate().expect("on purpose");
     }
-    // Keys keep strangers from the clients' port only.
+    // API keys protect only the client port.
     check_invalid(
         &format!("[node]\npeer_listen = \"0.0.0.0:1\"\n{auth}"),
         "--insecure-peers",

@@ -2,7 +2,7 @@
 
 use super::open_folder;
 use crate::{
-    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, rig::Rig,
+    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, test_hooks::TestHooks,
     setup::replica_config,
 };
 use holdfast_api::launch::tables_opener;
@@ -49,7 +49,7 @@ impl LoneCrawler {
                 .map_err(|error| NodeError::Tables { path, error })?;
             let (changed, mut replica) = (
                 tables.changed(),
-                replica_config(&config, &folder, &Rig::default()),
+                replica_config(&config, &folder, &TestHooks::default()),
             );
             shorten_log(&mut replica.settings);
 

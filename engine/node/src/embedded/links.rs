@@ -2,7 +2,7 @@
 
 use super::open_folder;
 use crate::{
-    Rig,
+    TestHooks,
     config::NodeConfig,
     error::NodeError,
     setup::{open_tables, replica_config},
@@ -87,9 +87,9 @@ async fn serve(
     folder: &DataFolder,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
     let settings = config.links.load_settings(host).await?;
-    let rig = Rig::default();
-    let replica = replica_config(config, folder, &rig);
-    let tables = open_tables(host, folder, &rig).await?;
+    let hooks = TestHooks::default();
+    let replica = replica_config(config, folder, &hooks);
+    let tables = open_tables(host, folder, &hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),

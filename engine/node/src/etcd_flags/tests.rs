@@ -169,7 +169,7 @@ fn members_get_their_ids_from_their_urls_and_a_folder_keeps_them() {
 }
 
 #[test]
-fn a_refusal_names_its_cause() {
+fn an_error_names_its_cause() {
     #[rustfmt::skip]
     let cases = [
         ("--data-dri x", "not defined: --data-dri. Did you mean --data-dir?"),
@@ -197,8 +197,8 @@ fn a_refusal_names_its_cause() {
         ("--auto-compaction-mode revision --auto-compaction-retention 1h", "a number of revisions"),
     ];
     for (line, words) in cases {
-        let refusal = settings(line).expect_err(line);
-        assert!(refusal.contains(words), "{line}: {refusal}");
+        let error = settings(line).expect_err(line);
+        assert!(error.contains(words), "{line}: {error}");
     }
 }
 
@@ -225,9 +225,9 @@ fn a_file_says_what_flags_say() {
         ("client-transport-security:\n  client-cert-auth: yes", "a.yml:2: client-cert-auth is not supported"),
     ];
     for (text, words) in faults {
-        let refusal = in_file(text);
-        let refusal = refusal.expect_err(text);
-        assert!(refusal.contains(words), "{text}: {refusal}");
+        let error = in_file(text);
+        let error = error.expect_err(text);
+        assert!(error.contains(words), "{text}: {error}");
     }
 }
 

@@ -5,7 +5,7 @@ use crate::{
     api::Api,
     config::NodeConfig,
     error::NodeError,
-    rig::Rig,
+    test_hooks::TestHooks,
     services::CATALOG,
     setup::{open_tables, replica_config},
 };
@@ -14,12 +14,12 @@ use holdfast_api::{
     launch::{Launcher, Setup, StartContext},
 };
 use holdfast_cluster::{
-    bootstrap::{keep_birth, kin},
+    bootstrap::{persist_data_id, same_cluster_check},
     credentials::Credentials,
     folder::DataFolder,
     groups::{Groups, Starter},
     replica::ask_version,
-    upkeep::Upkeep,
+    maintenance::Maintenance,
 };
 use holdfast_host::{Host, TaskHandle};
 use holdfast_kv::{Kv, etcd::Pulse};
@@ -39,7 +39,7 @@ pub(super) struct Meeting {
 pub(super) struct Parts {
     pub replica: ReplicaHandle<Kv>,
     /// The task that records the cluster's data ID in the data directory.
-    pub birth: TaskHandle,
+    pub data_id: TaskHandle,
     pub tables: TablesHandle,
     pub api: Arc<Api>,
     pub server: Server,
@@ -56,12 +56,12 @@ pub(super) async fn load(
     host: &Host,
     config: &NodeConfig,
     launchers: &[Box<dyn Launcher + '_>],
-    rig: &Rig,
+    hooks: &TestHooks,
 ) -> Result<Setup, NodeError> {
     let mut setup = Setup {
         host: host.clone(),
         node: config.base().settings(),
-        planted: rig.for_services(),
+        planted: hooks.for_services(),
         resources: Default::default(),
     };
     for launcher in launchers {
@@ -78,10 +78,10 @@ pub(super) async fn serve(
     folder: &DataFolder,
     met: Meeting,
     credentials: Credentials,
-    rig: Rig,
+    hooks: TestHooks,
 ) -> Result<Parts, NodeError> {
     let launchers = config.launchers();
-    let mut setup = load(host, config, &launchers, &rig).await?;
+    let mut setup = load(host, config, &launchers, &hooks).await?;
 
     let address = config.node.listen;
     let listener = host.network.listen(address).await;
@@ -92,26 +92,26 @@ pub(super) async fn serve(
         launcher.bind(&mut setup).await?;
     }
 
-    let pulse = Pulse::new(rig.observer.clone());
-    let (starter, tables) = join(host, config, folder, met, &credentials, &rig, &pulse).await?;
-    let birth = keep_birth(host, folder, starter.first.disk().standing());
+    let pulse = Pulse::new(hooks.observer.clone());
+    let (starter, tables) = join(host, config, folder, met, &credentials, &hooks, &pulse).await?;
+    let data_id = persist_data_id(host, folder, starter.first.disk().standing());
 
     let base = config.base();
     let acceptor = credentials.acceptor();
     let stats = Arc::new(ServerStats::default());
-    let upkeep = Upkeep::new(&starter, &base, &CATALOG, credentials, rig.node_mutant);
+    let maintenance = Maintenance::new(&starter, &base, &CATALOG, credentials, hooks.node_mutant);
     let dispatcher = holdfast_cluster::api::start(
         &base,
-        &upkeep,
+        &maintenance,
         tables.clone(),
         config.auth.authenticator(host, &tables),
         stats.clone(),
-        &rig.planted,
+        &hooks.planted,
         (pulse, address),
     );
-    let api = Api { dispatcher, upkeep }
-        .with_audit(rig.audit)
-        .with_grpc(rig.grpc);
+    let api = Api { dispatcher, maintenance }
+        .with_audit(hooks.audit)
+        .with_grpc(hooks.grpc);
 
     setup.resources.insert(starter.clone());
     let mut context = StartContext {
@@ -128,12 +128,12 @@ pub(super) async fn serve(
         launcher.start(&mut context).await?;
     }
     for service in context.services {
-        api.upkeep.register(service);
+        api.maintenance.register(service);
     }
 
     let api = Arc::new(Api {
         dispatcher: context.dispatcher,
-        upkeep: api.upkeep,
+        maintenance: api.maintenance,
     });
     let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
     let server = Server::start(
@@ -147,7 +147,7 @@ pub(super) async fn serve(
     announce(config, &server, &starter.first);
     Ok(Parts {
         replica: starter.first.clone(),
-        birth,
+        data_id,
         tables,
         api,
         server,
@@ -165,28 +165,28 @@ async fn join(
     folder: &DataFolder,
     met: Meeting,
     credentials: &Credentials,
-    rig: &Rig,
+    hooks: &TestHooks,
     pulse: &Arc<Pulse>,
 ) -> Result<(Starter, TablesHandle), NodeError> {
-    let tables = open_tables(host, folder, rig).await?;
+    let tables = open_tables(host, folder, hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),
         observer: Some(pulse.clone()),
         recovery: folder.recovery(),
-        birth: folder.identity().birth(),
+        birth: folder.identity().data_id(),
         folder: folder.identity().folder_id(),
         is_settled: met.is_settled,
         has_begun: met.has_begun,
-        kin: Some(kin(&config.base())),
+        kin: Some(same_cluster_check(&config.base())),
     };
     let store = Kv::new()
-        .with_mutant(rig.kv_mutant)
-        .with_etcd_mutant(rig.planted.get())
+        .with_mutant(hooks.kv_mutant)
+        .with_etcd_mutant(hooks.planted.get())
         .with_memory(config.kv.memory_bytes);
 
     let among_peers = credentials.among_peers();
-    let replica = replica_config(config, folder, rig);
+    let replica = replica_config(config, folder, hooks);
     let settings = replica.settings.clone();
     let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
@@ -206,7 +206,7 @@ async fn join(
         groups: Groups::default(),
         folder: folder.groups(),
         segment_bytes: config.raft.segment_bytes,
-        snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
+        snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
         settings,
         is_spare: false,
     };

@@ -38,7 +38,7 @@ struct Known {
     /// The position before the last move.
     before: Option<Spot>,
     /// Whether a repair has moved the node away from its stored position.
-    is_mended: bool,
+    is_repaired: bool,
 }
 
 /// The nodes of a tree with their effective positions.
@@ -93,7 +93,7 @@ impl Tree {
                 value,
                 spot: Spot::read(&place).unwrap_or_default(),
                 before: place.get("before").and_then(Spot::read),
-                is_mended: false,
+                is_repaired: false,
             };
             (id, known)
         });
@@ -102,7 +102,7 @@ impl Tree {
             branches: BTreeMap::new(),
         };
         if !planted!(document.mutant, CirclesLeft) {
-            tree.mend();
+            tree.repair();
         }
         for (id, node) in &tree.nodes {
             let beside = tree.branches.entry(node.spot.under.clone()).or_default();
@@ -117,7 +117,7 @@ impl Tree {
 
     /// Repairs the tree after concurrent moves. A node whose parent is missing moves to the root. In each cycle, the
     /// node with the lowest ID reverts to its previous position.
-    fn mend(&mut self) {
+    fn repair(&mut self) {
         for round in 0.. {
             let is_known = |id: &String| self.nodes.contains_key(id);
             let orphans = self
@@ -143,7 +143,7 @@ impl Tree {
     /// Overrides a node's stored position. `None` moves it to the root.
     fn put(&mut self, id: &str, spot: Option<Spot>) {
         let node = self.nodes.get_mut(id).expect("it is there");
-        node.is_mended = true;
+        node.is_repaired = true;
         match spot {
             Some(spot) => node.spot = spot,
             None => node.spot.under = None,
@@ -344,15 +344,15 @@ impl Edit<'_> {
         self.write_place(name, id, &place);
         // Persist the repaired positions that the author sees. Otherwise this move could return other nodes to their
         // stored positions.
-        for (other, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_mended) {
+        for (other, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_repaired) {
             self.write_place(name, other, &node.spot.write());
-            node.is_mended = false;
+            node.is_repaired = false;
         }
         let node = Known {
             value,
             spot,
             before,
-            is_mended: false,
+            is_repaired: false,
         };
         tree.nodes.insert(id.to_owned(), node);
         let beside = tree.branches.entry(under).or_default();

@@ -12,6 +12,7 @@
 pub mod bencode;
 pub mod bloom;
 mod codec_mutant;
+mod compat;
 mod config;
 mod expiry;
 mod hex;
@@ -38,6 +39,7 @@ mod store_mutant;
 mod table;
 pub mod token;
 
+pub use compat::*;
 pub use codec_mutant::CodecMutant;
 pub use config::{Config, MAX_PATHS, Mutant, Nanos};
 pub use expiry::SWEEP_INTERVAL;
@@ -52,5 +54,5 @@ pub use saved::{SAVED_LIMIT_BYTES, Saved, SavedError};
 pub use server::Sibling;
 pub use store_mutant::StoreMutant;
 pub use table::{
-    BAD_AFTER, Health, Heard, MAX_SPARES, QUESTIONABLE_AFTER, REFRESH_AFTER, RoundTrips, Table,
+    BAD_AFTER, Health, Heard, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER, RoundTrips, Table,
 };

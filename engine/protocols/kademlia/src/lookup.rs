@@ -135,7 +135,7 @@ pub(crate) struct Lookup<A> {
     pub replies: u32,
     pub stored: u32,
     pub awaited: u32,
-    pub refusals: Vec<(i64, u32)>,
+    pub rejections: Vec<(i64, u32)>,
     pub steps: Vec<Step<A>>,
     pub is_cut_short: bool,
     /// The highest sequence number reported for a mutable item.
@@ -164,7 +164,7 @@ impl<A: Endpoint> Lookup<A> {
             replies: 0,
             stored: 0,
             awaited: 0,
-            refusals: Vec::new(),
+            rejections: Vec::new(),
             steps: Vec::new(),
             is_cut_short: false,
             version: None,
@@ -182,7 +182,7 @@ impl<A: Endpoint> Lookup<A> {
         self.paths.capacity() * size_of::<Vec<Candidate<A>>>()
             + candidates * size_of::<Candidate<A>>()
             + self.steps.capacity() * size_of::<Step<A>>()
-            + self.refusals.capacity() * size_of::<(i64, u32)>()
+            + self.rejections.capacity() * size_of::<(i64, u32)>()
             + self.told.capacity() * size_of::<std::net::SocketAddr>()
             + self.versions.capacity() * size_of::<Version<A>>()
     }
@@ -519,9 +519,9 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Counts a store request that was rejected with this error code.
     pub fn refused(&mut self, number: i64) {
-        match self.refusals.iter_mut().find(|(known, _)| *known == number) {
+        match self.rejections.iter_mut().find(|(known, _)| *known == number) {
             Some((_, count)) => *count += 1,
-            None => self.refusals.push((number, 1)),
+            None => self.rejections.push((number, 1)),
         }
     }
 
@@ -543,7 +543,7 @@ impl<A: Endpoint> Lookup<A> {
             path,
             hops,
             stored: self.stored,
-            refusals: self.refusals.clone(),
+            refusals: self.rejections.clone(),
             is_cut_short: self.is_cut_short,
         }
     }

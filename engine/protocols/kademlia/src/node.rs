@@ -1,9 +1,9 @@
 //! A DHT node for one address family: sends and serves queries, and maintains the routing table.
 
 mod steps;
-mod upkeep;
+mod maintenance;
 
-pub use upkeep::MAX_REFRESHES;
+pub use maintenance::MAX_REFRESHES;
 
 use crate::{
     Id,
@@ -118,8 +118,8 @@ impl<A: Endpoint> Node<A> {
             seeds: Vec::new(),
             joining: None,
             rejoin_at: Nanos::MAX,
-            rejoin_pause: upkeep::REJOIN.0,
-            own_at: now + upkeep::OWN_LOOKUP,
+            rejoin_pause: maintenance::REJOIN.0,
+            own_at: now + maintenance::OWN_LOOKUP,
             is_new: false,
         }
     }
@@ -497,8 +497,8 @@ impl<A: Endpoint> Node<A> {
         self.proven.add(now, from, self.config.proven);
         if self.config.pace.is_some() {
             let own = self.config.version.as_ref().map(|version| &version[..]);
-            let is_kin = own.is_some() && message.version == own;
-            self.pacer.meet(from, is_kin);
+            let is_same_client = own.is_some() && message.version == own;
+            self.pacer.meet(from, is_same_client);
         }
         if self.config.learns_address
             && let Some(seen) = message.requester
@@ -575,7 +575,7 @@ impl<A: Endpoint> Node<A> {
         let was_deserted = self.table.is_deserted();
         let heard = self.table.heard(now, contact, took, &config);
         if was_deserted || heard == Heard::Entered {
-            self.rejoin_pause = upkeep::REJOIN.0;
+            self.rejoin_pause = maintenance::REJOIN.0;
             self.become_known(now);
         }
         if let Heard::Spare(Some(silent)) = heard {

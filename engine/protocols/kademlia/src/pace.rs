@@ -41,7 +41,7 @@ pub(crate) struct Pacer<A> {
     asked: BTreeMap<A, Nanos>,
     sweep_above: usize,
     /// The nodes that run the same client and version.
-    kin: BTreeSet<A>,
+    same_client: BTreeSet<A>,
     /// The delayed queries, ordered by send time.
     waiting: BTreeMap<(Nanos, u64), Waiting<A>>,
     next: u64,
@@ -62,7 +62,7 @@ impl<A> Default for Pacer<A> {
         Pacer {
             asked: BTreeMap::new(),
             sweep_above: SWEEP_ABOVE,
-            kin: BTreeSet::new(),
+            same_client: BTreeSet::new(),
             waiting: BTreeMap::new(),
             next: 0,
         }
@@ -86,7 +86,7 @@ impl<A: Endpoint> Pacer<A> {
 
     /// Returns the time that the bucket of `to` needs to refill one token.
     fn span(&self, to: A, pace: Pace) -> Nanos {
-        let factor = if self.kin.contains(&to) {
+        let factor = if self.same_client.contains(&to) {
             OF_OUR_KIND
         } else {
             1
@@ -95,11 +95,11 @@ impl<A: Endpoint> Pacer<A> {
     }
 
     /// Records whether `from` runs the same client and version.
-    pub fn meet(&mut self, from: A, is_kin: bool) {
-        match is_kin {
-            true if self.kin.len() < MAX_KNOWN => drop(self.kin.insert(from)),
+    pub fn meet(&mut self, from: A, is_same_client: bool) {
+        match is_same_client {
+            true if self.same_client.len() < MAX_KNOWN => drop(self.same_client.insert(from)),
             true => {}
-            false => drop(self.kin.remove(&from)),
+            false => drop(self.same_client.remove(&from)),
         }
     }
 
@@ -144,7 +144,7 @@ impl<A: Endpoint> Pacer<A> {
         let waiting = self.waiting.values().map(|query| query.datagram.len());
         let each = size_of::<((Nanos, u64), Waiting<A>)>();
         self.asked.len() * size_of::<(A, Nanos)>()
-            + self.kin.len() * size_of::<A>()
+            + self.same_client.len() * size_of::<A>()
             + self.waiting.len() * each
             + waiting.sum::<usize>()
     }

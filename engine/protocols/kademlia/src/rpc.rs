@@ -5,14 +5,14 @@ use crate::{
     config::{Config, MILLISECOND, Mutant, Nanos, SECOND},
     krpc::Endpoint,
     output::LookupId,
-    table::{PATIENCE, RoundTrips},
+    table::{SOFT_TIMEOUT_RANGE, RoundTrips},
 };
 use holdfast_planted::planted;
 
 /// The maximum number of in-flight queries per node.
 pub const MAX_UNDER_WAY: usize = 4_096;
 /// The soft timeout used until a round trip has been measured.
-const FIRST_PATIENCE: Nanos = SECOND;
+const INITIAL_TIMEOUT: Nanos = SECOND;
 /// The multiple of the soft timeout for which a slow node can delay the end of a lookup.
 const GRACE: Nanos = 2;
 /// The multiple of the soft timeout within which a response is still accepted, and the bounds on that time.
@@ -58,7 +58,7 @@ pub(crate) struct Rpc<A> {
     overdue: Option<Overdue>,
     /// The deadline of the next timeout stage.
     due: Nanos,
-    patience: Nanos,
+    soft_timeout: Nanos,
 }
 
 /// The timeout stages of a query.
@@ -117,13 +117,13 @@ impl<A: Endpoint> Rpcs<A> {
         config: &Config,
     ) {
         let deviations = config.deviations;
-        let patience = known
-            .patience(deviations)
-            .or(self.trips.patience(deviations));
-        let patience = if planted!(config.mutant, FixedTimeout) {
-            PATIENCE.1
+        let soft_timeout = known
+            .soft_timeout(deviations)
+            .or(self.trips.soft_timeout(deviations));
+        let soft_timeout = if planted!(config.mutant, FixedTimeout) {
+            SOFT_TIMEOUT_RANGE.1
         } else {
-            patience.unwrap_or(FIRST_PATIENCE)
+            soft_timeout.unwrap_or(INITIAL_TIMEOUT)
         };
         self.rpcs.push(Rpc {
             transaction,
@@ -133,8 +133,8 @@ impl<A: Endpoint> Rpcs<A> {
             sent: now,
             delay,
             overdue: None,
-            due: now + delay + patience,
-            patience,
+            due: now + delay + soft_timeout,
+            soft_timeout,
         });
     }
 
@@ -177,10 +177,10 @@ impl<A: Endpoint> Rpcs<A> {
             return None;
         }
         let (overdue, after) = match rpc.overdue {
-            None => (Overdue::Slow, rpc.patience * GRACE),
+            None => (Overdue::Slow, rpc.soft_timeout * GRACE),
             Some(Overdue::Slow) => {
-                let last = (rpc.patience * LATE).clamp(LATE_BOUNDS.0, LATE_BOUNDS.1);
-                (Overdue::Late, last.max(rpc.patience * GRACE + 1))
+                let last = (rpc.soft_timeout * LATE).clamp(LATE_BOUNDS.0, LATE_BOUNDS.1);
+                (Overdue::Late, last.max(rpc.soft_timeout * GRACE + 1))
             }
             Some(_) => return Some((self.rpcs.swap_remove(place), Overdue::Lost)),
         };

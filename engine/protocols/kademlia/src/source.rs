@@ -54,24 +54,24 @@ impl Shares {
         self.held.capacity() * size_of::<(Source, Id)>()
     }
 
-    /// Returns the entry to evict in favour of `newcomer` from `source`, or `None` if that would be `newcomer` itself.
+    /// Returns the entry to evict in favour of `candidate` from `source`, or `None` if that would be `candidate` itself.
     ///
     /// Scans all entries once, which takes a few microseconds for two thousand.
-    pub(crate) fn victim(&self, own: Id, source: Source, newcomer: Id) -> Option<Id> {
+    pub(crate) fn victim(&self, own: Id, source: Source, candidate: Id) -> Option<Id> {
         // Find the source with the most entries, and its farthest entry.
-        let newcomer_alone = (1, own.distance(newcomer));
-        let mut worst = newcomer_alone;
+        let candidate_alone = (1, own.distance(candidate));
+        let mut worst = candidate_alone;
         for run in self.held.chunk_by(|(a, _), (b, _)| a == b) {
             let distances = run.iter().map(|(_, id)| own.distance(*id));
             let (others, farthest) = match run[0].0 == source {
-                true => newcomer_alone,
+                true => candidate_alone,
                 false => (0, Distance::ZERO),
             };
             let farthest = distances.fold(farthest, Distance::max);
             worst = worst.max((run.len() + others, farthest));
         }
         let victim = worst.1.from(own);
-        (victim != newcomer).then_some(victim)
+        (victim != candidate).then_some(victim)
     }
 }
 
@@ -93,32 +93,32 @@ mod tests {
     }
 
     proptest! {
-        /// One of those goes that belong to who has most, the newcomer among them, and none of them is farther.
+        /// The evicted entry belongs to the source with the most entries, counting the new one, and is the farthest of them.
         #[test]
         fn the_farthest_of_who_has_most_gives_way(
             held in prop::collection::btree_map(any::<[u8; 20]>(), 0_u64..5, 0..30),
-            newcomer in any::<[u8; 20]>(),
+            candidate in any::<[u8; 20]>(),
             source in 0_u64..6,
             own in any::<[u8; 20]>(),
         ) {
-            let (own, newcomer, source) = (Id::new(own), Id::new(newcomer), Source(source));
+            let (own, candidate, source) = (Id::new(own), Id::new(candidate), Source(source));
             let mut all: Vec<(Source, Id)> = held
                 .into_iter()
                 .map(|(id, source)| (Source(source), Id::new(id)))
-                .filter(|(_, id)| *id != newcomer)
+                .filter(|(_, id)| *id != candidate)
                 .collect();
             let mut shares = Shares::default();
             all.iter().for_each(|(source, id)| shares.add(*source, *id));
-            let victim = shares.victim(own, source, newcomer);
-            all.push((source, newcomer));
+            let victim = shares.victim(own, source, candidate);
+            all.push((source, candidate));
             let count = |of: Source| all.iter().filter(|(source, _)| *source == of).count();
             let most = all.iter().map(|(source, _)| count(*source)).max();
             let greedy = all.iter().filter(|(source, _)| Some(count(*source)) == most);
             let expected = greedy.map(|(_, id)| *id).max_by_key(|id| own.distance(*id));
-            prop_assert_eq!(victim.or(Some(newcomer)), expected);
+            prop_assert_eq!(victim.or(Some(candidate)), expected);
             all.pop();
             all.iter().for_each(|(source, id)| shares.remove(*source, *id));
-            prop_assert_eq!(shares.victim(own, source, newcomer), None);
+            prop_assert_eq!(shares.victim(own, source, candidate), None);
         }
     }
 }

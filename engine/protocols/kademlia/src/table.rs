@@ -22,9 +22,9 @@ pub const BAD_AFTER: u8 = 2;
 /// The capacity increment of the entry list.
 const GROWS_BY: usize = 8;
 /// The maximum size of a table's replacement cache.
-pub const MAX_SPARES: usize = 64;
+pub const MAX_REPLACEMENTS: usize = 64;
 /// The minimum and maximum soft timeout, after which another node is queried, in nanoseconds.
-pub const PATIENCE: (Nanos, Nanos) = (50_000_000, 2 * SECOND);
+pub const SOFT_TIMEOUT_RANGE: (Nanos, Nanos) = (50_000_000, 2 * SECOND);
 
 /// A compact timestamp for contacts, with a resolution of about a quarter of a second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,13 +67,13 @@ impl RoundTrips {
     }
 
     /// Returns the soft timeout, after which another node is queried, or `None` if there are no samples.
-    pub fn patience(&self, deviations: u32) -> Option<Nanos> {
+    pub fn soft_timeout(&self, deviations: u32) -> Option<Nanos> {
         if self.mean == 0 {
             return None;
         }
         let millis =
             u64::from(self.mean) / 8 + u64::from(self.deviation) * u64::from(deviations) / 4;
-        Some((millis * 1_000_000).clamp(PATIENCE.0, PATIENCE.1))
+        Some((millis * 1_000_000).clamp(SOFT_TIMEOUT_RANGE.0, SOFT_TIMEOUT_RANGE.1))
     }
 
     /// Returns the mean, or `None` if there are no samples.
@@ -145,7 +145,7 @@ pub struct Table<A> {
     entries: Vec<Entry<A>>,
     buckets: Vec<Bucket>,
     /// The replacement cache: verified contacts that did not fit, newest last.
-    spares: Vec<Contact<A>>,
+    replacements: Vec<Contact<A>>,
 }
 
 impl<A: Endpoint> Table<A> {
@@ -158,7 +158,7 @@ impl<A: Endpoint> Table<A> {
                 end: 0,
                 touched: Tick::of(now),
             }],
-            spares: Vec::new(),
+            replacements: Vec::new(),
         }
     }
 
@@ -186,7 +186,7 @@ impl<A: Endpoint> Table<A> {
     /// Returns the table's statistics.
     pub fn health(&self, now: Nanos) -> Health {
         let mut health = Health {
-            spares: self.spares.len(),
+            spares: self.replacements.len(),
             buckets: self.buckets.len(),
             ..Health::default()
         };
@@ -357,7 +357,7 @@ impl<A: Endpoint> Table<A> {
 
     fn insert(&mut self, bucket: usize, entry: Entry<A>) {
         let end = usize::from(self.buckets[bucket].end);
-        self.spares
+        self.replacements
             .retain(|spare| spare.id != entry.contact.id && spare.address != entry.contact.address);
         if self.entries.len() == self.entries.capacity() {
             // Grow in small steps: a table's size is stable, so doubling would waste memory.
@@ -411,7 +411,7 @@ impl<A: Endpoint> Table<A> {
                 network_of(spare.address.into()) == Some(network)
                     && self.bucket_of(spare.id) == bucket
             };
-            count += self.spares.iter().filter(of_network).count();
+            count += self.replacements.iter().filter(of_network).count();
         }
         count < config.per_network
     }
@@ -426,25 +426,25 @@ impl<A: Endpoint> Table<A> {
 
     /// Adds a contact to the replacement cache, which keeps the newest contacts of each bucket.
     fn keep_spare(&mut self, contact: Contact<A>, config: &Config) {
-        self.spares
+        self.replacements
             .retain(|spare| spare.id != contact.id && spare.address != contact.address);
         let bucket = self.bucket_of(contact.id);
         let is_here = |spare: &Contact<A>| self.bucket_of(spare.id) == bucket;
-        let here = self.spares.iter().filter(|spare| is_here(spare)).count();
+        let here = self.replacements.iter().filter(|spare| is_here(spare)).count();
         let oldest = match here >= config.k {
-            true => self.spares.iter().position(is_here),
-            false => (self.spares.len() >= MAX_SPARES).then_some(0),
+            true => self.replacements.iter().position(is_here),
+            false => (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0),
         };
         if let Some(oldest) = oldest {
-            self.spares.remove(oldest);
+            self.replacements.remove(oldest);
         }
-        self.spares.push(contact);
+        self.replacements.push(contact);
     }
 
     /// Records a failed query to a contact. May return a replacement candidate, which takes the slot once it responds
     /// again.
     pub fn failed(&mut self, contact: &Contact<A>) -> Option<Contact<A>> {
-        self.spares.retain(|spare| spare != contact);
+        self.replacements.retain(|spare| spare != contact);
         let place = self.position(contact.id)?;
         let entry = &mut self.entries[place];
         if entry.contact.address != contact.address {
@@ -457,10 +457,10 @@ impl<A: Endpoint> Table<A> {
         }
         let bucket = self.bucket_of(contact.id);
         let last = self
-            .spares
+            .replacements
             .iter()
             .rposition(|spare| self.bucket_of(spare.id) == bucket)?;
-        Some(self.spares.remove(last))
+        Some(self.replacements.remove(last))
     }
 
     /// Appends at most `count` of the contacts closest to `target` to `out`, closest first. Bad contacts are included
@@ -579,7 +579,7 @@ impl<A: Endpoint> Table<A> {
             assert!(!twin, "duplicate contact");
         }
         assert!(
-            self.spares.len() <= MAX_SPARES,
+            self.replacements.len() <= MAX_REPLACEMENTS,
             "replacement cache exceeds its limit"
         );
     }
@@ -588,6 +588,6 @@ impl<A: Endpoint> Table<A> {
     pub fn heap_bytes(&self) -> usize {
         self.entries.capacity() * size_of::<Entry<A>>()
             + self.buckets.capacity() * size_of::<Bucket>()
-            + self.spares.capacity() * size_of::<Contact<A>>()
+            + self.replacements.capacity() * size_of::<Contact<A>>()
     }
 }

@@ -70,11 +70,11 @@ impl Raft {
                     && !payloads.is_empty()
                     && (is_outside || self.propose_here(now, payloads).is_err())
                 {
-                    let refusal = Body::ProposalRefused {
+                    let rejection = Body::ProposalRefused {
                         incarnation,
                         number,
                     };
-                    self.send(from, refusal);
+                    self.send(from, rejection);
                 }
             }
             Body::ReadIndex {
@@ -87,11 +87,11 @@ impl Raft {
                     context,
                 };
                 if is_outside || self.take_read(now, read).is_err() {
-                    let refusal = Body::ReadRefused {
+                    let rejection = Body::ReadRefused {
                         incarnation,
                         context,
                     };
-                    self.send(from, refusal);
+                    self.send(from, rejection);
                 }
             }
             Body::TransferLeader { to } => self.begin_transfer(now, to),

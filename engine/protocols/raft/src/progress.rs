@@ -71,15 +71,15 @@ pub struct Progress {
     /// The heartbeat round in which the last probe with entries was sent.
     probed_in: u64,
     /// The number of consecutive rejections of an index that the replica had already acknowledged.
-    doubts: u32,
-    /// Whether a probe was sent since `doubts` was last incremented.
+    stale_rejections: u32,
+    /// Whether a probe was sent since `stale_rejections` was last incremented.
     is_asked: bool,
     inflights: Inflights,
 }
 
 /// The number of times a follower must reject an acknowledged index before the leader lowers its match index. A single
 /// rejection may be stale.
-const DOUBTS: u32 = 3;
+const MAX_STALE_REJECTIONS: u32 = 3;
 
 impl Progress {
     pub(crate) fn new(
@@ -103,7 +103,7 @@ impl Progress {
             sent_commit: 0,
             round: 0,
             probed_in: 0,
-            doubts: 0,
+            stale_rejections: 0,
             is_asked: false,
             inflights: Inflights {
                 sent: VecDeque::new(),
@@ -256,7 +256,7 @@ impl Progress {
             return false;
         }
         self.matched = index;
-        self.doubts = 0;
+        self.stale_rejections = 0;
         self.next = self.next.max(index + 1);
         self.paused = false;
         true
@@ -281,13 +281,13 @@ impl Progress {
         }
         if hint < self.matched && rejected == self.matched {
             // Count at most one rejection per probe. The next heartbeat allows another probe.
-            self.doubts += u32::from(std::mem::take(&mut self.is_asked));
-            if self.doubts < DOUBTS {
+            self.stale_rejections += u32::from(std::mem::take(&mut self.is_asked));
+            if self.stale_rejections < MAX_STALE_REJECTIONS {
                 return false;
             }
             self.matched = hint;
         }
-        self.doubts = 0;
+        self.stale_rejections = 0;
         self.next = rejected.min(hint + 1).max(self.matched + 1);
         self.sent_commit = self.sent_commit.min(self.next - 1);
         self.paused = false;

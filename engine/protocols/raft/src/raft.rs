@@ -21,7 +21,7 @@ use crate::{
 use bytes::Bytes;
 use election::{Campaign, campaign_role};
 use holdfast_planted::planted;
-use joining::{Admission, Answer, DISMISSED, Newcomer};
+use joining::{Admission, Answer, DISMISSED, Joining};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use rest::Rest;
@@ -133,7 +133,7 @@ pub struct Raft {
     /// The index that must be applied before another membership change can start.
     pending_change: Index,
     /// Set while the replica has an empty log and is still bootstrapping or joining the group.
-    newcomer: Option<Newcomer>,
+    joining: Option<Joining>,
     /// Whether the replica was notified of its removal. If so, it does not campaign until a leader contacts it.
     is_dismissed: bool,
     admissions: Vec<Admission>,
@@ -149,7 +149,7 @@ pub struct Raft {
     /// The time at which the election timer was last reset, by a leader's message, a granted vote or a new campaign.
     pub(crate) contact: Nanos,
     /// The current randomized election timeout.
-    patience: Nanos,
+    randomized_timeout: Nanos,
     next_heartbeat: Nanos,
     /// The time until which this node does not vote, because a leader's lease may depend on it.
     promised_until: Nanos,
@@ -244,7 +244,7 @@ impl Raft {
             configuration: Arc::new(configuration),
             has_changed: false,
             pending_change: 0,
-            newcomer: None,
+            joining: None,
             is_dismissed: false,
             admissions: Vec::new(),
             rest: None,
@@ -256,7 +256,7 @@ impl Raft {
             progress: Vec::new(),
             votes: Vec::new(),
             contact: now,
-            patience: 0,
+            randomized_timeout: 0,
             next_heartbeat: 0,
             promised_until,
             transfer: None,
@@ -284,7 +284,7 @@ impl Raft {
             let (from, term) = (message.from, message.term);
             self.wake_for(now, &message);
             match message.body {
-                Body::Ask { incarnation } => self.answer_newcomer(now, from, term, incarnation),
+                Body::Ask { incarnation } => self.answer_joining_member(now, from, term, incarnation),
                 Body::Answer {
                     incarnation: DISMISSED,
                     ..
@@ -307,7 +307,7 @@ impl Raft {
                     self.hear_answer(now, answer);
                 }
                 Body::Admit { until, .. } => self.be_admitted(now, from, term, until),
-                _ if self.is_blank() || self.is_stranger_to(from) => {}
+                _ if self.is_blank() || self.is_alone_without(from) => {}
                 _ => self.step(now, message),
             }
             self.settle_in(now);
@@ -322,9 +322,9 @@ impl Raft {
         }
         if self.role == Role::Leader {
             self.lead_on(now);
-        } else if self.newcomer.is_some() {
+        } else if self.joining.is_some() {
             self.ask(now);
-        } else if now >= self.contact.saturating_add(self.patience) {
+        } else if now >= self.contact.saturating_add(self.randomized_timeout) {
             match self.is_promotable() {
                 true => self.start_campaign(now, Campaign::Timeout),
                 // This node cannot campaign. Clear the leader so that requests are rejected, rather than forwarded to a
@@ -511,7 +511,7 @@ impl Raft {
     /// it is handled.
     pub fn campaign_soon(&mut self, now: Nanos) {
         self.contact = now;
-        self.patience = 0;
+        self.randomized_timeout = 0;
     }
 
     /// Makes a follower forget its current leader, so that it can vote for another node.
@@ -548,20 +548,20 @@ impl Raft {
             return Some(at);
         }
         (self.is_promotable() || self.leader.is_some())
-            .then(|| self.contact.saturating_add(self.patience))
+            .then(|| self.contact.saturating_add(self.randomized_timeout))
     }
 
     // ---- Roles ----
 
     pub(crate) fn is_promotable(&self) -> bool {
-        let is_there = self.newcomer.is_none() && !self.is_dismissed;
+        let is_there = self.joining.is_none() && !self.is_dismissed;
         is_there && self.configuration.is_voter(self.config.id)
     }
 
     fn reset_election_clock(&mut self, now: Nanos) {
         self.contact = now;
         let timeout = self.config.election_timeout;
-        self.patience = timeout + self.rng.random_range(0..timeout);
+        self.randomized_timeout = timeout + self.rng.random_range(0..timeout);
     }
 
     fn reset(&mut self, now: Nanos, term: Term) {

@@ -1,7 +1,7 @@
 //! Capturing a group's state for a backup, and bootstrapping a new group from such a state.
 
 use crate::{
-    DiskAccess, DiskMachineError, Founding, HeldFile, State, StateMachine, Store, StoreCommand,
+    DiskAccess, DiskMachineError, GroupRecord, HeldFile, State, StateMachine, Store, StoreCommand,
     StoreError, StoreOptions, snapshot,
 };
 use holdfast_host::Disk;
@@ -46,10 +46,10 @@ pub struct Restored<S> {
     pub time: u64,
     /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
-    /// A new [cluster id](crate::Members::birth), which keeps members of the source cluster from connecting.
+    /// A new [cluster id](crate::Members::cluster_id), which keeps members of the source cluster from connecting.
     pub birth: u64,
     /// The additional groups, if this is the first group.
-    pub groups: BTreeMap<String, Founding>,
+    pub groups: BTreeMap<String, GroupRecord>,
 }
 
 impl<S: StateMachine> Restored<S> {

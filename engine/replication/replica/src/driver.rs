@@ -14,12 +14,12 @@ use crate::{
     disk_task::{self, CallWork, DiskRequest, DiskTask, Work},
     groups::Beside,
     hints::PeerHints,
-    refusal,
+    exclusion,
     snapshot::WholeSnapshot,
     stall::Writes,
     storage::{Done, Storage, Stored},
     transport::{
-        Arrival, Callable, Callers, Door, Folders, Gossip, Last, Link, Outboxes, PeerPort,
+        Arrival, Callable, Callers, GroupEndpoint, Folders, Gossip, Last, Link, Outboxes, PeerPort,
     },
 };
 use bytes::Bytes;
@@ -176,11 +176,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
             mut disk_machine,
             observer,
             recovery,
-            birth,
+            birth: cluster_id,
             folder,
             is_settled,
             has_begun,
-            kin,
+            kin: same_cluster_check,
         } = extras;
         let folder = if planted!(config.settings.mutant, FolderNotTold) {
             0
@@ -203,7 +203,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             .blocking(move |disk| {
                 let opened = (|| {
                     disk.create_dir(&directory)?;
-                    if let Some(why) = refusal::refused(disk, &directory)?
+                    if let Some(why) = exclusion::refused(disk, &directory)?
                         && !planted!(mutant, RefusalForgotten)
                     {
                         return Err(StoreError::Refused(why));
@@ -277,11 +277,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
             false => now.saturating_add(SETTLING),
         };
         let last = Arc::new(Last::default());
-        let birth = match replica.state().members().birth() {
-            0 => birth,
+        let cluster_id = match replica.state().members().cluster_id() {
+            0 => cluster_id,
             known => known,
         };
-        let birth = Arc::new(AtomicU64::new(birth));
+        let cluster_id = Arc::new(AtomicU64::new(cluster_id));
         let link = Link {
             group: 0,
             idle: None,
@@ -292,20 +292,20 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 config.cluster ^ recovery.0
             },
             id: config.settings.raft.id,
-            founders: Arc::new(config.settings.raft.membership.voters.clone()),
+            initial_members: Arc::new(config.settings.raft.membership.voters.clone()),
             recovery,
-            birth: if planted!(config.settings.mutant, BirthNotTold) {
+            cluster_id: if planted!(config.settings.mutant, BirthNotTold) {
                 Arc::default()
             } else {
-                birth.clone()
+                cluster_id.clone()
             },
             folder,
             folders: Folders::default(),
             standing: standing.clone(),
             settled_at,
             last: last.clone(),
-            patience: Duration::from_nanos(config.settings.raft.election_timeout * 2),
-            kin,
+            ack_timeout: Duration::from_nanos(config.settings.raft.election_timeout * 2),
+            same_cluster_check,
             files,
             arrivals: arrival_send,
         };
@@ -321,7 +321,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 idle: Some(IDLE),
                 cluster: beside.port.link().cluster,
                 recovery: beside.port.link().recovery,
-                birth: beside.port.link().birth.clone(),
+                cluster_id: beside.port.link().cluster_id.clone(),
                 folder: beside.port.link().folder,
                 folders: beside.port.link().folders.clone(),
                 ..link
@@ -350,7 +350,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 outboxes.note(peer, address);
             }
         }
-        let door = Door {
+        let endpoint = GroupEndpoint {
             link,
             callable,
             gossip: gossip.clone(),
@@ -358,12 +358,12 @@ impl<S: StateMachine> ReplicaHandle<S> {
         };
         let (port, acceptor) = match (&beside, listener) {
             (Some(beside), _) => {
-                beside.port.open(door);
+                beside.port.open(endpoint);
                 (beside.port.clone(), None)
             }
             (None, listener) => {
                 let listener = listener.expect("the first group listens");
-                let port = PeerPort::new(listener.local_addr(), door, config.settings.mutant);
+                let port = PeerPort::new(listener.local_addr(), endpoint, config.settings.mutant);
                 let accepting = port.clone().accept(listener);
                 (port, Some(host.spawn("replica-accept", accepting)))
             }
@@ -437,7 +437,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             started_at: now,
             settled_at,
             last,
-            birth,
+            cluster_id,
             contradicted: None,
             is_new,
             starts_again: starts_again.clone(),
@@ -534,7 +534,7 @@ struct Driver<S> {
     settled_at: Moment,
     last: Arc<Last>,
     /// The cluster id, or zero while it is unknown.
-    birth: Arc<AtomicU64>,
+    cluster_id: Arc<AtomicU64>,
     /// The index of a locally committed entry that conflicts with the leader's log.
     contradicted: Option<Index>,
     /// Whether the replica started without any data.
@@ -680,7 +680,7 @@ impl<S: StateMachine> Driver<S> {
             // The change is handled at the end of the batch.
             Input::Arrival(Arrival::ClusterChanged) => {}
             Input::Arrival(Arrival::Claimed(peer)) => self.refuse_other_beginning(peer)?,
-            Input::Arrival(Arrival::Stranger(peer)) => self.refuse_second_beginning(peer)?,
+            Input::Arrival(Arrival::NonMember(peer)) => self.refuse_second_beginning(peer)?,
             Input::Arrival(Arrival::LeftBehind(peer)) => self.refuse_what_was_given_up(peer)?,
             Input::Arrival(Arrival::Elsewhere(peer)) => self.join_elsewhere(peer)?,
             Input::Stored(Done::Failed(error)) => return Err(error),

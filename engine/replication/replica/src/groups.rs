@@ -2,7 +2,7 @@
 //! The first group records which groups exist, and all groups have the same members as the first.
 
 use crate::{
-    Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
+    Cluster, Consistency, Extras, GroupRecord, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
     ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
     StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, stall::Writes,
     transport::PeerPort,
@@ -82,7 +82,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             directory: shown.clone(),
             error,
         };
-        let Some(founding) = self.founding(&config).await else {
+        let Some(record) = self.group_record(&config).await else {
             let stopped = "the first group has stopped".to_owned();
             return Err(failed(StoreError::Inconsistent(stopped)));
         };
@@ -91,11 +91,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let own = config.settings.raft.id;
         let mut settings = config.settings;
         settings.raft.membership = Membership {
-            voters: founding.founders.clone(),
+            voters: record.founders.clone(),
             learners: Vec::new(),
         };
         // The identity is unique per group, so files of another group fail validation.
-        let identity = founding.identity(self.identity);
+        let identity = record.identity(self.identity);
         let options = StoreOptions {
             segment_bytes: config.segment_bytes,
             max_entry_bytes: Replica::<T>::max_entry_bytes(&settings) as u32,
@@ -104,10 +104,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             mutant: settings.mutant,
         };
-        let (directory, founders) = (config.directory.clone(), founding.founders.clone());
+        let (directory, initial_members) = (config.directory.clone(), record.founders.clone());
         let (recovery, template) = (link.recovery, machine.clone());
         let recovered = self.host.blocking(move |disk| {
-            recover_too(disk, &directory, recovery, options, template, &founders)
+            recover_too(disk, &directory, recovery, options, template, &initial_members)
         });
         recovered.await.map_err(failed)?;
         // Addresses from the log are already known as hints. Prefer the configured ones, which are the only correct
@@ -128,13 +128,13 @@ impl<S: StateMachine> ReplicaHandle<S> {
             settings,
         };
         let extras = Extras {
-            has_begun: !founding.founders.contains(&own),
+            has_begun: !record.founders.contains(&own),
             ..extras
         };
         let beside = Beside {
             name: config.name,
             port: self.port.clone(),
-            number: founding.number,
+            number: record.number,
             cluster: self.cluster.clone(),
             rest_after: config.rest_after,
             hints: self.hints.clone(),
@@ -145,7 +145,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
 
     /// Waits until the group exists in the cluster, and creates it if this node is the leader. Returns `None` if the
     /// first group has stopped.
-    async fn founding(&self, config: &GroupConfig) -> Option<Founding> {
+    async fn group_record(&self, config: &GroupConfig) -> Option<GroupRecord> {
         let mut cluster = self.cluster.clone();
         let pause = Duration::from_nanos(2 * config.settings.raft.election_timeout);
         loop {
@@ -168,18 +168,18 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 let answering = status.members.iter().filter(|member| {
                     member.role == MemberRole::Voter && member.answers != Some(false)
                 });
-                let founders: Vec<NodeId> = answering.map(|member| member.id).collect();
+                let initial_members: Vec<NodeId> = answering.map(|member| member.id).collect();
                 let name = config.name.clone();
                 // If the proposal is rejected or lost, it is retried.
                 let _ = self
-                    .change_group(GroupCommand::Found { name, founders })
+                    .change_group(GroupCommand::Found { name, founders: initial_members })
                     .await;
             }
         }
     }
 }
 
-impl Founding {
+impl GroupRecord {
     /// Returns the group's identity in a cluster whose first group has the identity `first`.
     pub fn identity(&self, first: u64) -> u64 {
         first ^ self.number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
@@ -196,7 +196,7 @@ pub fn reach_of_groups<S: StateMachine>(
     first: &Path,
     options: StoreOptions,
     machine: S,
-    founders: &[NodeId],
+    initial_members: &[NodeId],
     folder: &Path,
 ) -> Result<GroupReaches, StoreError> {
     let (mut store, mut recovered) = Store::open(disk, first, options.clone(), machine)?;
@@ -204,7 +204,7 @@ pub fn reach_of_groups<S: StateMachine>(
     let group = match &recovered.snapshot {
         Some(file) => Configuration::join(&file.meta.membership, file.meta.joint.as_deref()),
         None => Configuration {
-            voters: founders.to_vec(),
+            voters: initial_members.to_vec(),
             ..Configuration::default()
         },
     };
@@ -218,13 +218,13 @@ pub fn reach_of_groups<S: StateMachine>(
         .members()
         .groups()
         .iter()
-        .map(|(name, founding)| {
+        .map(|(name, record)| {
             let options = StoreOptions {
-                group: founding.identity(options.group),
+                group: record.identity(options.group),
                 ..options.clone()
             };
             let reach = match there.contains(name) {
-                true => reach(disk, &folder.join(name), options, (), &founding.founders),
+                true => reach(disk, &folder.join(name), options, (), &record.founders),
                 false => Err(StoreError::Inconsistent(
                     "this node has no data for this group".to_owned(),
                 )),
@@ -242,7 +242,7 @@ fn recover_too<S: StateMachine>(
     recovery: RecoveryId,
     options: StoreOptions,
     machine: S,
-    founders: &[NodeId],
+    initial_members: &[NodeId],
 ) -> Result<(), StoreError> {
     disk.create_dir(directory)?;
     let names = disk.list(directory)?;
@@ -252,9 +252,9 @@ fn recover_too<S: StateMachine>(
         return Ok(());
     }
     if known.is_some() {
-        let data = reach(disk, directory, options.clone(), machine.clone(), founders)?;
+        let data = reach(disk, directory, options.clone(), machine.clone(), initial_members)?;
         if data.last_index > 0 {
-            go_on_alone(disk, directory, options, machine, founders, true)?;
+            go_on_alone(disk, directory, options, machine, initial_members, true)?;
         }
     }
     let file = disk.open(&directory.join(&wanted), OpenMode::Create)?;

@@ -11,6 +11,7 @@
 //! - An installed snapshot holds the state at its index, and only advances the applied index.
 
 mod backup;
+mod compat;
 mod core;
 mod disk_machine;
 mod disk_task;
@@ -23,7 +24,7 @@ mod message;
 mod mutant;
 mod observer;
 mod recovery;
-mod refusal;
+mod exclusion;
 mod segment_files;
 mod segment_machine;
 mod sessions;
@@ -43,6 +44,7 @@ mod transfer;
 mod transport;
 mod wire;
 
+pub use compat::*;
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, Restored};
 pub use disk_machine::{
@@ -53,18 +55,18 @@ pub use disk_task::{DiskAccess, DiskHandle, Standing};
 pub use driver::{Cluster, ReplicaHandle};
 pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
 pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
-pub use members::{Founding, GroupCommand, GroupRefusal, Members};
+pub use members::{GroupRecord, GroupCommand, MembershipError, Members};
 pub use message::Message;
 pub use mutant::Mutant;
 pub use observer::Observer;
 pub use recovery::{Reach, RecoveryId, go_on_alone, left_behind, reach};
-pub use refusal::refuse;
+pub use exclusion::refuse;
 pub use segment_files::SegmentFiles;
 pub use segment_machine::SegmentMachine;
 pub use sessions::{MAX_KEPT_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
 pub use settings::{Consistency, Rejection, Settings};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
-pub use start::{Extras, Kin, ReplicaConfig, StartError};
+pub use start::{Extras, SameClusterCheck, ReplicaConfig, StartError};
 pub use state::{Applied, Outcome, State};
 pub use state_files::{ReadError, SnapshotSource, StateFiles, state_folder};
 pub use state_machine::{Command, CorruptSnapshot, FIRST_MACHINE, StateMachine};

@@ -70,7 +70,7 @@ pub enum GroupCommand {
 
 /// The first group's record of an additional group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Founding {
+pub struct GroupRecord {
     /// The group's number: the index of the entry in the first group's log that created it.
     pub number: u64,
     /// The initial members, in ascending order.
@@ -79,7 +79,7 @@ pub struct Founding {
 
 /// The reason that a membership change was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum GroupRefusal {
+pub enum MembershipError {
     /// The node id is zero, or the address is not a valid `host:port`.
     #[error("invalid member: expected a node id above zero and an address of the form host:port")]
     Invalid,
@@ -105,7 +105,7 @@ pub enum GroupRefusal {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Wish {
+struct MemberSpec {
     address: String,
     /// The member that this node replaces.
     replaces: Option<NodeId>,
@@ -115,15 +115,15 @@ struct Wish {
 /// The desired membership, and the addresses of nodes that were added after bootstrap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Members {
-    wishes: BTreeMap<NodeId, Wish>,
+    specs: BTreeMap<NodeId, MemberSpec>,
     is_able: bool,
     /// The cluster id. In snapshots, this and the following fields are appended after the others, where version 1
     /// ignores them.
     #[serde(skip)]
-    birth: u64,
+    cluster_id: u64,
     /// The additional groups, by name.
     #[serde(skip)]
-    groups: BTreeMap<String, Founding>,
+    groups: BTreeMap<String, GroupRecord>,
     /// The known data directory ids of the members.
     #[serde(skip)]
     folders: BTreeMap<NodeId, u64>,
@@ -145,10 +145,10 @@ pub(crate) enum Step {
 
 impl Members {
     /// Creates the members of a group that is bootstrapped from restored data at entry `index`.
-    pub(crate) fn restored(birth: u64, groups: BTreeMap<String, Founding>, index: Index) -> Self {
+    pub(crate) fn restored(cluster_id: u64, groups: BTreeMap<String, GroupRecord>, index: Index) -> Self {
         Members {
             is_able: true,
-            birth,
+            cluster_id,
             groups,
             changed: index,
             ..Members::default()
@@ -157,18 +157,18 @@ impl Members {
 
     /// Discards the desired membership, because this node is recovered as the only member.
     pub(crate) fn go_on_alone(&mut self) {
-        self.wishes.clear();
+        self.specs.clear();
         self.is_able = true;
     }
 
     /// Returns the cluster id: a random number assigned by the first leader, or zero before then. It distinguishes two
     /// clusters with the same name and initial members.
-    pub fn birth(&self) -> u64 {
-        self.birth
+    pub fn cluster_id(&self) -> u64 {
+        self.cluster_id
     }
 
     /// Returns the cluster's additional groups, by name.
-    pub fn groups(&self) -> &BTreeMap<String, Founding> {
+    pub fn groups(&self) -> &BTreeMap<String, GroupRecord> {
         &self.groups
     }
 
@@ -195,11 +195,11 @@ impl Members {
     }
 
     pub(crate) fn encode(&self, out: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        let known = (self.birth, &self.groups, &self.folders);
+        let known = (self.cluster_id, &self.groups, &self.folders);
         let later = (known, self.changed, self.followed);
         match later {
             _ if *self == Members::default() => Ok(out),
-            (_, 0, 0) if self.birth == 0 => postcard::to_extend(self, out),
+            (_, 0, 0) if self.cluster_id == 0 => postcard::to_extend(self, out),
             later => postcard::to_extend(&(self, later), out),
         }
     }
@@ -211,7 +211,7 @@ impl Members {
         let (mut members, rest) = postcard::take_from_bytes::<Members>(bytes)?;
         if !rest.is_empty() {
             let (known, changed, followed) = postcard::from_bytes(rest)?;
-            (members.birth, members.groups, members.folders) = known;
+            (members.cluster_id, members.groups, members.folders) = known;
             (members.changed, members.followed) = (changed, followed);
         }
         Ok(members)
@@ -219,16 +219,16 @@ impl Members {
 
     /// Returns the addresses of members that were added or have changed address.
     pub fn addresses(&self) -> impl Iterator<Item = (NodeId, &str)> {
-        let known = self.wishes.iter().filter(|(_, wish)| !wish.is_leaving);
+        let known = self.specs.iter().filter(|(_, spec)| !spec.is_leaving);
         known
-            .filter(|(_, wish)| !wish.address.is_empty())
-            .map(|(node, wish)| (*node, &wish.address[..]))
+            .filter(|(_, spec)| !spec.address.is_empty())
+            .map(|(node, spec)| (*node, &spec.address[..]))
     }
 
     /// Returns whether the node is to be removed or replaced.
     pub fn is_leaving(&self, node: NodeId) -> bool {
-        let replaced = self.wishes.values().any(|w| w.replaces == Some(node));
-        replaced || self.wishes.get(&node).is_some_and(|wish| wish.is_leaving)
+        let replaced = self.specs.values().any(|w| w.replaces == Some(node));
+        replaced || self.specs.get(&node).is_some_and(|spec| spec.is_leaving)
     }
 
     /// Returns whether all members run a version that supports membership changes.
@@ -246,15 +246,15 @@ impl Members {
         command: GroupCommand,
         group: &Configuration,
         index: Index,
-    ) -> Result<(), GroupRefusal> {
+    ) -> Result<(), MembershipError> {
         match command {
             GroupCommand::AllAble => {
                 self.is_able = true;
                 return Ok(());
             }
-            GroupCommand::Mark { birth } => {
-                if self.birth == 0 {
-                    self.birth = birth;
+            GroupCommand::Mark { birth: cluster_id } => {
+                if self.cluster_id == 0 {
+                    self.cluster_id = cluster_id;
                 }
                 return Ok(());
             }
@@ -265,14 +265,14 @@ impl Members {
                 };
                 return Ok(());
             }
-            GroupCommand::Found { name, founders } => {
-                return self.found(name, founders, group, index);
+            GroupCommand::Found { name, founders: initial_members } => {
+                return self.found(name, initial_members, group, index);
             }
             GroupCommand::Follow { since, members } => return self.follow(since, members, group),
             _ => {}
         }
         if !self.is_able && group.members().len() > 1 {
-            return Err(GroupRefusal::NotAble);
+            return Err(MembershipError::NotAble);
         }
         // A single member is known to support membership changes.
         self.is_able = true;
@@ -288,10 +288,10 @@ impl Members {
             }
             GroupCommand::Replace { old, new, address } => {
                 if !self.belongs(old, group) {
-                    return Err(GroupRefusal::NotMember);
+                    return Err(MembershipError::NotMember);
                 }
                 if self.belongs(new, group) {
-                    return Err(GroupRefusal::IsMember);
+                    return Err(MembershipError::IsMember);
                 }
                 self.add(new, address, Some(old), group)
             }
@@ -303,26 +303,26 @@ impl Members {
     fn found(
         &mut self,
         name: String,
-        founders: Vec<NodeId>,
+        initial_members: Vec<NodeId>,
         group: &Configuration,
         index: Index,
-    ) -> Result<(), GroupRefusal> {
+    ) -> Result<(), MembershipError> {
         if self.groups.contains_key(&name) {
             return Ok(());
         }
-        let is_rising = founders.windows(2).all(|pair| pair[0] < pair[1]);
-        let may_begin = is_rising && founders.iter().all(|node| group.voters.contains(node));
-        if !may_begin || founders.is_empty() || name.is_empty() || name.len() > MAX_GROUP_NAME {
-            return Err(GroupRefusal::Invalid);
+        let is_rising = initial_members.windows(2).all(|pair| pair[0] < pair[1]);
+        let may_begin = is_rising && initial_members.iter().all(|node| group.voters.contains(node));
+        if !may_begin || initial_members.is_empty() || name.is_empty() || name.len() > MAX_GROUP_NAME {
+            return Err(MembershipError::Invalid);
         }
         if self.groups.len() >= MAX_GROUPS {
-            return Err(GroupRefusal::Full);
+            return Err(MembershipError::Full);
         }
-        let founding = Founding {
+        let record = GroupRecord {
             number: index,
-            founders,
+            founders: initial_members,
         };
-        self.groups.insert(name, founding);
+        self.groups.insert(name, record);
         Ok(())
     }
 
@@ -332,18 +332,18 @@ impl Members {
         since: Index,
         members: BTreeMap<NodeId, String>,
         group: &Configuration,
-    ) -> Result<(), GroupRefusal> {
+    ) -> Result<(), MembershipError> {
         if since < self.followed {
-            return Err(GroupRefusal::Invalid);
+            return Err(MembershipError::Invalid);
         }
         // The first group supports membership changes, so all its members do.
         self.is_able = true;
-        let known: Vec<NodeId> = self.wishes.keys().copied().chain(group.members()).collect();
+        let known: Vec<NodeId> = self.specs.keys().copied().chain(group.members()).collect();
         for (node, address) in &members {
             let is_member = self.belongs(*node, group);
             match self.add(*node, address.clone(), None, group) {
                 // An existing member is kept even if its address is unknown.
-                Err(refusal) if !is_member => return Err(refusal),
+                Err(rejection) if !is_member => return Err(rejection),
                 _ => {}
             }
         }
@@ -365,15 +365,15 @@ impl Members {
         replaces: Option<NodeId>,
         group: &Configuration,
     ) -> bool {
-        let wish = self.wishes.get(&node);
-        wish.is_some_and(|wish| {
-            !wish.is_leaving && wish.address == address && wish.replaces == replaces
+        let spec = self.specs.get(&node);
+        spec.is_some_and(|spec| {
+            !spec.is_leaving && spec.address == address && spec.replaces == replaces
         }) && !group.voters.contains(&node)
     }
 
     fn belongs(&self, node: NodeId, group: &Configuration) -> bool {
-        match self.wishes.get(&node) {
-            Some(wish) => !wish.is_leaving,
+        match self.specs.get(&node) {
+            Some(spec) => !spec.is_leaving,
             None => group.members().contains(&node),
         }
     }
@@ -384,69 +384,69 @@ impl Members {
         address: String,
         replaces: Option<NodeId>,
         group: &Configuration,
-    ) -> Result<(), GroupRefusal> {
+    ) -> Result<(), MembershipError> {
         let parts = address.rsplit_once(':');
         let is_valid = address.len() <= MAX_ADDRESS
             && parts.is_some_and(|(host, port)| {
                 !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0)
             });
         if node == 0 || !is_valid {
-            return Err(GroupRefusal::Invalid);
+            return Err(MembershipError::Invalid);
         }
         if self.belongs(node, group) {
-            let known = self.wishes.get_mut(&node);
-            if known.as_ref().is_some_and(|wish| wish.address == address) {
-                return Err(GroupRefusal::IsMember);
+            let known = self.specs.get_mut(&node);
+            if known.as_ref().is_some_and(|spec| spec.address == address) {
+                return Err(MembershipError::IsMember);
             }
-        } else if group.members().len() + self.wishes.len() >= MAX_MEMBERS {
-            return Err(GroupRefusal::Full);
+        } else if group.members().len() + self.specs.len() >= MAX_MEMBERS {
+            return Err(MembershipError::Full);
         }
-        let before = self.wishes.get(&node).and_then(|wish| wish.replaces);
-        let wish = Wish {
+        let before = self.specs.get(&node).and_then(|spec| spec.replaces);
+        let spec = MemberSpec {
             address,
             replaces: replaces.or(before),
             is_leaving: false,
         };
-        self.wishes.insert(node, wish);
+        self.specs.insert(node, spec);
         Ok(())
     }
 
-    fn remove(&mut self, node: NodeId, group: &Configuration) -> Result<(), GroupRefusal> {
+    fn remove(&mut self, node: NodeId, group: &Configuration) -> Result<(), MembershipError> {
         if !self.belongs(node, group) {
-            return Err(GroupRefusal::NotMember);
+            return Err(MembershipError::NotMember);
         }
-        let is_leaving = |id: &NodeId| self.wishes.get(id).is_some_and(|wish| wish.is_leaving);
+        let is_leaving = |id: &NodeId| self.specs.get(id).is_some_and(|spec| spec.is_leaving);
         let mut staying = group.voters.iter().filter(|id| !is_leaving(id));
         if !staying.any(|id| *id != node) {
-            return Err(GroupRefusal::LastVoter);
+            return Err(MembershipError::LastVoter);
         }
         if !group.members().contains(&node) {
-            self.wishes.remove(&node);
+            self.specs.remove(&node);
             return Ok(());
         }
-        let wish = self.wishes.entry(node).or_insert(Wish {
+        let spec = self.specs.entry(node).or_insert(MemberSpec {
             address: String::new(),
             replaces: None,
             is_leaving: true,
         });
-        wish.is_leaving = true;
-        wish.replaces = None;
+        spec.is_leaving = true;
+        spec.replaces = None;
         Ok(())
     }
 
     /// Clears the requests that a configuration change has completed. Addresses are kept.
     pub(crate) fn note(&mut self, group: &Configuration) {
         let members = group.members();
-        let replaced = self.wishes.values().filter_map(|wish| wish.replaces);
+        let replaced = self.specs.values().filter_map(|spec| spec.replaces);
         let replaced: Vec<_> = replaced.filter(|old| !members.contains(old)).collect();
         // Also drop the request that added a replaced node, or it would be added again.
-        self.wishes.retain(|node, wish| {
-            let is_over = wish.is_leaving || replaced.contains(node);
+        self.specs.retain(|node, spec| {
+            let is_over = spec.is_leaving || replaced.contains(node);
             !is_over || members.contains(node)
         });
         self.folders.retain(|node, _| members.contains(node));
-        for wish in self.wishes.values_mut() {
-            wish.replaces = wish.replaces.filter(|old| members.contains(old));
+        for spec in self.specs.values_mut() {
+            spec.replaces = spec.replaces.filter(|old| members.contains(old));
         }
     }
 
@@ -461,17 +461,17 @@ impl Members {
             return None;
         }
         let members = group.members();
-        let coming = self.wishes.iter().filter(|(_, wish)| !wish.is_leaving);
+        let coming = self.specs.iter().filter(|(_, spec)| !spec.is_leaving);
         let mut changes = Vec::new();
-        for (node, wish) in coming {
+        for (node, spec) in coming {
             if !members.contains(node) {
                 return Some(Step::Change(vec![Change::Learner(*node)]));
             }
             let votes = group.voters.contains(node);
             if votes || is_ready(*node) {
                 changes.extend((!votes).then_some(Change::Voter(*node)));
-                changes.extend(wish.replaces.map(Change::Remove));
-            } else if wish.replaces == Some(own)
+                changes.extend(spec.replaces.map(Change::Remove));
+            } else if spec.replaces == Some(own)
                 && group.voters.iter().any(|id| !self.is_leaving(*id))
             {
                 // The new node may know only the remaining members, so one of them must become leader and replicate to
@@ -480,7 +480,7 @@ impl Members {
                 return Some(Step::HandOver);
             }
         }
-        let leaving = self.wishes.iter().filter(|(_, wish)| wish.is_leaving);
+        let leaving = self.specs.iter().filter(|(_, spec)| spec.is_leaving);
         let leaving = leaving.filter(|(node, _)| members.contains(node));
         changes.extend(leaving.map(|(node, _)| Change::Remove(*node)));
         // Two nodes may replace the same member, so remove duplicates.
@@ -534,36 +534,36 @@ mod tests {
         let change = |change| Some(Step::Change(vec![change]));
         assert_eq!(follow(7, &[1, 2]), (Ok(()), change(Change::Remove(3))));
         let older = follow(5, &[1, 2, 3]);
-        assert_eq!(older.0, Err(GroupRefusal::Invalid));
+        assert_eq!(older.0, Err(MembershipError::Invalid));
         assert_eq!(older.1, change(Change::Remove(3)));
         let newer = follow(9, &[1, 2, 3, 4]);
         assert_eq!(newer, (Ok(()), change(Change::Learner(4))));
     }
 
     #[test]
-    fn data_keep_their_birth_mark_and_their_groups() {
+    fn data_keep_their_cluster_id_and_their_groups() {
         let (mut members, group) = (able(), three());
-        for birth in [7, 8] {
-            let marked = members.apply(GroupCommand::Mark { birth }, &group, 1);
-            assert_eq!((marked, members.birth()), (Ok(()), 7));
+        for cluster_id in [7, 8] {
+            let marked = members.apply(GroupCommand::Mark { birth: cluster_id }, &group, 1);
+            assert_eq!((marked, members.cluster_id()), (Ok(()), 7));
         }
-        let found = |founders| GroupCommand::Found {
+        let found = |initial_members| GroupCommand::Found {
             name: "ledger".to_owned(),
-            founders,
+            founders: initial_members,
         };
-        for (founders, expected) in [
-            (vec![1, 4], Err(GroupRefusal::Invalid)),
-            (vec![2, 1], Err(GroupRefusal::Invalid)),
+        for (initial_members, expected) in [
+            (vec![1, 4], Err(MembershipError::Invalid)),
+            (vec![2, 1], Err(MembershipError::Invalid)),
             (vec![1, 3], Ok(())),
             (vec![1, 2, 3], Ok(())),
         ] {
-            assert_eq!(members.apply(found(founders), &group, 9), expected);
+            assert_eq!(members.apply(found(initial_members), &group, 9), expected);
         }
-        let founding = Founding {
+        let record = GroupRecord {
             number: 9,
             founders: vec![1, 3],
         };
-        assert_eq!(members.groups()["ledger"], founding);
+        assert_eq!(members.groups()["ledger"], record);
         members.change_at(9);
         let known = GroupCommand::Know { node: 2, folder: 5 };
         assert_eq!(members.apply(known, &group, 9), Ok(()));
@@ -674,25 +674,25 @@ mod tests {
         let mut members = Members::default();
         assert_eq!(
             members.apply(remove(3), &group, 1),
-            Err(GroupRefusal::NotAble)
+            Err(MembershipError::NotAble)
         );
         members = able();
-        for (command, refusal) in [
-            (add(0, "a:1"), GroupRefusal::Invalid),
-            (add(4, "a"), GroupRefusal::Invalid),
-            (add(4, "a:0"), GroupRefusal::Invalid),
-            (add(4, ":7481"), GroupRefusal::Invalid),
-            (remove(4), GroupRefusal::NotMember),
-            (replace(9, 4), GroupRefusal::NotMember),
-            (replace(3, 2), GroupRefusal::IsMember),
+        for (command, rejection) in [
+            (add(0, "a:1"), MembershipError::Invalid),
+            (add(4, "a"), MembershipError::Invalid),
+            (add(4, "a:0"), MembershipError::Invalid),
+            (add(4, ":7481"), MembershipError::Invalid),
+            (remove(4), MembershipError::NotMember),
+            (replace(9, 4), MembershipError::NotMember),
+            (replace(3, 2), MembershipError::IsMember),
         ] {
-            assert_eq!(members.apply(command, &group, 1), Err(refusal));
+            assert_eq!(members.apply(command, &group, 1), Err(rejection));
         }
         assert_eq!(members, able(), "and changes nothing");
         members.apply(remove(1), &group, 1).expect("two stay");
         members.apply(remove(2), &group, 1).expect("one stays");
         let last = members.apply(remove(3), &group, 1);
-        assert_eq!(last, Err(GroupRefusal::LastVoter));
+        assert_eq!(last, Err(MembershipError::LastVoter));
         members
             .apply(add(2, "b:2"), &group, 1)
             .expect("it stays after all");
@@ -711,7 +711,7 @@ mod tests {
         members
             .apply(moved.clone(), &group, 1)
             .expect("it may move");
-        assert_eq!(members.apply(moved, &group, 1), Err(GroupRefusal::IsMember));
+        assert_eq!(members.apply(moved, &group, 1), Err(MembershipError::IsMember));
         assert!(!members.has_work(&group));
         assert_eq!(members.addresses().next(), Some((2, "elsewhere:7481")));
     }

@@ -1,6 +1,6 @@
 //! Disaster recovery after the permanent loss of a majority of a group.
 
-use crate::{Recovered, StateMachine, Store, StoreCommand, StoreError, StoreOptions, refusal};
+use crate::{Recovered, StateMachine, Store, StoreCommand, StoreError, StoreOptions, exclusion};
 use bytes::Bytes;
 use holdfast_host::Disk;
 use holdfast_raft::{Configuration, Entry, GroupChange, HardState, Index, NodeId, Term};
@@ -63,7 +63,7 @@ pub struct Reach {
     pub members: Vec<NodeId>,
 }
 
-/// Inspects the data of a stopped replica. `founders` is used as the membership if neither the log nor a snapshot has
+/// Inspects the data of a stopped replica. `initial_members` is used as the membership if neither the log nor a snapshot has
 /// one.
 ///
 /// # Errors
@@ -73,15 +73,15 @@ pub fn reach<S: StateMachine>(
     directory: &Path,
     options: StoreOptions,
     machine: S,
-    founders: &[NodeId],
+    initial_members: &[NodeId],
 ) -> Result<Reach, StoreError> {
     let (mut store, recovered) = Store::open(disk, directory, options, machine)?;
-    let reach = reach_of(&recovered, founders);
+    let reach = reach_of(&recovered, initial_members);
     store.close(disk, recovered.hard_state.commit)?;
     Ok(reach)
 }
 
-fn reach_of<S>(recovered: &Recovered<S>, founders: &[NodeId]) -> Reach {
+fn reach_of<S>(recovered: &Recovered<S>, initial_members: &[NodeId]) -> Reach {
     let snapshot = recovered.snapshot.as_ref().map(|file| file.meta.clone());
     let snapshot = snapshot.unwrap_or_default();
     let last = recovered.entries.last();
@@ -91,7 +91,7 @@ fn reach_of<S>(recovered: &Recovered<S>, founders: &[NodeId]) -> Reach {
         None if snapshot.index > 0 => {
             Configuration::join(&snapshot.membership, snapshot.joint.as_deref()).members()
         }
-        None => founders.to_vec(),
+        None => initial_members.to_vec(),
     };
     let is_written =
         |entry: &&Entry| GroupChange::of(entry).is_none_or(|change| change.context != ALONE);
@@ -105,7 +105,7 @@ fn reach_of<S>(recovered: &Recovered<S>, founders: &[NodeId]) -> Reach {
 }
 
 /// Makes a stopped replica the only member of its group by appending a membership change to its log. All earlier
-/// entries become committed, whether or not they were before. `founders` is used as the membership if neither the log
+/// entries become committed, whether or not they were before. `initial_members` is used as the membership if neither the log
 /// nor a snapshot has one. Returns the new entry's index and the previous members.
 ///
 /// # Errors
@@ -116,7 +116,7 @@ pub fn go_on_alone<S: StateMachine>(
     directory: &Path,
     options: StoreOptions,
     machine: S,
-    founders: &[NodeId],
+    initial_members: &[NodeId],
     may_be_removed: bool,
 ) -> Result<(Index, Vec<NodeId>), StoreError> {
     let own = options.node;
@@ -126,7 +126,7 @@ pub fn go_on_alone<S: StateMachine>(
         last_term,
         members: before,
         ..
-    } = reach_of(&recovered, founders);
+    } = reach_of(&recovered, initial_members);
     if index == 0 {
         let message = "there is no data to recover from".to_owned();
         return Err(StoreError::Inconsistent(message));
@@ -170,7 +170,7 @@ pub fn go_on_alone<S: StateMachine>(
     };
     store.write(disk, command)?;
     store.close(disk, index + 1)?;
-    refusal::readmit(disk, directory)?;
+    exclusion::readmit(disk, directory)?;
     Ok((index + 1, before))
 }
 

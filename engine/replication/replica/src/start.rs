@@ -48,7 +48,7 @@ pub enum StartError {
 }
 
 /// A predicate that returns true if a group belongs to this node's cluster.
-pub type Kin = Arc<dyn Fn(&Met) -> bool + Send + Sync>;
+pub type SameClusterCheck = Arc<dyn Fn(&Met) -> bool + Send + Sync>;
 
 /// Optional components and settings for starting a replica.
 pub struct Extras<S> {
@@ -59,7 +59,7 @@ pub struct Extras<S> {
     pub observer: Option<Arc<dyn Observer<S>>>,
     /// The id of the data's last recovery. Peers with a different id are rejected, because their logs have diverged.
     pub recovery: RecoveryId,
-    /// The [cluster id](crate::Members::birth) saved by a previous run, or zero if none was saved. The log also
+    /// The [cluster id](crate::Members::cluster_id) saved by a previous run, or zero if none was saved. The log also
     /// contains it, but it may not be applied until after the replica has connected to its peers.
     pub birth: u64,
     /// The random id of the node's data directory, or zero if it has none. Once the cluster has recorded it, any other
@@ -73,7 +73,7 @@ pub struct Extras<S> {
     pub has_begun: bool,
     /// Checks whether a group belongs to this node's cluster. If set, a replica without data that finds such a group
     /// [restarts](crate::ReplicaHandle::starts_again) so that the node can join it.
-    pub kin: Option<Kin>,
+    pub kin: Option<SameClusterCheck>,
 }
 
 impl<S> Default for Extras<S> {

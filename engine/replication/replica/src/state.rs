@@ -1,5 +1,5 @@
 use crate::{
-    Command, CorruptSnapshot, DiskCommand, Envelope, GroupRefusal, Members, Mutant, ReadError,
+    Command, CorruptSnapshot, DiskCommand, Envelope, MembershipError, Members, Mutant, ReadError,
     RequestId, Restored, SnapshotSource, StateFiles, StateMachine, Target,
     recovery::ALONE,
     sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},
@@ -305,7 +305,7 @@ impl<S: StateMachine> State<S> {
             Target::Group => {
                 let outcome = match postcard::from_bytes(&envelope.payload) {
                     Ok(command) => self.members.apply(command, &self.group, entry.index),
-                    Err(_) => Err(GroupRefusal::Invalid),
+                    Err(_) => Err(MembershipError::Invalid),
                 };
                 if outcome.is_ok() {
                     self.members.change_at(entry.index);

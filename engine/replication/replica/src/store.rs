@@ -1,5 +1,5 @@
 use crate::{
-    CorruptSnapshot, Mutant, SharedFiles, StateMachine, refusal,
+    CorruptSnapshot, Mutant, SharedFiles, StateMachine, exclusion,
     snapshot::{self, Incoming, SnapshotFile},
     state::State,
 };
@@ -500,7 +500,7 @@ pub fn check_files(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         listed => listed?,
     };
-    if let Some(why) = refusal::refused(disk, directory)? {
+    if let Some(why) = exclusion::refused(disk, directory)? {
         return Err(StoreError::Refused(why));
     }
     refuse_lost_vote(disk, directory)?;

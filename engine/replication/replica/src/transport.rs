@@ -5,7 +5,7 @@
 //! can take minutes to recover after a partition heals.
 
 use crate::{
-    Kin, Message, RecoveryId, SharedFiles, Standing,
+    SameClusterCheck, Message, RecoveryId, SharedFiles, Standing,
     hints::PeerHints,
     wire::{self, Hello},
 };
@@ -40,7 +40,7 @@ pub use files::Fetched;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 use inbound::{read_frame, read_hello, receive};
 pub use meeting::{DATA_VERSION, Met, await_members, lowest_version, meet};
-pub(crate) use port::{Callers, Door, PeerPort};
+pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
 
 /// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.
 const OUTBOX_MESSAGES: usize = 4096;
@@ -82,7 +82,7 @@ pub(crate) enum Arrival {
     /// A peer rejected this replica as a non-member.
     Refused,
     /// A node that is not a member here, but has belonged to this group, has connected.
-    Stranger(NodeId),
+    NonMember(NodeId),
     /// A member of another running cluster has connected, addressing this node by its id.
     Claimed(NodeId),
     /// The node's disk is stalled, and leadership should be transferred.
@@ -106,11 +106,11 @@ pub(crate) struct Link {
     pub group: u64,
     pub id: NodeId,
     /// The group's initial members.
-    pub founders: Arc<Vec<NodeId>>,
+    pub initial_members: Arc<Vec<NodeId>>,
     /// The id of the group's last recovery.
     pub recovery: RecoveryId,
-    /// The [cluster id](crate::Members::birth), or zero while it is unknown.
-    pub birth: Arc<AtomicU64>,
+    /// The [cluster id](crate::Members::cluster_id), or zero while it is unknown.
+    pub cluster_id: Arc<AtomicU64>,
     /// The id of this node's data directory. `folders` has the known ids of all members.
     pub folder: u64,
     pub folders: Folders,
@@ -120,10 +120,10 @@ pub(crate) struct Link {
     /// The term and index of the last log entry.
     pub last: Arc<Last>,
     /// The acknowledgement timeout after which a connection is closed.
-    pub patience: Duration,
+    pub ack_timeout: Duration,
     /// The idle timeout after which a connection is closed, or `None` for no timeout.
     pub idle: Option<Duration>,
-    pub kin: Option<Kin>,
+    pub same_cluster_check: Option<SameClusterCheck>,
     /// The disk state machine's files that other members can fetch.
     pub files: Option<Arc<dyn SharedFiles>>,
     pub arrivals: mpsc::Sender<Arrival>,
@@ -363,7 +363,7 @@ impl Sender {
             match self
                 .link
                 .host
-                .timeout(self.link.patience, self.connect())
+                .timeout(self.link.ack_timeout, self.connect())
                 .await
             {
                 Ok(Ok((address, stream))) => {
@@ -386,7 +386,7 @@ impl Sender {
                     self.is_at_hint = !self.is_at_hint;
                     self.report().await;
                     self.link.host.sleep(backoff).await;
-                    backoff = (backoff * 2).min(self.link.patience);
+                    backoff = (backoff * 2).min(self.link.ack_timeout);
                     // Drop the stale messages queued in the meantime. Raft resends whatever is still needed.
                     while self.take_waiting().is_some() {}
                 }
@@ -440,9 +440,9 @@ impl Sender {
         let mut buffer = Vec::new();
         let mut seen = 0;
         let mut waiting: Option<Moment> = None;
-        let born = self.link.birth.load(Ordering::Relaxed);
+        let born = self.link.cluster_id.load(Ordering::Relaxed);
         let result = loop {
-            if next.is_none() && self.link.birth.load(Ordering::Relaxed) != born {
+            if next.is_none() && self.link.cluster_id.load(Ordering::Relaxed) != born {
                 // The cluster id is now known. Reconnect to include it in the handshake.
                 return self.take_leave(write, reader).await;
             }
@@ -472,7 +472,7 @@ impl Sender {
             if known != seen {
                 (seen, waiting) = (known, None);
             }
-            if now.since(*waiting.get_or_insert(now)) > self.link.patience {
+            if now.since(*waiting.get_or_insert(now)) > self.link.ack_timeout {
                 break Err(io::ErrorKind::TimedOut.into());
             }
             // Skip an empty batch only after the timeout check. A connection that was dead from the start never reports
@@ -502,7 +502,7 @@ impl Sender {
             (&mut reader).await;
             Ok(())
         };
-        let left = self.link.host.timeout(self.link.patience, leave).await;
+        let left = self.link.host.timeout(self.link.ack_timeout, leave).await;
         reader.abort();
         left.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
@@ -560,7 +560,7 @@ impl Link {
             cluster,
             from: self.id,
             to: peer,
-            birth: self.birth.load(Ordering::Relaxed),
+            cluster_id: self.cluster_id.load(Ordering::Relaxed),
             group: self.group,
             folder: self.folder,
             expected: self.folders.of(peer),
@@ -578,22 +578,22 @@ impl Link {
     }
 
     /// Returns true if this cluster id belongs to a different cluster.
-    fn is_foreign(&self, birth: u64) -> bool {
-        differ(self.birth.load(Ordering::Relaxed), birth)
+    fn is_foreign(&self, cluster_id: u64) -> bool {
+        differ(self.cluster_id.load(Ordering::Relaxed), cluster_id)
     }
 
     /// Returns a description of this replica's group.
     fn described(&self) -> Met {
         Met {
             group: self.cluster,
-            founders: self.founders.to_vec(),
+            founders: self.initial_members.to_vec(),
             recovery: self.recovery,
             has_leader: self.standing.borrow().leader.is_some(),
             is_settled: self.host.now() >= self.settled_at,
             is_waiting: false,
             is_alone: self.standing.borrow().is_alone,
             last: self.last.get(),
-            birth: self.birth.load(Ordering::Relaxed),
+            birth: self.cluster_id.load(Ordering::Relaxed),
             version: DATA_VERSION,
         }
     }
@@ -607,8 +607,8 @@ impl Link {
     /// Returns true if this replica has no data, and the other group belongs to this node's cluster but has different
     /// initial members.
     fn is_elsewhere(&self, other: &Met) -> bool {
-        let is_kin = |kin: &Kin| other.founders != *self.founders && kin(other);
-        self.last.get().1 == 0 && other.has_leader && self.kin.as_ref().is_some_and(is_kin)
+        let is_same_cluster = |check: &SameClusterCheck| other.founders != *self.initial_members && check(other);
+        self.last.get().1 == 0 && other.has_leader && self.same_cluster_check.as_ref().is_some_and(is_same_cluster)
     }
 
     /// Returns the caller's last recovery id, if the caller belongs to the same cluster.
@@ -630,7 +630,7 @@ impl Link {
                 // An encrypted stream buffers data that the socket cannot accept yet.
                 stream.flush().await.map(|()| taken)
             };
-            let taken = self.host.timeout(self.patience, written).await;
+            let taken = self.host.timeout(self.ack_timeout, written).await;
             match taken.map_err(|_| io::ErrorKind::TimedOut)?? {
                 0 => return Err(io::ErrorKind::WriteZero.into()),
                 taken => bytes = &bytes[taken..],
@@ -721,7 +721,7 @@ impl Acks {
                 "has data from before or after `engine cluster recover`",
                 joining,
             ),
-            () if other.founders == *self.link.founders => (
+            () if other.founders == *self.link.initial_members => (
                 "belongs to a cluster with a different name",
                 "Start both with the same --cluster-name (cluster.name)",
             ),

@@ -11,18 +11,20 @@
 
 mod call;
 mod change;
+mod compat;
 mod deferred;
 mod handle;
 mod mutant;
 mod outbox;
 mod pool;
 mod records;
-pub mod refusal;
+pub mod rejection;
 mod service;
 mod sql;
 mod tables;
 mod witness;
 
+pub use compat::*;
 pub use call::{Caller, End, Idempotency};
 pub use change::Change;
 pub use deferred::OUTBOX;

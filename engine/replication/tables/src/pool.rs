@@ -1,6 +1,6 @@
 //! The worker that performs the effects in the outbox.
 
-mod agenda;
+mod work_queue;
 mod lease;
 
 use crate::{
@@ -8,8 +8,8 @@ use crate::{
     call::{Call, Reply, Settled},
     outbox,
 };
-pub use agenda::OutboxBounds;
-use agenda::{Agenda, Due};
+pub use work_queue::OutboxBounds;
+use work_queue::{WorkQueue, Due};
 use holdfast_host::{BoxFuture, Host, Moment, TaskHandle};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -211,7 +211,7 @@ impl Worker {
         let mut shift = Shift {
             worker: self,
             held,
-            agenda: Agenda::new(bounds),
+            work_queue: WorkQueue::new(bounds),
             running: BTreeMap::new(),
             results: Vec::new(),
             oldest_result: None,
@@ -234,7 +234,7 @@ impl Worker {
 struct Shift<'a> {
     worker: &'a mut Worker,
     held: Held,
-    agenda: Agenda,
+    work_queue: WorkQueue,
     running: BTreeMap<i64, TaskHandle>,
     /// Results that have not been proposed yet. Their rows still count as in flight.
     results: Vec<Settled>,
@@ -264,8 +264,8 @@ impl Shift<'_> {
                 return Ok(());
             }
             let deadline = self.next_deadline(now);
-            let patience = deadline.since(now);
-            let mut event = self.worker.host.timeout(patience, queue.recv()).await.ok();
+            let timeout = deadline.since(now);
+            let mut event = self.worker.host.timeout(timeout, queue.recv()).await.ok();
             let mut changed = false;
             while let Some(Some(next)) = event {
                 match next {
@@ -284,7 +284,7 @@ impl Shift<'_> {
                 }
                 event = queue.try_recv().ok().map(Some);
             }
-            if changed || self.agenda.wants_more() {
+            if changed || self.work_queue.wants_more() {
                 self.refill().await?;
             }
         }
@@ -296,19 +296,19 @@ impl Shift<'_> {
         let service = self.worker.service;
         let at_once = self.worker.settings.bounds.at_once;
         loop {
-            let wishes = self.agenda.wishes();
+            let load_requests = self.work_queue.load_requests();
             let read = move |reader: Reader<'_>| {
-                let read = |wish: agenda::Wish| {
-                    let rows = match &wish.lane {
-                        None => outbox::rows(reader, service, wish.after, at_once)?,
+                let read = |request: work_queue::LoadRequest| {
+                    let rows = match &request.lane {
+                        None => outbox::rows(reader, service, request.after, at_once)?,
                         Some(lane) => {
-                            let after = wish.after;
+                            let after = request.after;
                             outbox::rows_of_lane(reader, service, lane, after, at_once)?
                         }
                     };
-                    Ok((wish, rows))
+                    Ok((request, rows))
                 };
-                wishes.into_iter().map(read).collect::<Result<Vec<_>, _>>()
+                load_requests.into_iter().map(read).collect::<Result<Vec<_>, _>>()
             };
             let asked =
                 self.worker
@@ -322,14 +322,14 @@ impl Shift<'_> {
             if before.is_some_and(|before| before != revocations)
                 && !planted!(self.worker.settings.mutant, RevokedPerformed)
             {
-                self.agenda.forget_waiting();
+                self.work_queue.forget_waiting();
                 continue;
             }
             let now = self.worker.host.now();
             let mut is_all = true;
-            for (wish, rows) in answers {
+            for (request, rows) in answers {
                 is_all &= rows.len() < at_once;
-                self.agenda.add(now, wish, rows, at_once);
+                self.work_queue.add(now, request, rows, at_once);
             }
             if is_all {
                 return Ok(());
@@ -339,8 +339,8 @@ impl Shift<'_> {
 
     fn start_due(&mut self, now: Moment) {
         let settings = &self.worker.settings;
-        while self.agenda.under_way() < settings.in_flight {
-            let Some(Due { effect }) = self.agenda.next(now, settings.per_lane) else {
+        while self.work_queue.under_way() < settings.in_flight {
+            let Some(Due { effect }) = self.work_queue.next(now, settings.per_lane) else {
                 return;
             };
             let id = effect.id;
@@ -366,7 +366,7 @@ impl Shift<'_> {
 
     fn ended(&mut self, id: i64, end: End) {
         self.running.remove(&id);
-        if let Some(attempt) = self.agenda.attempt_of(id) {
+        if let Some(attempt) = self.work_queue.attempt_of(id) {
             self.results.push(Settled { id, attempt, end });
             let now = self.worker.host.now();
             self.oldest_result.get_or_insert(now);
@@ -409,7 +409,7 @@ impl Shift<'_> {
         match reply {
             Some(Reply::Settled) => {
                 for settled in &settled {
-                    self.agenda.settled(now, settled);
+                    self.work_queue.settled(now, settled);
                 }
                 true
             }
@@ -470,7 +470,7 @@ impl Shift<'_> {
     /// Returns whether the worker has been idle for a full lease duration. It then releases the lease instead of
     /// renewing it.
     fn has_been_idle(&mut self, now: Moment) -> bool {
-        if !self.agenda.is_empty() {
+        if !self.work_queue.is_empty() {
             self.idle_since = None;
             return false;
         }
@@ -488,8 +488,8 @@ impl Shift<'_> {
         {
             deadline = deadline.min(oldest.saturating_add(self.worker.settings.linger));
         }
-        if self.agenda.under_way() < self.worker.settings.in_flight
-            && let Some(at) = self.agenda.next_at(self.worker.settings.per_lane)
+        if self.work_queue.under_way() < self.worker.settings.in_flight
+            && let Some(at) = self.work_queue.next_at(self.worker.settings.per_lane)
         {
             deadline = deadline.min(at);
         }

@@ -110,7 +110,7 @@ impl<V: Service> AnyService for V {
         };
         match Service::apply(self, change, command) {
             Ok(outcome) => Ok(Some(encode(&outcome))),
-            Err(Fault::Refused(refusal)) => Err(Fault::Refused(encode(&refusal))),
+            Err(Fault::Refused(rejection)) => Err(Fault::Refused(encode(&rejection))),
             Err(Fault::Sql(error)) => Err(Fault::Sql(error)),
         }
     }

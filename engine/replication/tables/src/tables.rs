@@ -612,7 +612,7 @@ fn serve(
             }
             Ok(Carried::Done(Reply::Done(outcome.into())))
         }
-        Err(Fault::Refused(refusal)) => Ok(Carried::Undone(Reply::Refused(refusal.into()))),
+        Err(Fault::Refused(rejection)) => Ok(Carried::Undone(Reply::Refused(rejection.into()))),
         Err(Fault::Sql(error)) => Err(error),
     }
 }

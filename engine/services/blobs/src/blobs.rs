@@ -23,11 +23,11 @@ impl Blobs {
         directory: PathBuf,
         limits: StoreLimits,
     ) -> Result<Blobs, StoreError> {
-        Blobs::open_rigged(host, directory, limits, None).await
+        Blobs::open_with_mutant(host, directory, limits, None).await
     }
 
     /// The same, with a bug of the zoo planted.
-    pub async fn open_rigged(
+    pub async fn open_with_mutant(
         host: &Host,
         directory: PathBuf,
         limits: StoreLimits,

@@ -11,6 +11,7 @@
 //! - [`fetch()`] gets one from providers, some of whom may lie.
 
 mod blobs;
+mod compat;
 mod config;
 mod fetch;
 mod id;

@@ -1,7 +1,7 @@
 //! The operations for clients: keys with siblings, and logs of events.
 
 use crate::{
-    Clocks, Command, Event, Outcome, Refusal, Stored, Values,
+    Clocks, Command, Event, Outcome, ClocksError, Stored, Values,
     conditional::Conditional,
     events::{self, Place},
     riak,
@@ -9,7 +9,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
     operations,
     page::{ListRequest, Position},
@@ -163,7 +163,7 @@ operations! {
         .verb("order", &[("first", ""), ("second", "")]);
 }
 
-async fn keys(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
     let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
         let after = from.map_or_else(String::new, |KeyPosition(key)| key);
         service::keys(reader, &after, limit)
@@ -216,7 +216,7 @@ pub struct ValueReply {
     pub written_at: String,
 }
 
-async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
+async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
     let found = read(&asked, &request.key, request.consistency).await?;
     let values = found.values().iter().map(|(_, stored)| told(stored));
     Ok(Answer::from(KeyReply {
@@ -235,7 +235,7 @@ fn show_get(reply: &KeyReply) -> String {
     text
 }
 
-async fn read(asked: &Asked<'_>, key: &str, consistency: Consistency) -> Result<Values, Problem> {
+async fn read(asked: &RequestContext<'_>, key: &str, consistency: Consistency) -> Result<Values, Problem> {
     let key = key.to_owned();
     let read = move |reader: Reader<'_>| values(reader, &key);
     asked.backend.read_tables(consistency, read).await
@@ -281,7 +281,7 @@ pub struct WrittenReply {
     pub context: Option<String>,
 }
 
-async fn put(asked: Asked<'_>, request: PutRequest) -> HandlerResult<WrittenReply> {
+async fn put(asked: RequestContext<'_>, request: PutRequest) -> HandlerResult<WrittenReply> {
     let bytes = match request.is_base64 {
         true => BASE64.decode(&request.value),
         false => Ok(request.value.into_bytes()),
@@ -307,7 +307,7 @@ pub(crate) fn context(key: &str, token: Option<&str>) -> Result<Clock<u64>, Prob
 }
 
 async fn write(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     key: String,
     context: Clock<u64>,
     value: Option<Stored>,
@@ -325,7 +325,7 @@ async fn write(
         },
     };
     let carried = asked.propose::<Clocks>(&command).await?;
-    let Outcome::Key { values, context } = carried.outcome.map_err(refusal)? else {
+    let Outcome::Key { values, context } = carried.outcome.map_err(to_problem)? else {
         unreachable!("a key write returns a key outcome");
     };
     let reply = WrittenReply {
@@ -345,7 +345,7 @@ pub struct DeleteRequest {
     pub context: String,
 }
 
-async fn delete(asked: Asked<'_>, request: DeleteRequest) -> HandlerResult<WrittenReply> {
+async fn delete(asked: RequestContext<'_>, request: DeleteRequest) -> HandlerResult<WrittenReply> {
     let context = context(&request.key, Some(&request.context))?;
     write(asked, request.key, context, None).await
 }
@@ -374,7 +374,7 @@ pub struct ResolveRequest {
     pub rule: Rule,
 }
 
-async fn handle_resolve(asked: Asked<'_>, request: ResolveRequest) -> HandlerResult<WrittenReply> {
+async fn handle_resolve(asked: RequestContext<'_>, request: ResolveRequest) -> HandlerResult<WrittenReply> {
     let found = read(&asked, &request.key, Consistency::Linearizable).await?;
     let all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
     let value = request.rule.resolve(&all)?;
@@ -463,12 +463,12 @@ pub struct RecordedReply {
     pub added: u64,
 }
 
-async fn record(asked: Asked<'_>, request: RecordRequest) -> HandlerResult<RecordedReply> {
+async fn record(asked: RequestContext<'_>, request: RecordRequest) -> HandlerResult<RecordedReply> {
     let RecordRequest { log, events } = request;
     let carried = asked
         .propose::<Clocks>(&Command::Record { log, events })
         .await?;
-    let Outcome::Recorded(added) = carried.outcome.map_err(refusal)? else {
+    let Outcome::Recorded(added) = carried.outcome.map_err(to_problem)? else {
         unreachable!("recording events returns a count");
     };
     Ok(Answer::from(RecordedReply { added }).replayed(carried.replayed))
@@ -502,7 +502,7 @@ pub struct EventsReply {
     pub next: Option<String>,
 }
 
-async fn list(asked: Asked<'_>, request: EventsRequest) -> HandlerResult<EventsReply> {
+async fn list(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResult<EventsReply> {
     let page = ListRequest {
         limit: request.limit,
         cursor: request.cursor,
@@ -548,7 +548,7 @@ pub struct OrderReply {
     pub order: String,
 }
 
-async fn order(asked: Asked<'_>, request: OrderRequest) -> HandlerResult<OrderReply> {
+async fn order(asked: RequestContext<'_>, request: OrderRequest) -> HandlerResult<OrderReply> {
     let first = event(&asked, &request.log, &request.first).await?;
     let second = event(&asked, &request.log, &request.second).await?;
     let order = match first.clock.partial_cmp(&second.clock) {
@@ -562,7 +562,7 @@ async fn order(asked: Asked<'_>, request: OrderRequest) -> HandlerResult<OrderRe
     }))
 }
 
-async fn event(asked: &Asked<'_>, log: &str, name: &str) -> Result<Event, Problem> {
+async fn event(asked: &RequestContext<'_>, log: &str, name: &str) -> Result<Event, Problem> {
     let parts = name.rsplit_once(':');
     let parts = parts.and_then(|(host, number)| Some((host.to_owned(), number.parse().ok()?)));
     let (host, number): (String, u64) = parts.ok_or_else(|| {
@@ -579,13 +579,13 @@ async fn event(asked: &Asked<'_>, log: &str, name: &str) -> Result<Event, Proble
     found.ok_or_else(|| Problem::new(P::NotFound, format!("event {name} not found in the log")))
 }
 
-/// Turns the service's refusal into a problem document.
-pub(crate) fn refusal(refusal: Refusal) -> Problem {
-    let kind = match &refusal {
-        Refusal::Invalid { .. } => P::BadRequest,
-        Refusal::Exists => P::PreconditionFailed,
-        Refusal::TooManyValues => P::QuotaReached,
-        Refusal::OtherEvent { .. } => P::WrongStatus,
+/// Converts the service's error into a problem document.
+pub(crate) fn to_problem(rejection: ClocksError) -> Problem {
+    let kind = match &rejection {
+        ClocksError::Invalid { .. } => P::BadRequest,
+        ClocksError::Exists => P::PreconditionFailed,
+        ClocksError::TooManyValues => P::QuotaReached,
+        ClocksError::OtherEvent { .. } => P::WrongStatus,
     };
-    Problem::new(kind, refusal.to_string())
+    Problem::new(kind, rejection.to_string())
 }

@@ -88,7 +88,7 @@ pub enum Outcome {
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum ClocksError {
     /// A part of the request is not acceptable.
     #[error("{field}: {reason}")]
     Invalid {

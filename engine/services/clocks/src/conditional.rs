@@ -1,6 +1,6 @@
 //! Writes and deletes whose preconditions are evaluated in the log, so that only one of several concurrent writers succeeds.
 
-use crate::{Clocks, Command, Outcome, Refusal, Values, service::values};
+use crate::{Clocks, Command, Outcome, ClocksError, Values, service::values};
 use holdfast_causality::Clock;
 use holdfast_tables::{Change, Fault, Schema, Service};
 use serde::{Deserialize, Serialize};
@@ -53,7 +53,7 @@ pub(crate) struct ConditionalCommand {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ConditionalError {
     Failed(Precondition),
-    Command(Refusal),
+    Command(ClocksError),
 }
 
 /// Applies conditional commands to the tables of [`Clocks`]. It is a service of its own because it needs a newer data version.

@@ -6,12 +6,14 @@
 
 pub mod api;
 mod command;
+mod compat;
 mod conditional;
 mod events;
 mod mutant;
 pub mod riak;
 mod service;
 
-pub use command::{Command, Event, Outcome, Refusal, Stored, Values};
+pub use compat::*;
+pub use command::{Command, Event, Outcome, ClocksError, Stored, Values};
 pub use mutant::Mutant;
 pub use service::Clocks;

@@ -5,7 +5,7 @@ mod options;
 
 use crate::{
     Clocks, Command, Stored, Values,
-    api::{READS, WRITES, refusal},
+    api::{READS, WRITES, to_problem},
     conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition},
     service::{MAX_KEYS, keys, values},
 };
@@ -402,7 +402,7 @@ async fn propose(
                     .await?;
                 return proposed.outcome.map(drop).map_err(|error| match error {
                     ConditionalError::Failed(failed) => options::failed(&failed),
-                    ConditionalError::Command(error) => refusal(error),
+                    ConditionalError::Command(error) => to_problem(error),
                 });
             }
             // During a rolling upgrade the check precedes the log, so a concurrent write can become a sibling.
@@ -416,7 +416,7 @@ async fn propose(
     }
 
     let proposed = backend.propose_to::<Clocks>(caller, &command).await?;
-    proposed.outcome.map(drop).map_err(refusal)
+    proposed.outcome.map(drop).map_err(to_problem)
 }
 
 async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {

@@ -1,5 +1,5 @@
 use crate::{
-    Command, Event, Mutant, Outcome, Refusal, Stored, Values,
+    Command, Event, Mutant, Outcome, ClocksError, Stored, Values,
     command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
     events,
 };
@@ -17,7 +17,7 @@ pub struct Clocks {
 impl Service for Clocks {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = ClocksError;
 
     const SCHEMA: Schema = Schema {
         name: "clocks",
@@ -28,7 +28,7 @@ impl Service for Clocks {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<Refusal>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<ClocksError>> {
         match command {
             Command::Put {
                 key,
@@ -84,7 +84,7 @@ fn put(
     mut value: Stored,
     is_new: bool,
     own_number: Option<u64>,
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<ClocksError>> {
     check_name("key", key)?;
     let kind = value.content_type.as_bytes();
     if kind.len() > 255 || !kind.iter().all(|byte| (b' '..=b'~').contains(byte)) {
@@ -93,7 +93,7 @@ fn put(
     }
     let mut values = values(**change, key)?;
     if is_new && !values.values().is_empty() {
-        return Err(Fault::Refused(Refusal::Exists));
+        return Err(Fault::Refused(ClocksError::Exists));
     }
     value.written_at = change.time().as_nanos();
     change.execute(
@@ -106,12 +106,12 @@ fn put(
     values.put((0, number), context, value);
     let bytes: usize = values.values().iter().map(|(_, one)| one.bytes.len()).sum();
     match values.values().len() > MAX_SIBLINGS || bytes > MAX_KEY_BYTES {
-        true => Err(Fault::Refused(Refusal::TooManyValues)),
+        true => Err(Fault::Refused(ClocksError::TooManyValues)),
         false => keep(change, key, &values),
     }
 }
 
-fn keep(change: &mut Change<'_>, key: &str, values: &Values) -> Result<Outcome, Fault<Refusal>> {
+fn keep(change: &mut Change<'_>, key: &str, values: &Values) -> Result<Outcome, Fault<ClocksError>> {
     change.concerns(format!("key {key}"));
     // Numbers are not used again, so a key without values needs no clock.
     match values.values().is_empty() {
@@ -128,7 +128,7 @@ fn keep(change: &mut Change<'_>, key: &str, values: &Values) -> Result<Outcome, 
     })
 }
 
-fn record(change: &mut Change<'_>, log: &str, events: &[Event]) -> Result<Outcome, Fault<Refusal>> {
+fn record(change: &mut Change<'_>, log: &str, events: &[Event]) -> Result<Outcome, Fault<ClocksError>> {
     check_name("log", log)?;
     change.concerns(format!("log {log}"));
     let mut new = 0;
@@ -140,7 +140,7 @@ fn record(change: &mut Change<'_>, log: &str, events: &[Event]) -> Result<Outcom
             Some(known) if known == *event => {}
             Some(_) => {
                 let host = event.host.clone();
-                return Err(Fault::Refused(Refusal::OtherEvent { host, number }));
+                return Err(Fault::Refused(ClocksError::OtherEvent { host, number }));
             }
             None => new += events::insert(change, log, number, event)? as u64,
         }
@@ -148,14 +148,14 @@ fn record(change: &mut Change<'_>, log: &str, events: &[Event]) -> Result<Outcom
     Ok(Outcome::Recorded(new))
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> Fault<ClocksError> {
+    Fault::Refused(ClocksError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
     })
 }
 
-fn check_name(field: &str, name: &str) -> Result<(), Fault<Refusal>> {
+fn check_name(field: &str, name: &str) -> Result<(), Fault<ClocksError>> {
     match (1..=MAX_NAME_BYTES).contains(&name.len()) {
         true => Ok(()),
         false => Err(invalid(
@@ -165,7 +165,7 @@ fn check_name(field: &str, name: &str) -> Result<(), Fault<Refusal>> {
     }
 }
 
-fn check_event(event: &Event) -> Result<(), Fault<Refusal>> {
+fn check_event(event: &Event) -> Result<(), Fault<ClocksError>> {
     let Event { host, clock, text } = event;
     check_name("host", host)?;
     if host.contains(char::is_whitespace) {

@@ -1,6 +1,6 @@
 //! The rows of a query on their way to a client. They are computed as fast as the client reads them.
 
-use crate::{Columns, job::Patience, output::Encode};
+use crate::{Columns, job::Cancellation, output::Encode};
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, ReplyBody};
 use holdfast_columnar::sql::{Batch, Cursor, ErrorKind, Field, Reservation, Result};
@@ -15,7 +15,7 @@ pub(crate) struct Answer {
     /// The number of rows that were encoded.
     pub rows: u64,
     columns: Columns,
-    patience: Patience,
+    cancellation: Cancellation,
     /// `None` after the end, or an error.
     running: Option<Running>,
     /// The tables of other services that it reads.
@@ -32,7 +32,7 @@ struct Running {
 impl Answer {
     pub fn new(
         columns: &Columns,
-        patience: Patience,
+        cancellation: Cancellation,
         fields: Vec<Field>,
         cursor: Cursor,
         memory: Arc<Reservation>,
@@ -41,7 +41,7 @@ impl Answer {
             fields,
             rows: 0,
             columns: columns.clone(),
-            patience,
+            cancellation,
             running: Some(Running {
                 cursor,
                 left: None,
@@ -70,7 +70,7 @@ impl Answer {
         };
         let (bytes, rows, running) = self
             .columns
-            .job(self.patience.clone(), move |job| {
+            .job(self.cancellation.clone(), move |job| {
                 let (mut bytes, mut rows) = (Vec::new(), 0);
                 let encoder = running.encoder.as_mut().ok_or_else(|| {
                     ErrorKind::Internal.because("the result has no output format")
@@ -117,7 +117,7 @@ impl Answer {
             }
             Ok(state)
         };
-        self.columns.job(self.patience, work).await
+        self.columns.job(self.cancellation, work).await
     }
 
     /// Returns all of it as the body of a response. A later error breaks the connection off, so that nobody takes a part for the whole.

@@ -2,7 +2,7 @@
 
 use crate::{
     Tables,
-    spool::{Chore, Spool},
+    spool::{BackgroundTask, Spool},
 };
 use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind, Scope};
 use holdfast_columnar::{
@@ -87,8 +87,8 @@ pub struct Shared {
     /// Each session of PostgreSQL's protocol has a share while it is in a statement or a transaction.
     pub(crate) busy: Semaphore,
     pub(crate) is_closing: AtomicBool,
-    pub(crate) chores: mpsc::UnboundedSender<Chore>,
-    pub(crate) open_chores: Mutex<Option<mpsc::UnboundedReceiver<Chore>>>,
+    pub(crate) background_tasks: mpsc::UnboundedSender<BackgroundTask>,
+    pub(crate) task_receiver: Mutex<Option<mpsc::UnboundedReceiver<BackgroundTask>>>,
     rng: Mutex<StdRng>,
 }
 
@@ -100,7 +100,7 @@ impl Deref for Columns {
     }
 }
 
-/// Puts a refusal of the node into the words of SQL.
+/// Converts a problem from the node into an SQL error.
 pub(crate) fn error_of(problem: Problem) -> Error {
     let kind = match problem.kind {
         ProblemKind::OutcomeUnknown => {
@@ -125,7 +125,7 @@ impl Columns {
         options: ColumnsOptions,
         own: Vec<OwnTable>,
     ) -> Columns {
-        let ((chores, open), rng) = (
+        let ((background_tasks, open), rng) = (
             mpsc::unbounded_channel(),
             Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns"))),
         );
@@ -144,19 +144,19 @@ impl Columns {
             merging,
             busy: Semaphore::new(SHARES as usize),
             is_closing: AtomicBool::default(),
-            chores,
-            open_chores: Mutex::new(Some(open)),
+            background_tasks,
+            task_receiver: Mutex::new(Some(open)),
             rng,
         }))
     }
 
     /// Lets PostgreSQL's clients begin no further transaction, and waits for those under way.
-    pub fn drain(&self, patience: Duration) -> BoxFuture<'_, ()> {
+    pub fn drain(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         self.is_closing.store(true, Ordering::Relaxed);
         Box::pin(async move {
             if self
                 .host()
-                .timeout(patience, self.busy.acquire_many(SHARES))
+                .timeout(timeout, self.busy.acquire_many(SHARES))
                 .await
                 .is_err()
             {

@@ -18,7 +18,7 @@ use std::{
 
 /// The reasons for which a statement ends early, beside its client going away.
 #[derive(Clone, Default)]
-pub(crate) struct Patience {
+pub(crate) struct Cancellation {
     pub is_cancelled: Arc<AtomicBool>,
     pub deadline: Option<Moment>,
 }
@@ -27,21 +27,21 @@ pub(crate) struct Job<'a, 'd> {
     pub columns: &'a Columns,
     pub disk: &'a RefCell<&'d mut dyn Disk>,
     pub scanned: Cell<Scanned>,
-    patience: Patience,
+    cancellation: Cancellation,
     waiter: Weak<()>,
     failure: RefCell<Option<SegmentsError>>,
 }
 
 impl Job<'_, '_> {
     fn is_late(&self) -> bool {
-        self.patience
+        self.cancellation
             .deadline
             .is_some_and(|deadline| self.columns.host().now() >= deadline)
     }
 
     /// Fails if the work is no longer wanted.
     pub fn check(&self) -> Result<()> {
-        match self.waiter.strong_count() == 0 || self.patience.is_cancelled.load(Ordering::Relaxed)
+        match self.waiter.strong_count() == 0 || self.cancellation.is_cancelled.load(Ordering::Relaxed)
         {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
             false if self.is_late() => Err(ErrorKind::Cancelled
@@ -80,7 +80,7 @@ impl Columns {
     /// Runs a job. A panic in it, such as one of a library at a malformed file, fails only this job.
     pub(crate) async fn job<T: Send + 'static>(
         &self,
-        patience: Patience,
+        cancellation: Cancellation,
         work: impl FnOnce(&Job<'_, '_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         // When the client has gone, this future is dropped. The job keeps its turn until it has noticed.
@@ -98,7 +98,7 @@ impl Columns {
                     columns: &columns,
                     disk: &disk,
                     scanned: Cell::default(),
-                    patience,
+                    cancellation,
                     waiter,
                     failure: RefCell::default(),
                 };

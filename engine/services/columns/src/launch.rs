@@ -106,9 +106,9 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
         mends: true,
         mutant: context.setup.planted.get(),
     };
-    let open = move |disk: &mut dyn Disk, mends| {
+    let open = move |disk: &mut dyn Disk, repairs| {
         let store = store.clone();
-        Tables::open(disk, StoreOptions { mends, ..store })
+        Tables::open(disk, StoreOptions { mends: repairs, ..store })
     };
     let (group, started) = context.add_group(&GROUP, open, Tables::due);
 
@@ -137,7 +137,7 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
 fn serve(columns: Columns, context: &mut StartContext) {
     let listeners: Listeners = context.setup.resources.remove().unwrap_or_default();
     if let Some(listener) = listeners.postgres {
-        let server = postgres::Door {
+        let server = postgres::PostgresServer {
             columns: columns.clone(),
             acceptor: context.acceptor.clone(),
             connections: context.setup.node.http.max_connections,
@@ -150,7 +150,7 @@ fn serve(columns: Columns, context: &mut StartContext) {
         let mut parts = Parts::default();
         parts.insert(columns.clone());
         let dispatcher = node.dispatcher(context.backend(), &[&clickhouse::SERVICE], parts);
-        let handler = Arc::new(clickhouse::Door(dispatcher));
+        let handler = Arc::new(clickhouse::ClickHouseServer(dispatcher));
         let acceptor = context.acceptor.clone();
         Server::start(host, listener, acceptor, node.http, Arc::default(), handler)
     });

@@ -11,6 +11,7 @@ mod answer;
 pub mod api;
 mod catalog;
 pub mod clickhouse;
+mod compat;
 mod config;
 pub mod delta;
 mod handle;
@@ -23,7 +24,7 @@ mod output;
 pub mod postgres;
 mod session;
 mod spool;
-mod upkeep;
+mod maintenance;
 
 pub use config::ColumnsSection;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};

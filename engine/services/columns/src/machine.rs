@@ -8,7 +8,7 @@ use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
 use std::{path::Path, sync::Arc};
 use tokio::sync::watch;
 
-/// Changes whenever the tables do, so that their upkeep looks at them again.
+/// Changes whenever the tables do, so that maintenance checks them again.
 pub type Due = watch::Receiver<()>;
 
 /// All tables of a node. The log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).

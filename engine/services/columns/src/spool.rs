@@ -17,7 +17,7 @@ const MEMORY_BYTES: usize = 2 << 20;
 
 /// Clearing up that cannot be done where something is dropped.
 #[derive(Debug)]
-pub(crate) enum Chore {
+pub(crate) enum BackgroundTask {
     Remove(PathBuf),
     Abandon(Vec<u128>),
 }
@@ -30,7 +30,7 @@ pub(crate) struct Spool {
     memory: Vec<u8>,
     most: u64,
     hash: Box<Xxh3>,
-    chores: mpsc::UnboundedSender<Chore>,
+    background_tasks: mpsc::UnboundedSender<BackgroundTask>,
 }
 
 impl Drop for Spool {
@@ -38,8 +38,8 @@ impl Drop for Spool {
         if self.has_file {
             // If the node is stopping, its next start clears the folder.
             let _ = self
-                .chores
-                .send(Chore::Remove(std::mem::take(&mut self.path)));
+                .background_tasks
+                .send(BackgroundTask::Remove(std::mem::take(&mut self.path)));
         }
     }
 }
@@ -57,7 +57,7 @@ impl Spool {
             memory: Vec::new(),
             most: columns.options.upload_bytes,
             hash: Box::default(),
-            chores: columns.chores.clone(),
+            background_tasks: columns.background_tasks.clone(),
         }
     }
 

@@ -72,7 +72,7 @@ impl Done {
 
 /// The reason why a command was refused.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum CrawlError {
     /// The job does not exist.
     #[error("job {0} not found; list jobs with `engine crawl list`")]
     NoJob(String),

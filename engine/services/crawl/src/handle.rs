@@ -1,6 +1,6 @@
 //! The way from a request to the crawler's tables.
 
-use crate::{Command, CrawlJob, Crawls, Done, Refusal, newest_jobs, sitemap::Published};
+use crate::{Command, CrawlJob, Crawls, Done, CrawlError, newest_jobs, sitemap::Published};
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_tables::{Caller, Proposed, Reader, SqlError, TablesHandle};
 use std::{sync::Arc, time::Duration};
@@ -87,12 +87,12 @@ impl CrawlHandle {
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        let kind = match refusal {
-            Refusal::NoJob(_) => ProblemKind::NotFound,
-            Refusal::NotNow(_) | Refusal::Fenced => ProblemKind::WrongStatus,
+impl From<CrawlError> for Problem {
+    fn from(rejection: CrawlError) -> Problem {
+        let kind = match rejection {
+            CrawlError::NoJob(_) => ProblemKind::NotFound,
+            CrawlError::NotNow(_) | CrawlError::Fenced => ProblemKind::WrongStatus,
         };
-        Problem::new(kind, refusal.to_string())
+        Problem::new(kind, rejection.to_string())
     }
 }

@@ -10,6 +10,7 @@
 
 pub mod api;
 mod command;
+mod compat;
 mod config;
 mod foreign;
 mod frontier;
@@ -27,7 +28,8 @@ mod service;
 pub mod sitemap;
 mod worker;
 
-pub use command::{Command, Done, Refusal};
+pub use compat::*;
+pub use command::{Command, Done, CrawlError};
 pub use config::CrawlSection;
 pub use grpc::with_frontier;
 pub use handle::CrawlHandle;

@@ -198,7 +198,7 @@ impl<'a> Recording<'a> {
                 .execute(sql, params![id, entry.url, entry.cash, entry.depth])
                 .map(drop);
         }
-        if let Some(note) = self.refusal(id, &link)? {
+        if let Some(note) = self.skip_reason(id, &link)? {
             self.job.told.note(note, 1, &link.url);
             return Ok(());
         }
@@ -219,7 +219,7 @@ impl<'a> Recording<'a> {
     }
 
     /// Tells why a URL that is not known yet stays out of the frontier.
-    fn refusal(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
+    fn skip_reason(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
         let told = &self.job.told;
         if told.waiting >= (told.options.most_pages() as u64 * WAITING.0).max(WAITING.1) {
             return Ok(Some(Note::FrontierFull));

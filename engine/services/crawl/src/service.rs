@@ -1,7 +1,7 @@
 //! Carries out commands: the life of jobs, and who crawls.
 
 use crate::{
-    Command, CrawlJob, Done, Mutant, Options, Refusal, Status,
+    Command, CrawlJob, Done, Mutant, Options, CrawlError, Status,
     command::{Found, Kind, Link, Results, Trail},
     date, foreign,
     frontier::{self, DONE, PIECE, Queue, SCHEDULED},
@@ -25,12 +25,12 @@ pub struct Crawls {
     pub mutant: Option<Mutant>,
 }
 
-type Applied = Result<Done, Fault<Refusal>>;
+type Applied = Result<Done, Fault<CrawlError>>;
 
 impl Service for Crawls {
     type Command = Command;
     type Outcome = Done;
-    type Refusal = Refusal;
+    type Refusal = CrawlError;
 
     const SCHEMA: Schema = Schema {
         name: "crawl",
@@ -68,8 +68,8 @@ impl Service for Crawls {
     }
 }
 
-fn existing(change: &Change<'_>, id: &str) -> Result<Job, Fault<Refusal>> {
-    Job::by_id(**change, id)?.ok_or_else(|| Fault::Refused(Refusal::NoJob(id.to_owned())))
+fn existing(change: &Change<'_>, id: &str) -> Result<Job, Fault<CrawlError>> {
+    Job::by_id(**change, id)?.ok_or_else(|| Fault::Refused(CrawlError::NoJob(id.to_owned())))
 }
 
 fn saved(change: &Change<'_>, job: &Job) -> Applied {
@@ -79,10 +79,10 @@ fn saved(change: &Change<'_>, job: &Job) -> Applied {
     ))
 }
 
-fn make_room(change: &Change<'_>) -> Result<(), Fault<Refusal>> {
+fn make_room(change: &Change<'_>) -> Result<(), Fault<CrawlError>> {
     match Job::running(**change)?.len() < RUNNING {
         true => Ok(()),
-        false => Err(Fault::Refused(Refusal::NotNow(format!(
+        false => Err(Fault::Refused(CrawlError::NotNow(format!(
             "the limit of {RUNNING} running jobs is reached: pause or delete one"
         )))),
     }
@@ -140,7 +140,7 @@ impl Crawls {
         let is_timed_out = before.max_time.is_some_and(|span| job.ran >= span.millis());
         if job.is_spent && !is_timed_out && before == job.told.options {
             let why = job.told.reason.unwrap_or_default();
-            return Err(Fault::Refused(Refusal::NotNow(format!(
+            return Err(Fault::Refused(CrawlError::NotNow(format!(
                 "{why}: raise the limit to resume"
             ))));
         }
@@ -181,7 +181,7 @@ impl Crawls {
         } = results;
         let sql = "UPDATE crawl_state SET holder = ?2, clock = max(clock, ?3) WHERE epoch = ?1";
         if change.execute(sql, params![epoch, node.cast_signed(), clock])? == 0 {
-            return Err(Fault::Refused(Refusal::Fenced));
+            return Err(Fault::Refused(CrawlError::Fenced));
         }
         let recording = |job: Job| (job.number, Recording::new(change, job, clock, self.mutant));
         let mut all: BTreeMap<_, _> = Job::running(**change)?.into_iter().map(recording).collect();
@@ -216,7 +216,7 @@ impl Crawls {
 fn pause(change: &Change<'_>, id: &str, reason: Option<String>) -> Applied {
     let mut job = existing(change, id)?;
     if let status @ (Status::Finished | Status::Failed) = job.told.status {
-        return Err(Fault::Refused(Refusal::NotNow(format!(
+        return Err(Fault::Refused(CrawlError::NotNow(format!(
             "the job has already {status}"
         ))));
     }

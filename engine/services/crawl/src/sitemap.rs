@@ -1,6 +1,6 @@
 //! Turns the pages of a job into a sitemap.
 
-use crate::{CrawlHandle, Refusal, date, decode, job::Job, page::Page, rules::origin};
+use crate::{CrawlHandle, CrawlError, date, decode, job::Job, page::Page, rules::origin};
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_host::{BoxFuture, Host, Moment};
@@ -85,7 +85,7 @@ pub fn of_job<'a>(
             .read(stale, move |reader| Job::by_id(reader, &named))
             .await
             .map_err(failed)?;
-        let job = job.ok_or_else(|| Refusal::NoJob(id.to_owned()))?;
+        let job = job.ok_or_else(|| CrawlError::NoJob(id.to_owned()))?;
         let read = |place: Place| async move {
             tables
                 .read(stale, move |reader| place.read(reader))

@@ -172,8 +172,8 @@ pub struct KeeperParts<'a> {
     pub replica: ReplicaHandle<Kv>,
     /// Where clients find this node, as it was bound.
     pub client: SocketAddr,
-    /// The founders of the cluster.
-    pub founders: BTreeSet<u64>,
+    /// The initial members of the cluster.
+    pub initial_members: BTreeSet<u64>,
     /// Where the last list that was found is kept.
     pub file: PathBuf,
     /// A bug to plant.
@@ -192,7 +192,7 @@ pub struct Keeper {
     own: Addresses,
     /// The members and their addresses: at first those of the configuration, later those of the replica.
     members: BTreeMap<u64, String>,
-    founders: BTreeSet<u64>,
+    initial_members: BTreeSet<u64>,
     /// Whether this node decides which members the list has: it leads, and the members have changed since the cluster was
     /// founded.
     decides: bool,
@@ -214,7 +214,7 @@ impl Keeper {
             dht,
             replica,
             client,
-            founders,
+            initial_members,
             file,
             mutant,
         } = parts;
@@ -258,7 +258,7 @@ impl Keeper {
             node: config.base.node.id,
             own,
             members,
-            founders,
+            initial_members,
             decides: false,
             interval: discovery.interval,
             file,
@@ -491,9 +491,9 @@ impl Keeper {
         self.decides = self.have_members_changed() && status.leader == Some(self.node);
     }
 
-    /// Whether the cluster has other members than its founders.
+    /// Whether the cluster's members differ from the initial ones.
     fn have_members_changed(&self) -> bool {
-        !self.members.keys().eq(&self.founders)
+        !self.members.keys().eq(&self.initial_members)
     }
 
     /// Whether the list lacks a change of the members that this node must publish.

@@ -34,7 +34,7 @@ impl Launcher for DiscoveryConfig<'_> {
             let setup = &mut context.setup;
             let secret = setup.resources.remove();
             let starter: &Starter = setup.resources.get().expect("the node provides it");
-            let founders = &starter.settings.raft.membership.voters;
+            let initial_members = &starter.settings.raft.membership.voters;
             let parts = KeeperParts {
                 host: &setup.host,
                 config: self.clone(),
@@ -42,7 +42,7 @@ impl Launcher for DiscoveryConfig<'_> {
                 dht,
                 replica: starter.first.clone(),
                 client: context.address,
-                founders: founders.iter().copied().collect(),
+                initial_members: initial_members.iter().copied().collect(),
                 file: roster_file(&setup.node.data),
                 mutant: setup.planted.get(),
             };

@@ -12,7 +12,7 @@
 //! - A node whose data folder belongs to a cluster has the members of that folder. A list of others is not taken.
 //! - A node without data that was told no members takes those of the list, as it would take them from its operator:
 //!   once, for the folder then says who they are. It takes only a list that has it and somebody else, so no item can
-//!   make a node a cluster of its own; and peers of another cluster, or that were told other members, are strangers to
+//!   make a node a cluster of its own; and peers of another cluster, or that were told other members, are unknown peers to
 //!   each other.
 //! - Nobody takes a list with a lower sequence number than one that he has seen: an old item that was kept by somebody
 //!   and stored again when the last one was forgotten leads nobody back to addresses that others may have by now.

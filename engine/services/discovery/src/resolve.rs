@@ -53,7 +53,7 @@ pub enum DiscoveryError {
     /// Nothing usable was found in time.
     #[error(
         "no members were found through the DHT in {}: {last}. To bootstrap a cluster, list them with --peer or cluster.peers",
-        holdfast_api::units::format_duration(*patience)
+        holdfast_api::units::format_duration(*.patience)
     )]
     NotFound {
         /// How long it was looked.
@@ -200,15 +200,15 @@ async fn find(
     judge: &Judge,
     mutant: Option<Mutant>,
 ) -> Result<BTreeMap<u64, String>, DiscoveryError> {
-    let patience = config.discovery.patience;
+    let timeout = config.discovery.patience;
     let mut settings = visitor(config);
     settings.config.mutant = dht_mutant(mutant);
     let dht = Dht::start(host, settings).await?;
     let mut last = Refused::NoAnswer;
     let asking = ask(host, &dht, name, judge, &mut last);
-    let found = host.timeout(patience, asking).await;
+    let found = host.timeout(timeout, asking).await;
     dht.shutdown().await;
-    found.map_err(|_| DiscoveryError::NotFound { patience, last })
+    found.map_err(|_| DiscoveryError::NotFound { patience: timeout, last })
 }
 
 /// Returns the planted bug of the DHT's core that a planted bug of the node stands for.

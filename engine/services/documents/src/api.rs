@@ -1,4 +1,4 @@
-//! The operations for clients: documents as JSON, and the door for clients of Yjs.
+//! The operations for clients: documents as JSON, and the endpoint for Yjs clients.
 
 mod versions;
 
@@ -8,12 +8,12 @@ pub use versions::{
 };
 
 use crate::{
-    Change, Command, Documents, Refusal, Rooms, content,
+    Change, Command, Documents, DocumentsError, Rooms, content,
     service::{self, Listed},
     versions::read_version,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
     backend::{COMMAND, READ},
     launch::Manifest,
     operations,
@@ -143,7 +143,7 @@ operations! {
         show: |()| "deleted\n".to_owned();
 }
 
-async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
+async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
     let read = |reader: Reader<'_>, from: Option<After>, limit| {
         let after = from.map_or_else(String::new, |After(name)| name);
         service::list(reader, &after, limit)
@@ -194,22 +194,22 @@ pub struct DocumentReply {
     pub content: Map<String, Value>,
 }
 
-async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
     let GetRequest {
         name,
         consistency,
         version,
     } = request;
     let missing = match version {
-        Some(_) => Refusal::NoVersion,
-        None => Refusal::NotFound,
+        Some(_) => DocumentsError::NoVersion,
+        None => DocumentsError::NotFound,
     };
     let read = move |reader: Reader<'_>| match version {
         Some(version) => read_version(reader, &name, &version),
         None => service::read(reader, &name),
     };
     let found = asked.backend.read_tables(consistency, read).await?;
-    let document = found.ok_or_else(|| refusal(missing))?;
+    let document = found.ok_or_else(|| to_problem(missing))?;
     let content = content::of(&document);
     Ok(DocumentReply { content }.into())
 }
@@ -253,7 +253,7 @@ pub struct EditRequest {
     pub changes: Vec<Change>,
 }
 
-async fn edit(asked: Asked<'_>, request: EditRequest) -> HandlerResult<()> {
+async fn edit(asked: RequestContext<'_>, request: EditRequest) -> HandlerResult<()> {
     if request.changes.is_empty() {
         return Err(Problem::bad_request("changes: must not be empty"));
     }
@@ -272,11 +272,11 @@ pub struct DeleteRequest {
     pub name: String,
 }
 
-async fn delete(asked: Asked<'_>, DeleteRequest { name }: DeleteRequest) -> HandlerResult<()> {
+async fn delete(asked: RequestContext<'_>, DeleteRequest { name }: DeleteRequest) -> HandlerResult<()> {
     let carried = asked
         .propose::<Documents>(&Command::Delete { name })
         .await?;
-    carried.outcome.map_err(refusal)?;
+    carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
@@ -285,16 +285,16 @@ fn in_one_line(name: &str) -> String {
     name.replace(char::is_control, "\u{fffd}")
 }
 
-/// Turns the service's refusal into a problem document.
-pub(crate) fn refusal(refusal: Refusal) -> Problem {
-    let kind = match refusal {
-        Refusal::NotFound | Refusal::NoVersion => P::NotFound,
-        Refusal::TooLarge => P::TooLarge,
-        Refusal::TooManyVersions => P::QuotaReached,
-        Refusal::VersionExists => P::WrongStatus,
-        Refusal::Name | Refusal::VersionName | Refusal::Malformed(_) | Refusal::Deleted => {
+/// Converts the service's error into a problem document.
+pub(crate) fn to_problem(rejection: DocumentsError) -> Problem {
+    let kind = match rejection {
+        DocumentsError::NotFound | DocumentsError::NoVersion => P::NotFound,
+        DocumentsError::TooLarge => P::TooLarge,
+        DocumentsError::TooManyVersions => P::QuotaReached,
+        DocumentsError::VersionExists => P::WrongStatus,
+        DocumentsError::Name | DocumentsError::VersionName | DocumentsError::Malformed(_) | DocumentsError::Deleted => {
             P::BadRequest
         }
     };
-    Problem::new(kind, refusal.to_string())
+    Problem::new(kind, rejection.to_string())
 }

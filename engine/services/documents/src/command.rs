@@ -51,7 +51,7 @@ pub struct Outcome;
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum DocumentsError {
     /// Its name is too long, or empty.
     #[error("a document name must be 1 to {MAX_NAME_BYTES} bytes long")]
     Name,

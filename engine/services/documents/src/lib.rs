@@ -8,14 +8,16 @@ pub mod api;
 mod awareness;
 mod change;
 mod command;
+mod compat;
 pub mod content;
 mod mutant;
 mod room;
 mod service;
 mod versions;
 
+pub use compat::*;
 pub use change::Change;
-pub use command::{Command, Outcome, Refusal};
+pub use command::{Command, Outcome, DocumentsError};
 pub use mutant::Mutant;
 pub use room::Rooms;
 pub use service::Documents;

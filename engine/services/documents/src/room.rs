@@ -1,13 +1,13 @@
 //! People who edit a document at the same node.
 
 use crate::{
-    Change, Command, Documents, Mutant, Refusal,
+    Change, Command, Documents, Mutant, DocumentsError,
     awareness::{Awareness, ELSEWHERE, Told},
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
     service::{self, News},
 };
 use bytes::Bytes;
-use holdfast_api::{Asked, Backend, Consistency, Problem, Socket};
+use holdfast_api::{RequestContext, Backend, Consistency, Problem, Socket};
 use holdfast_crdt::{ApplyError, Document, Reader, StateVector, authors, put_buffer, put_number};
 use holdfast_host::race::{First, first};
 use holdfast_replica::Gossip;
@@ -97,7 +97,7 @@ enum Event {
     /// Somebody goes.
     Leave(u64),
     /// A command has stored updates, or has not.
-    Stored(Result<(), Refusal>),
+    Stored(Result<(), DocumentsError>),
     /// Something was stored.
     News(News),
     /// Another node tells who is there, or asks.
@@ -232,7 +232,7 @@ impl Rooms {
     /// Changes a document by an operation. Returns whether an earlier request with the same `Idempotency-Key` has done it.
     pub(crate) async fn change(
         &self,
-        asked: &Asked<'_>,
+        asked: &RequestContext<'_>,
         name: &str,
         changes: &[Change],
     ) -> Result<bool, Problem> {
@@ -265,7 +265,7 @@ impl Rooms {
             // To delete something makes room.
             let inserts = authors(&update).is_ok_and(|authors| !authors.is_empty());
             if inserts && size + update.len() > MAX_DOCUMENT_BYTES {
-                return Err(crate::api::refusal(Refusal::TooLarge));
+                return Err(crate::api::to_problem(DocumentsError::TooLarge));
             }
             let command = Command::Append {
                 name: name.to_owned(),
@@ -282,8 +282,8 @@ impl Rooms {
             self.0.author.store(next, Ordering::Relaxed);
             match carried?.outcome {
                 // This node has written in the document that was deleted.
-                Err(Refusal::Deleted) => {}
-                outcome => return outcome.map(|_| false).map_err(crate::api::refusal),
+                Err(DocumentsError::Deleted) => {}
+                outcome => return outcome.map(|_| false).map_err(crate::api::to_problem),
             }
         }
     }
@@ -620,10 +620,10 @@ impl Room {
             });
     }
 
-    fn stored(&mut self, stored: Result<(), Refusal>) {
+    fn stored(&mut self, stored: Result<(), DocumentsError>) {
         self.saving.clear();
-        let Err(refusal) = stored else { return };
-        tracing::warn!(document = %self.name, %refusal, "document edits were rejected");
+        let Err(rejection) = stored else { return };
+        tracing::warn!(document = %self.name, "refusal" = %rejection, "document edits were rejected");
         // All come again, and whoever sends the same again is told what is wrong with it.
         self.is_over = true;
         for connection in self.people.keys().copied().collect::<Vec<_>>() {

@@ -1,5 +1,5 @@
 use crate::{
-    Command, Mutant, Outcome, Refusal,
+    Command, Mutant, Outcome, DocumentsError,
     command::{MAX_DOCUMENT_BYTES, MAX_NAME_BYTES, MAX_STORED_BYTES},
     versions,
 };
@@ -27,7 +27,7 @@ struct Stored {
 impl Service for Documents {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = DocumentsError;
 
     const SCHEMA: Schema = Schema {
         name: "documents",
@@ -45,7 +45,7 @@ impl Service for Documents {
         ],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<Refusal>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<DocumentsError>> {
         match command {
             Command::Append { name, updates } => append(change, &name, &updates),
             Command::Delete { name } => delete(change, &name),
@@ -70,17 +70,17 @@ fn append(
     change: &mut Change<'_>,
     name: &str,
     updates: &[Vec<u8>],
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<DocumentsError>> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES {
-        return Err(Fault::Refused(Refusal::Name));
+        return Err(Fault::Refused(DocumentsError::Name));
     }
     let dead = grave(**change, name)?;
     let mut inserts = false;
     for update in updates {
         let authors = authors(update)
-            .map_err(|error| Fault::Refused(Refusal::Malformed(error.to_string())))?;
+            .map_err(|error| Fault::Refused(DocumentsError::Malformed(error.to_string())))?;
         if authors.iter().any(|author| dead.0.contains_key(author)) {
-            return Err(Fault::Refused(Refusal::Deleted));
+            return Err(Fault::Refused(DocumentsError::Deleted));
         }
         inserts |= !authors.is_empty();
     }
@@ -94,7 +94,7 @@ fn append(
     let rest = known.rest + new;
     let size = known.bytes + rest;
     if size > MAX_STORED_BYTES && inserts {
-        return Err(Fault::Refused(Refusal::TooLarge));
+        return Err(Fault::Refused(DocumentsError::TooLarge));
     }
     let time = change.time().as_nanos() as i64;
     change.execute(
@@ -180,9 +180,9 @@ fn updates(reader: Reader<'_>, name: &str, after: i64) -> Result<Vec<(i64, Vec<u
     })
 }
 
-fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<Refusal>> {
+fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<DocumentsError>> {
     let Some(document) = read(**change, name)? else {
-        return Err(Fault::Refused(Refusal::NotFound));
+        return Err(Fault::Refused(DocumentsError::NotFound));
     };
     let mut authors = grave(**change, name)?;
     authors.0.extend(document.state_vector().0);

@@ -1,7 +1,7 @@
 //! Versions: states of a document that somebody kept.
 
 use crate::{
-    Outcome, Refusal,
+    Outcome, DocumentsError,
     command::{MAX_VERSION_BYTES, MAX_VERSIONS},
     service::{load, read},
 };
@@ -22,20 +22,20 @@ pub(crate) fn keep(
     change: &mut Change<'_>,
     name: &str,
     version: &str,
-) -> Result<Outcome, Fault<Refusal>> {
-    let refused = |refusal| Err(Fault::Refused(refusal));
+) -> Result<Outcome, Fault<DocumentsError>> {
+    let refused = |rejection| Err(Fault::Refused(rejection));
     if version.is_empty() || version.len() > MAX_VERSION_BYTES {
-        return refused(Refusal::VersionName);
+        return refused(DocumentsError::VersionName);
     }
     let known = list(**change, name)?;
     if known.iter().any(|known| known.version == version) {
-        return refused(Refusal::VersionExists);
+        return refused(DocumentsError::VersionExists);
     }
     if known.len() >= MAX_VERSIONS {
-        return refused(Refusal::TooManyVersions);
+        return refused(DocumentsError::TooManyVersions);
     }
     let Some(document) = read(**change, name)? else {
-        return refused(Refusal::NotFound);
+        return refused(DocumentsError::NotFound);
     };
     let time = change.time().as_nanos() as i64;
     let state = document.encode(&StateVector::default());
@@ -51,10 +51,10 @@ pub(crate) fn forget(
     change: &mut Change<'_>,
     name: &str,
     version: &str,
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<DocumentsError>> {
     let sql = "DELETE FROM document_versions WHERE name = ?1 AND version = ?2";
     if change.execute(sql, params![name, version])? == 0 {
-        return Err(Fault::Refused(Refusal::NoVersion));
+        return Err(Fault::Refused(DocumentsError::NoVersion));
     }
     change.concerns(name);
     Ok(Outcome)

@@ -40,9 +40,9 @@ pub struct FlagChange {
     pub rules: Vec<FlagRule>,
 }
 
-/// The tables of the flags. A refusal is a sentence.
+/// The tables of the flags. An error is a message.
 pub trait FlagTables: Send + Sync + 'static {
-    /// Puts the rules into force, and keeps them there. Each evaluation is told to [`Lab::witness`](crate::Lab::witness) with `terms`.
+    /// Puts the rules into force, and keeps them there. Each evaluation is told to [`ExperimentsHandle::witness`](crate::ExperimentsHandle::witness) with `terms`.
     fn hold(
         &self,
         change: &mut Change<'_>,
@@ -93,25 +93,25 @@ pub enum Order {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Refusal {
+pub enum ExperimentsError {
     NotFound(String),
     Conflict(String),
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        match refusal {
-            Refusal::NotFound(words) => Problem::new(P::NotFound, words),
-            Refusal::Conflict(words) => Problem::new(P::WrongStatus, words),
+impl From<ExperimentsError> for Problem {
+    fn from(rejection: ExperimentsError) -> Problem {
+        match rejection {
+            ExperimentsError::NotFound(words) => Problem::new(P::NotFound, words),
+            ExperimentsError::Conflict(words) => Problem::new(P::WrongStatus, words),
         }
     }
 }
 
-fn conflict(words: String) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Conflict(words))
+fn conflict(words: String) -> Fault<ExperimentsError> {
+    Fault::Refused(ExperimentsError::Conflict(words))
 }
 
-fn of_flags(fault: Fault<String>) -> Fault<Refusal> {
+fn of_flags(fault: Fault<String>) -> Fault<ExperimentsError> {
     match fault {
         Fault::Refused(words) => conflict(words),
         Fault::Sql(error) => Fault::Sql(error),
@@ -176,7 +176,7 @@ impl Experiments {
         record: &Record,
         place: &Place,
         flags: Option<&FlagChange>,
-    ) -> Result<(), Fault<Refusal>> {
+    ) -> Result<(), Fault<ExperimentsError>> {
         let running = Record::running(**change)?;
         if running.len() >= MAX_RUNNING {
             return Err(conflict(format!(
@@ -231,7 +231,7 @@ impl Service for Experiments {
     type Command = Command;
     /// The experiment afterwards, or before it was deleted.
     type Outcome = Record;
-    type Refusal = Refusal;
+    type Refusal = ExperimentsError;
 
     const SINCE: u32 = 11;
     const SCHEMA: Schema = Schema {
@@ -247,7 +247,7 @@ impl Service for Experiments {
         &self,
         change: &mut Change<'_>,
         Command { id, order }: Command,
-    ) -> Result<Record, Fault<Refusal>> {
+    ) -> Result<Record, Fault<ExperimentsError>> {
         let found = Record::find(**change, &id)?;
         let is_started = found
             .as_ref()
@@ -266,7 +266,7 @@ impl Service for Experiments {
                     params![id, plan, author],
                 )?;
             }
-            (_, None) => return Err(Fault::Refused(Refusal::NotFound(unknown(&id)))),
+            (_, None) => return Err(Fault::Refused(ExperimentsError::NotFound(unknown(&id)))),
             (Order::Delete, _) => {
                 change.execute("DELETE FROM experiments WHERE id = ?1", params![id])?;
             }

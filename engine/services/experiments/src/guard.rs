@@ -1,7 +1,7 @@
 //! Watches guardrails on the leader, and stops an experiment when one breaks.
 
 use crate::{
-    Experiments, FlagChange, FlagRule, Lab,
+    Experiments, FlagChange, FlagRule, ExperimentsHandle,
     apply::{Command, Order},
     record::Record,
 };
@@ -32,20 +32,20 @@ impl Drop for Guard {
 
 impl Guard {
     /// Starts it, unless the configuration says not to.
-    pub fn start(lab: &Lab) -> Option<Guard> {
-        lab.section.enabled.then(|| {
+    pub fn start(handle: &ExperimentsHandle) -> Option<Guard> {
+        handle.section.enabled.then(|| {
             let task = Guardrails {
-                lab: lab.clone(),
+                handle: handle.clone(),
                 checks: BTreeMap::new(),
             };
             let schedule = Schedule::on_leader("experiments-guard", PAUSE).delayed();
-            Guard(schedule.spawn(&lab.backend.host, lab.backend.tables.replica(), task))
+            Guard(schedule.spawn(&handle.backend.host, handle.backend.tables.replica(), task))
         })
     }
 }
 
 struct Guardrails {
-    lab: Lab,
+    handle: ExperimentsHandle,
     /// The last check of each running experiment.
     checks: BTreeMap<String, Check>,
 }
@@ -60,7 +60,7 @@ impl Guardrails {
     fn retain(&mut self, running: &[Record]) {
         let has_ended = |id: &String, _: &mut Check| !running.iter().any(|record| record.id == *id);
         for (id, _) in self.checks.extract_if(.., has_ended) {
-            self.lab.note(&format!("{WORK}`{id}`"), None);
+            self.handle.note(&format!("{WORK}`{id}`"), None);
         }
     }
 }
@@ -68,7 +68,7 @@ impl Guardrails {
 impl Task for Guardrails {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let backend = self.lab.backend.clone();
+            let backend = self.handle.backend.clone();
             let running = backend.read_tables(Consistency::Stale, Record::running);
             let running = running.await?;
             self.retain(&running);
@@ -78,11 +78,11 @@ impl Task for Guardrails {
                 if last.is_some_and(|check| backend.host.now() < check.next) {
                     continue;
                 }
-                let (delay, error) = match watch(&self.lab, &record).await {
+                let (delay, error) = match watch(&self.handle, &record).await {
                     Ok(delay) => (delay, None),
                     Err(problem) => (RETRY, Some(problem.detail)),
                 };
-                self.lab
+                self.handle
                     .note(&format!("{WORK}`{}`", record.id), error.clone());
                 let next = backend.host.now().saturating_add(delay);
                 self.checks.insert(record.id, Check { next, error });
@@ -102,17 +102,17 @@ impl Task for Guardrails {
 }
 
 /// Looks at the guardrails of an experiment. Returns the time until it is worth looking again.
-async fn watch(lab: &Lab, record: &Record) -> Result<Duration, Problem> {
-    let design = record.design(lab.mutant)?;
+async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, Problem> {
+    let design = record.design(handle.mutant)?;
     if !design.plan.metrics.iter().any(|metric| metric.stops) {
         return Ok(LONGEST);
     }
-    let report = lab.analyse(record).await?;
+    let report = handle.analyse(record).await?;
     if let Some(reason) = breach(&design, &report) {
-        stop(lab, &design, reason).await?;
+        stop(handle, &design, reason).await?;
     }
     let (every, delay) = (design.look_every(), design.plan.delay.unwrap_or_default().0);
-    let left = every - (lab.now() - delay - design.start.unwrap_or(0)).rem_euclid(every);
+    let left = every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every);
     Ok(Duration::from_micros(left.cast_unsigned()).min(LONGEST))
 }
 
@@ -134,12 +134,12 @@ fn breach(design: &Design, report: &Report) -> Option<String> {
 }
 
 /// Stops an experiment, and has its flags give the control to everybody.
-async fn stop(lab: &Lab, design: &Design, reason: String) -> Result<(), Problem> {
+async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Result<(), Problem> {
     let control = design.variants().next().expect("there is a control");
     let rules = FlagRule::of_shipping(design, control)?;
     let flags = FlagChange::of(design, ACTOR, "is stopped by a guardrail")
         .map(|change| FlagChange { rules, ..change });
-    let flags = flags.filter(|_| !planted!(lab.mutant, FlagLeftOn));
+    let flags = flags.filter(|_| !planted!(handle.mutant, FlagLeftOn));
     let order = Order::Stop {
         reason: reason.clone(),
         shipped: Some(control.to_owned()),
@@ -151,7 +151,7 @@ async fn stop(lab: &Lab, design: &Design, reason: String) -> Result<(), Problem>
         operation: "experimentsStop".to_owned(),
         idempotency: None,
     };
-    lab.backend
+    handle.backend
         .propose_to::<Experiments>(
             caller,
             &Command {

@@ -1,6 +1,6 @@
 //! Starts experiments and the task that checks their guardrails.
 
-use crate::{ExperimentsSection, Guard, Lab, api::SERVICE};
+use crate::{ExperimentsSection, Guard, ExperimentsHandle, api::SERVICE};
 use holdfast_api::launch::{Launcher, Manifest, StartContext, Step};
 
 #[doc(hidden)]
@@ -15,9 +15,9 @@ impl Launcher for ExperimentsSection {
             let resources = &mut context.setup.resources;
             let store = resources.remove();
             let tables = resources.remove().expect("the node connects the flags");
-            let lab = Lab::new(context.backend(), self.clone(), store, tables);
-            context.add_part(Guard::start(&lab));
-            context.add_service(lab);
+            let handle = ExperimentsHandle::new(context.backend(), self.clone(), store, tables);
+            context.add_part(Guard::start(&handle));
+            context.add_service(handle);
             Ok(())
         })
     }

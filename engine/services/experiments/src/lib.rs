@@ -1,7 +1,7 @@
 //! Experiments on a cluster.
 //!
 //! [`Experiments`] is a service of tables that keeps the plans. Exposures and events are rows of a [`Store`], and each report is worked
-//! out anew from these by the crate `holdfast-experiment`. [`Lab`] has the things that one node does beside the tables.
+//! out anew from these by the crate `holdfast-experiment`. [`ExperimentsHandle`] has the things that one node does beside the tables.
 //!
 //! These hold after every command:
 //! - The plan of an experiment that was started never changes.
@@ -10,16 +10,18 @@
 
 pub mod api;
 mod apply;
+mod compat;
 mod guard;
 mod intake;
-mod lab;
+mod handle;
 mod launch;
 mod lifecycle;
 mod record;
 mod witness;
 
+pub use compat::*;
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
 pub use guard::Guard;
-pub use lab::{ExperimentsSection, Lab, Reading, Refresh, Store, Table};
+pub use handle::{ExperimentsSection, ExperimentsHandle, Reading, Refresh, Store, Table};
 pub use launch::MANIFEST;
 pub use record::{Experiment, State};

@@ -1,18 +1,18 @@
 //! Alarms and shutdown of experiments.
 
-use crate::Lab;
+use crate::ExperimentsHandle;
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
 use holdfast_host::BoxFuture;
 use std::time::Duration;
 
-impl Lifecycle for Lab {
+impl Lifecycle for ExperimentsHandle {
     fn name(&self) -> &'static str {
         "experiments"
     }
 
     fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            check.raise(self.troubles().into_iter().take(1));
+            check.raise(self.warnings().into_iter().take(1));
         })
     }
 

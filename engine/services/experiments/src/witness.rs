@@ -1,6 +1,6 @@
 //! Exposures from the evaluation of flags. They wait in memory for a moment, so that no evaluation waits for a disk.
 
-use crate::{Lab, Table, intake::Rows};
+use crate::{ExperimentsHandle, Table, intake::Rows};
 use holdfast_experiment::{Assigner, Assignment, Design, Mutant};
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -57,7 +57,7 @@ fn named(context: &Value, attribute: &str) -> Option<String> {
     (name.len() <= MAX_NAME_BYTES && !name.contains(char::is_control)).then_some(name)
 }
 
-impl Lab {
+impl ExperimentsHandle {
     fn pending(&self) -> MutexGuard<'_, Pending> {
         self.pending.lock().expect("no panic under this lock")
     }
@@ -206,11 +206,11 @@ impl Lab {
     }
 
     /// Stores the exposures that wait, before the node stops.
-    pub async fn finish(&self, patience: Duration) {
+    pub async fn finish(&self, timeout: Duration) {
         let waiting = self.pending().waiting;
         if waiting > 0
             && !matches!(
-                self.backend.host.timeout(patience, self.flush()).await,
+                self.backend.host.timeout(timeout, self.flush()).await,
                 Ok(Ok(()))
             )
         {

@@ -64,7 +64,7 @@ pub enum Outcome {
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum DraftError {
     /// There is no such draft.
     #[error("draft {0} not found")]
     Unknown(u64),
@@ -76,13 +76,13 @@ pub enum Refusal {
     TooMany,
     /// The set refuses the definition.
     #[error("{0}")]
-    Set(service::Refusal),
+    Set(service::FlagsError),
 }
 
 impl Service for Drafts {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = DraftError;
 
     const SINCE: u32 = 5;
     const SCHEMA: Schema = Schema {
@@ -94,7 +94,7 @@ impl Service for Drafts {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<Refusal>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<DraftError>> {
         match command {
             Command::Propose {
                 set,
@@ -104,7 +104,7 @@ impl Service for Drafts {
             } => {
                 change.concerns(format!("flag set {set}"));
                 if drafts(**change)?.len() >= MAX_DRAFTS {
-                    return Err(Fault::Refused(Refusal::TooMany));
+                    return Err(Fault::Refused(DraftError::TooMany));
                 }
                 let current = definition_of(**change, &set, None)?;
                 let base = current.map_or(0, |current| current.version);
@@ -126,7 +126,7 @@ impl Service for Drafts {
             Command::Approve { draft, by } => approve(change, draft, &by),
             Command::Withdraw { draft } => {
                 let found =
-                    find(**change, draft)?.ok_or(Fault::Refused(Refusal::Unknown(draft)))?;
+                    find(**change, draft)?.ok_or(Fault::Refused(DraftError::Unknown(draft)))?;
                 change.concerns(format!("flag set {}, draft {draft}", found.set));
                 delete(change, draft)?;
                 Ok(Outcome::Done)
@@ -144,10 +144,10 @@ impl Service for Drafts {
     }
 }
 
-fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fault<Refusal>> {
-    let found = find(**change, draft)?.ok_or(Fault::Refused(Refusal::Unknown(draft)))?;
+fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fault<DraftError>> {
+    let found = find(**change, draft)?.ok_or(Fault::Refused(DraftError::Unknown(draft)))?;
     if found.author == by && is_protected(**change, &found.set)? {
-        return Err(Fault::Refused(Refusal::OwnDraft));
+        return Err(Fault::Refused(DraftError::OwnDraft));
     }
     let author = match found.author == by {
         true => found.author,
@@ -161,7 +161,7 @@ fn approve(change: &mut Change<'_>, draft: u64, by: &str) -> Result<Outcome, Fau
         expected: Some(found.base),
     };
     let (version, is_new) = put(change, new).map_err(|fault| match fault {
-        Fault::Refused(refusal) => Fault::Refused(Refusal::Set(refusal)),
+        Fault::Refused(rejection) => Fault::Refused(DraftError::Set(rejection)),
         Fault::Sql(error) => Fault::Sql(error),
     })?;
     if is_new {

@@ -297,13 +297,13 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let (flags, host) = (self.flags.clone(), self.backend.host.clone());
         let mut closing = self.backend.listeners.closing();
         let mut changed = self.flags.changed();
-        let patience = self.backend.limits.write_timeout;
+        let timeout = self.backend.limits.write_timeout;
         host.clone().spawn("flagd-stream", async move {
             let _place = place;
             let mut next = Some(first_message);
             loop {
                 if let Some(message) = next.take() {
-                    let sent = host.timeout(patience, news.send(Ok(message))).await;
+                    let sent = host.timeout(timeout, news.send(Ok(message))).await;
                     if !matches!(sent, Ok(Ok(()))) {
                         return;
                     }

@@ -4,7 +4,7 @@
 
 use crate::{
     drafts::is_protected,
-    service::{New, Refusal, count, definition_of, put},
+    service::{New, FlagsError, count, definition_of, put},
 };
 use holdfast_flags::{FlagSet, retarget, rules_and_variants};
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
@@ -16,7 +16,7 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug)]
 pub struct Holds;
 
-/// The command and the refusal of [`Holds`].
+/// The command and error type of [`Holds`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Never {}
 
@@ -102,7 +102,7 @@ pub(crate) fn admitted<'d>(
     reader: Reader<'_>,
     set: &str,
     definition: &'d str,
-) -> Result<Cow<'d, str>, Fault<Refusal>> {
+) -> Result<Cow<'d, str>, Fault<FlagsError>> {
     let holds = of_set(reader, set)?;
     let definition = kept(&holds, definition).map_err(Fault::Refused)?;
     let sql = "SELECT flag, holder, rules FROM flag_ended_holds WHERE set_name = ?1 ORDER BY flag, holder";
@@ -118,7 +118,7 @@ pub(crate) fn admitted<'d>(
             .iter()
             .find(|(_, _, rules)| own.is_some() && own == serde_json::from_str(rules).ok())
         {
-            return Err(Fault::Refused(Refusal::Ended {
+            return Err(Fault::Refused(FlagsError::Ended {
                 flag: flag.clone(),
                 holder: holder.clone(),
             }));
@@ -128,7 +128,7 @@ pub(crate) fn admitted<'d>(
 }
 
 /// Returns a file with the rules of some holds. It may have a held flag as it was before, or as it is.
-pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, Refusal> {
+pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, FlagsError> {
     let mut definition = Cow::Borrowed(definition);
     for hold in holds {
         let has_variants = |own: &Value| {
@@ -148,7 +148,7 @@ pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, st
                     .into();
             }
             _ => {
-                return Err(Refusal::Held {
+                return Err(FlagsError::Held {
                     flag: hold.flag.clone(),
                     holder: hold.holder.clone(),
                 });
@@ -227,7 +227,7 @@ impl Edit<'_> {
         };
         match put(change, new) {
             Ok(_) => Ok(count(change)?),
-            Err(Fault::Refused(refusal)) => Err(Fault::Refused(refusal.to_string())),
+            Err(Fault::Refused(rejection)) => Err(Fault::Refused(rejection.to_string())),
             Err(Fault::Sql(error)) => Err(Fault::Sql(error)),
         }
     }

@@ -7,6 +7,7 @@
 
 pub mod api;
 mod audience;
+mod compat;
 mod drafts;
 pub mod grpc;
 pub mod holds;
@@ -16,7 +17,8 @@ mod mutant;
 pub mod ofrep;
 mod service;
 
+pub use compat::*;
 pub use drafts::{Drafts, MAX_DRAFTS};
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use mutant::Mutant;
-pub use service::{Command, DEFAULT_SET, Flags, MAX_SETS, MAX_VERSIONS, Refusal};
+pub use service::{Command, DEFAULT_SET, Flags, MAX_SETS, MAX_VERSIONS, FlagsError};

@@ -114,7 +114,7 @@ async fn growthbook(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 async fn growthbook_events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     finish(Query::parse(call.head.uri.query())?)?;
     let name = String::from_utf8_lossy(&call.path.get("set")).into_owned();
-    // Browsers never come back after a refusal, so that one for a moment is none.
+    // Browsers never reconnect after an error response, so a transient failure must not produce one.
     if let Err(problem) = live(call.parts).set(&name, None).await
         && problem.kind == ProblemKind::NotFound
     {

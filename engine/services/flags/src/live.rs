@@ -428,7 +428,7 @@ impl LiveFlags {
     }
 }
 
-/// The refusal for a set that is not there.
+/// The problem for a set that does not exist.
 pub(crate) fn no_set(name: &str) -> Problem {
     Problem::new(
         P::NotFound,

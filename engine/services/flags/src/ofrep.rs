@@ -281,7 +281,7 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let shown = query.number("version")?;
     finish(query)?;
     let name = selected(&call.head.headers, &own).to_owned();
-    // Browsers never come back after a refusal. So a node that is not sure of its flags opens the stream, too, and ends it soon.
+    // Browsers never reconnect after an error response. So a node that is not sure of its flags opens the stream, too, and ends it soon.
     let _ = live(call.parts).sets().await;
     let known = live(call.parts).version(&name);
     let seen = last_event_id(&call.head.headers)?.or(shown);

@@ -37,7 +37,7 @@ pub enum Command {
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum FlagsError {
     /// The set has another version by now.
     #[error("the flag set is now at version {0}")]
     OtherVersion(u64),
@@ -72,7 +72,7 @@ impl Service for Flags {
     type Command = Command;
     /// The version in force, and whether it is new: the same definition again makes none.
     type Outcome = (u64, bool);
-    type Refusal = Refusal;
+    type Refusal = FlagsError;
 
     const SINCE: u32 = 4;
     const SCHEMA: Schema = Schema {
@@ -88,7 +88,7 @@ impl Service for Flags {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<(u64, bool), Fault<Refusal>> {
+    ) -> Result<(u64, bool), Fault<FlagsError>> {
         let Command::Apply {
             set,
             definition,
@@ -122,20 +122,20 @@ pub(crate) struct New<'n> {
 }
 
 /// Puts a definition into force. Returns its version, and whether it is new. Whoever calls this counts the change.
-pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), Fault<Refusal>> {
+pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), Fault<FlagsError>> {
     let set = new.set;
     change.concerns(format!("flag set {set}"));
     let current = definition_of(**change, set, None)?;
     let version = current.as_ref().map_or(0, |current| current.version);
     if new.expected.is_some_and(|expected| expected != version) {
-        return Err(Fault::Refused(Refusal::OtherVersion(version)));
+        return Err(Fault::Refused(FlagsError::OtherVersion(version)));
     }
     let definition = crate::holds::admitted(**change, set, new.definition)?;
     if current.is_some_and(|current| current.definition == definition) {
         return Ok((version, false));
     }
     if version == 0 && sets(**change)?.len() >= MAX_SETS {
-        return Err(Fault::Refused(Refusal::TooManySets));
+        return Err(Fault::Refused(FlagsError::TooManySets));
     }
     let version = version + 1;
     change.concerns(match new.note {

@@ -10,8 +10,9 @@
 //! - Links, hidden files and data folders inside a share are not offered.
 
 pub mod api;
+mod compat;
 mod config;
-mod door;
+mod listener;
 mod download;
 mod error;
 mod launch;

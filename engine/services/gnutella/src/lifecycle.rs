@@ -12,7 +12,7 @@ impl Lifecycle for Gnutella {
 
     fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            check.raise(self.troubles().into_iter().take(1));
+            check.raise(self.warnings().into_iter().take(1));
             if let Some(page) = check.metrics() {
                 self.write_metrics(page);
             }

@@ -1,4 +1,4 @@
-//! Text that comes from strangers: file names, and messages for terminals.
+//! Text from untrusted peers: file names, and messages for terminals.
 
 /// The longest file name. File systems take 255 bytes, and a clash adds a hash.
 const MAX_NAME_BYTES: usize = 200;

@@ -14,7 +14,7 @@ use std::{
 use tokio::{io::AsyncWriteExt, sync::oneshot};
 
 /// The longest wait for a call back, and the longest time that our own takes.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The downloads that wait for a call back, each with the id of the servent. Running downloads bound their number.
 #[derive(Default)]
@@ -60,7 +60,7 @@ pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'st
     if !shared.overlay.push(source) {
         return Err("no route for a push request");
     }
-    let given = shared.host.timeout(PATIENCE, given).await;
+    let given = shared.host.timeout(TIMEOUT, given).await;
     given
         .ok()
         .and_then(Result::ok)
@@ -85,7 +85,7 @@ pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: So
     let own = shared.clone();
     shared.spawn("gnutella-give", async move {
         let _place = place;
-        let call = own.host.timeout(PATIENCE, async {
+        let call = own.host.timeout(TIMEOUT, async {
             let mut stream = own.host.network.connect(address.into()).await?;
             stream.write_all(greeting.as_bytes()).await?;
             stream.flush().await.map(|()| stream)

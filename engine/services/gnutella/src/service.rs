@@ -1,7 +1,7 @@
 //! The handle of a running service, its start and its stop.
 
 use crate::{
-    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError, door,
+    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError, listener,
     download::{self, Downloads},
     metrics::Counters,
     overlay::{self, Overlay},
@@ -24,7 +24,7 @@ pub(crate) const AGENT: &str = concat!("Holdfast/", env!("CARGO_PKG_VERSION"));
 /// The most connections that are not links, in all and from one address.
 pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
 /// The longest time that a stop waits for downloads to save their state.
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state that all tasks of the service share.
 pub(crate) struct Shared {
@@ -114,13 +114,13 @@ impl Gnutella {
             counters: Counters::default(),
         });
         tracing::info!(%address, role = ?shared.section.role, "Gnutella node started");
-        let door = shared
+        let listener_task = shared
             .stop
-            .spawn(host, "gnutella-door", door::run(shared.clone(), listener));
+            .spawn(host, "gnutella-door", listener::run(shared.clone(), listener));
         shared.spawn("gnutella-scan", scan::run(shared.clone()));
         overlay::start(&shared);
         download::resume(&shared);
-        Ok(Gnutella(Arc::new(Owner(shared, Mutex::new(Some(door))))))
+        Ok(Gnutella(Arc::new(Owner(shared, Mutex::new(Some(listener_task))))))
     }
 
     /// The address that it listens on.
@@ -129,10 +129,10 @@ impl Gnutella {
     }
 
     /// Returns the faults that need a person.
-    pub fn troubles(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<String> {
         let shared = self.shared();
-        let lonely = shared.overlay.trouble(shared.host.now().as_nanos());
-        lonely.into_iter().chain(shared.shares.troubles()).collect()
+        let lonely = shared.overlay.warning(shared.host.now().as_nanos());
+        lonely.into_iter().chain(shared.shares.warnings()).collect()
     }
 
     /// Says Bye on all links, saves the known hosts and the state of downloads, and ends all tasks.
@@ -141,12 +141,12 @@ impl Gnutella {
         shared.downloads.cancel_all();
         let saved = shared
             .host
-            .timeout(STOP_PATIENCE, shared.downloads.all_ended());
+            .timeout(STOP_TIMEOUT, shared.downloads.all_ended());
         both(overlay::leave(shared), saved).await;
         shared.stop.raise();
-        let door = lock(&self.0.1).take();
-        if let Some(door) = door {
-            door.await;
+        let listener = lock(&self.0.1).take();
+        if let Some(listener) = listener {
+            listener.await;
         }
     }
 

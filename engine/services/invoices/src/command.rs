@@ -1,12 +1,12 @@
-//! The commands of the log, their refusals, and the results of tasks.
+//! The commands of the log, their errors, and the results of tasks.
 
 use crate::types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest};
 use holdfast_invoice::{Currency, Date};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Map, Value};
 
-pub use holdfast_tables::refusal::Refusal;
-pub(crate) use holdfast_tables::refusal::{Applied, conflict, invalid, not_found, separated};
+pub use holdfast_tables::rejection::CommandError;
+pub(crate) use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
 
 /// An order with the time at the node that proposed it. The log's own time would stay ahead after one wrong clock.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -154,7 +154,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
     let read = move |tables: Reader<'_>| {
         let mut backlog = Backlog {
             tasks: Vec::new(),
-            trouble: trouble(tables, now)?,
+            trouble: most_urgent_warning(tables, now)?,
         };
         for state in ["queued", "running", "waiting", "held", "failed"] {
             let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";
@@ -171,7 +171,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
 }
 
 /// Says what most needs an operator.
-fn trouble(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
+fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
     if let Some(brake) = Bearing::read(tables, now, None)?.brake {
         return Ok(Some(brake));
     }

@@ -2,10 +2,10 @@
 
 use crate::{
     ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysReply, MAX_SCOPE_BYTES,
-    NewKey, NewKeyRequest, Outcome, Refusal, query, spelling,
+    NewKey, NewKeyRequest, Outcome, KeysError, query, spelling,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, Scope,
+    Answer, RequestContext, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, Scope,
     Typed, UnknownScope,
     backend::{COMMAND, READ},
     operations,
@@ -123,7 +123,7 @@ operations! {
         show: |()| "revoked\n".to_owned();
 }
 
-async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
     let read = |reader: Reader<'_>, from: Option<KeysPosition>, limit| {
         query::list(reader, from.map(|from| from.before), limit)
     };
@@ -140,7 +140,7 @@ async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply
     Ok(Answer::from(reply).then(next))
 }
 
-async fn create(asked: Asked<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
+async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
     let grants = granted(&asked, &request.scopes)?;
     let expires_at = request.expires_at.as_deref().map(time::parse);
     let key = ApiKey::generate(&mut asked.backend.host.rng("api-key"));
@@ -155,7 +155,7 @@ async fn create(asked: Asked<'_>, request: NewKeyRequest) -> HandlerResult<Creat
         created_by: asked.identity.actor.to_string(),
     });
     let carried = asked.propose::<Keys>(&command).await?;
-    let Outcome::Key(record) = carried.outcome.map_err(refusal)?;
+    let Outcome::Key(record) = carried.outcome.map_err(to_problem)?;
     asked.backend.authenticator.forget(record.id);
     let is_ours = record.id == key.id();
     let created = CreatedKey {
@@ -205,13 +205,13 @@ pub struct GetRequest {
     pub consistency: Consistency,
 }
 
-async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo> {
+async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo> {
     let GetRequest { id, consistency } = request;
     let read = asked
         .backend
         .read_tables(consistency, move |reader| query::find(reader, id));
     let found = read.await?;
-    let record = found.ok_or_else(|| refusal(Refusal::NotFound(id)))?;
+    let record = found.ok_or_else(|| to_problem(KeysError::NotFound(id)))?;
     Ok(info(record).into())
 }
 
@@ -223,17 +223,17 @@ pub struct RevokeRequest {
     pub id: KeyId,
 }
 
-async fn revoke(asked: Asked<'_>, RevokeRequest { id }: RevokeRequest) -> HandlerResult<()> {
+async fn revoke(asked: RequestContext<'_>, RevokeRequest { id }: RevokeRequest) -> HandlerResult<()> {
     let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
     // Also when it is not known whether it is: then a look tells.
     asked.backend.authenticator.forget(id);
     let carried = carried?;
-    carried.outcome.map_err(refusal)?;
+    carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
 /// Parses the scopes for a new key. Refuses those that the caller does not have.
-fn granted(asked: &Asked<'_>, scopes: &[String]) -> Result<Grants, Problem> {
+fn granted(asked: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Problem> {
     let known = &asked.backend.scopes;
     let parsed = scopes.iter().map(|scope| Grant::parse_known(scope, known));
     let parsed: Result<Grants, UnknownScope> = parsed.collect();
@@ -305,19 +305,19 @@ fn invalid(field: &str, reason: &str) -> Problem {
     Problem::bad_request(format!("{field}: {reason}")).with("field", field)
 }
 
-/// Turns the service's refusal into a problem document.
-fn refusal(refusal: Refusal) -> Problem {
-    let detail = refusal.to_string();
-    match refusal {
-        Refusal::NotFound(_) => Problem::new(
+/// Converts the service's error into a problem document.
+fn to_problem(rejection: KeysError) -> Problem {
+    let detail = rejection.to_string();
+    match rejection {
+        KeysError::NotFound(_) => Problem::new(
             P::NotFound,
             format!(
                 "{detail} in the cluster; keys from a node's configuration must be changed there"
             ),
         ),
         // By chance, which is next to none: asked again, another id is drawn.
-        Refusal::Taken(_) => Problem::new(P::Internal, detail),
-        Refusal::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
-        Refusal::TooMany(most) => Problem::new(P::QuotaReached, detail).with("limit", most),
+        KeysError::Taken(_) => Problem::new(P::Internal, detail),
+        KeysError::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
+        KeysError::TooMany(most) => Problem::new(P::QuotaReached, detail).with("limit", most),
     }
 }

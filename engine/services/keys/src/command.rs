@@ -72,7 +72,7 @@ pub enum Outcome {
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum KeysError {
     /// There is no such key.
     #[error("API key {0} not found")]
     NotFound(KeyId),

@@ -7,15 +7,17 @@
 
 pub mod api;
 mod command;
+mod compat;
 pub mod query;
 mod service;
 mod spelling;
 mod store;
 mod types;
 
+pub use compat::*;
 pub use command::{
     Command, KeyRecord, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome,
-    Refusal,
+    KeysError,
 };
 pub use holdfast_api::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
 pub use service::{Keys, MAX_ENDED};

@@ -1,6 +1,6 @@
 use crate::{
     Command, KeyId, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome,
-    Refusal, query,
+    KeysError, query,
 };
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, params};
 
@@ -14,7 +14,7 @@ pub struct Keys;
 impl Service for Keys {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = KeysError;
 
     const SINCE: u32 = 1;
     const SCHEMA: Schema = Schema {
@@ -26,7 +26,7 @@ impl Service for Keys {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<Refusal>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<KeysError>> {
         match command {
             Command::Create(new) => create(change, &new),
             Command::Revoke { id } => revoke(change, id),
@@ -34,11 +34,11 @@ impl Service for Keys {
     }
 }
 
-fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<Refusal>> {
+fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<KeysError>> {
     let now = change.time().as_nanos();
     check(new, now)?;
     if query::find(**change, new.id)?.is_some() {
-        return Err(Fault::Refused(Refusal::Taken(new.id)));
+        return Err(Fault::Refused(KeysError::Taken(new.id)));
     }
     make_room(change, now)?;
     let scopes: Vec<&str> = new.scopes.iter().map(String::as_str).collect();
@@ -58,7 +58,7 @@ fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<Refusa
     answer(change, new.id)
 }
 
-fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<Refusal>> {
+fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
     let now = change.time().as_nanos().cast_signed();
     // Once more is the same: what counts is when it first was.
     let found = change.execute(
@@ -66,19 +66,19 @@ fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<Refusal>>
         params![id.as_str(), now],
     )?;
     match found {
-        0 => Err(Fault::Refused(Refusal::NotFound(id))),
+        0 => Err(Fault::Refused(KeysError::NotFound(id))),
         _ => answer(change, id),
     }
 }
 
-fn answer(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<Refusal>> {
+fn answer(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
     change.concerns(format!("key {id}"));
     let record = query::find(**change, id)?.expect("it has just been written");
     Ok(Outcome::Key(Box::new(record)))
 }
 
 /// Refuses a key more than may be in use, and forgets what ended so long ago that the rows would be too many.
-fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<Refusal>> {
+fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<KeysError>> {
     let now = now.cast_signed();
     // Rows are counted page by page, those in use one by one: mostly that can be spared.
     let rows: i64 = change.one("SELECT count(*) FROM api_keys", [], |row| row.get(0))?;
@@ -91,7 +91,7 @@ fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<Refusal>> {
             |row| row.get(0),
         )?;
         if in_use.cast_unsigned() >= MAX_KEYS {
-            return Err(Fault::Refused(Refusal::TooMany(MAX_KEYS)));
+            return Err(Fault::Refused(KeysError::TooMany(MAX_KEYS)));
         }
     }
     if rows > MAX_ENDED {
@@ -106,14 +106,14 @@ fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<Refusal>> {
     Ok(())
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> Fault<KeysError> {
+    Fault::Refused(KeysError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
     })
 }
 
-fn check(new: &NewKey, now: u64) -> Result<(), Fault<Refusal>> {
+fn check(new: &NewKey, now: u64) -> Result<(), Fault<KeysError>> {
     if new.name.len() > MAX_NAME_BYTES || new.name.chars().any(char::is_control) {
         let reason = format!("must be at most {MAX_NAME_BYTES} bytes, without control characters");
         return Err(invalid("name", reason));

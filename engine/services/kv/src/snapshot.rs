@@ -1,18 +1,18 @@
 //! The store as bytes.
 //!
 //! ```text
-//! version u8 | revision u64 | compact_revision u64 | annex, in version 2 | changes...
-//! annex:   length u64 | postcard (leases, users, ...)
+//! version u8 | revision u64 | compact_revision u64 | metadata, in version 2 | changes...
+//! metadata: length u64 | postcard (leases, users, ...)
 //! changes: length u64 | postcard (revision, [change]) | postcard [lease], if a change has one
 //! ```
 //! A length of 0 ends the changes. Integers are little-endian. The index is not written: replaying the changes makes it. A store
-//! whose annex was never used writes version 1, which every program reads.
+//! whose metadata was never used writes version 1, which every program reads.
 //!
 //! Version 3 is only in the own snapshots of a replica whose store has files. It has one part with a length, which names them.
 
 use crate::{
     EtcdMutant, Kv,
-    store::{Annex, Change},
+    store::{Metadata, Change},
 };
 use fnv::FnvHasher;
 use holdfast_planted::planted;
@@ -25,7 +25,7 @@ use std::{
 };
 
 const PLAIN: u8 = 1;
-const WITH_ANNEX: u8 = 2;
+const WITH_METADATA: u8 = 2;
 const IN_FILES: u8 = 3;
 /// Bytes after which a piece ends.
 const PIECE_BYTES: usize = 256 << 10;
@@ -62,11 +62,11 @@ impl Iterator for SnapshotPieces {
 pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
     let mut piece = Vec::new();
     if from == 0 {
-        piece.push(if kv.annex.is_used { WITH_ANNEX } else { PLAIN });
+        piece.push(if kv.metadata.is_used { WITH_METADATA } else { PLAIN });
         piece.extend(kv.revision().to_le_bytes());
         piece.extend(kv.swept_revision().to_le_bytes());
-        if kv.annex.is_used {
-            put_part(&mut piece, |part| encode(&kv.annex, part));
+        if kv.metadata.is_used {
+            put_part(&mut piece, |part| encode(&kv.metadata, part));
         }
     }
     for (at, changes) in kv.changes_from(from) {
@@ -162,7 +162,7 @@ pub fn read_with_files(
 
 /// Reads what is between the version and the changes.
 fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, CorruptSnapshot> {
-    if ![PLAIN, WITH_ANNEX].contains(&version) {
+    if ![PLAIN, WITH_METADATA].contains(&version) {
         return Err(corrupt(format!("unsupported version {version}")));
     }
     let revision = u64::from_le_bytes(take(source)?);
@@ -173,14 +173,14 @@ fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, Co
         )));
     }
     let mut kv = template.empty_at(revision, compact_revision);
-    if version == WITH_ANNEX {
-        let annex = postcard::from_bytes::<Annex>(&take_part(source)?);
-        kv.annex = annex.map_err(corrupt)?;
+    if version == WITH_METADATA {
+        let metadata = postcard::from_bytes::<Metadata>(&take_part(source)?);
+        kv.metadata = metadata.map_err(corrupt)?;
         if kv.compact_revision() > revision {
             return Err(corrupt(format!("compacted beyond revision {revision}")));
         }
         if planted!(kv.etcd_mutant, EtcdMutant::AuthLostInSnapshot) {
-            std::sync::Arc::make_mut(&mut kv.annex.users).is_on = false;
+            std::sync::Arc::make_mut(&mut kv.metadata.users).is_on = false;
         }
     }
     Ok(kv)

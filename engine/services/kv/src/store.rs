@@ -1,4 +1,4 @@
-mod annex;
+mod metadata;
 mod events;
 mod files;
 mod history;
@@ -13,7 +13,7 @@ pub use events::{Event, Events};
 pub use files::DEFAULT_MEMORY_BYTES;
 pub use history::{Size, VERSION_BYTES};
 pub(crate) use {
-    annex::{Annex, Card},
+    metadata::{Metadata, Card},
     leases::Leases,
     reads::TOO_MUCH,
 };
@@ -125,7 +125,7 @@ pub struct RangeResult {
 #[derive(Clone, Debug)]
 pub struct Kv {
     revision: u64,
-    /// The versions before this revision are forgotten. Readers may be refused up to the annex's floor.
+    /// The versions before this revision are forgotten. Readers may be refused up to the metadata's floor.
     compact_revision: u64,
     counts: Counts,
     /// The latest changes; all that are kept, while there are no older ones.
@@ -136,7 +136,7 @@ pub struct Kv {
     /// The bound on its memory, if it has one.
     room: Option<Arc<Room>>,
     lent: Lent,
-    pub(crate) annex: Annex,
+    pub(crate) metadata: Metadata,
     pub(crate) mutant: Option<Mutant>,
     pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
@@ -163,7 +163,7 @@ impl Default for Kv {
             older: None,
             room: None,
             lent: Lent::default(),
-            annex: Annex::default(),
+            metadata: Metadata::default(),
             mutant: None,
             etcd_mutant: None,
         }
@@ -189,7 +189,7 @@ impl Kv {
 
     /// The oldest revision that can be read, and watched from.
     pub fn compact_revision(&self) -> u64 {
-        self.compact_revision.max(self.annex.floor.unwrap_or(0))
+        self.compact_revision.max(self.metadata.floor.unwrap_or(0))
     }
 
     /// How many keys there are now.

@@ -25,7 +25,7 @@ pub struct Client {
     stream: Option<Stream>,
     cluster: u64,
     /// The longest time that a node may take to answer.
-    patience: Duration,
+    timeout: Duration,
     id: u128,
     session: u64,
     number: u32,
@@ -50,7 +50,7 @@ impl Client {
         host: &Host,
         nodes: Vec<(String, u16)>,
         cluster: u64,
-        patience: Duration,
+        timeout: Duration,
         id: u128,
     ) -> Result<Client, Evicted> {
         assert!(
@@ -63,7 +63,7 @@ impl Client {
             next: 0,
             stream: None,
             cluster,
-            patience,
+            timeout,
             id,
             session: 0,
             number: 0,
@@ -181,7 +181,7 @@ impl Client {
         loop {
             let host = self.host.clone();
             if let Ok(Ok((header, reply))) =
-                host.timeout(self.patience, self.exchange(&bytes)).await
+                host.timeout(self.timeout, self.exchange(&bytes)).await
             {
                 if header.command() == Command::Eviction as u8 {
                     let reason = header.byte(255);

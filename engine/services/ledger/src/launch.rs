@@ -1,6 +1,6 @@
 //! Starts the ledger's Raft group, and the port for TigerBeetle's clients.
 
-use crate::{Books, BooksOptions, Door, LedgerHandle, LedgerSection, Mutant, api::SERVICE};
+use crate::{Books, BooksOptions, TigerBeetleServer, LedgerHandle, LedgerSection, Mutant, api::SERVICE};
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
 };
@@ -27,7 +27,7 @@ const GROUP: GroupSpec = GroupSpec {
 
 /// A simulator's overrides for the ledger.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LedgerRig {
+pub struct LedgerTestHooks {
     /// A planted bug.
     pub mutant: Option<Mutant>,
     /// The number of records in a part of the history, instead of production's.
@@ -72,17 +72,17 @@ impl Launcher for LedgerSection {
 }
 
 fn start(section: &LedgerSection, context: &mut StartContext) {
-    let rig: LedgerRig = context.setup.planted.get().unwrap_or_default();
+    let hooks: LedgerTestHooks = context.setup.planted.get().unwrap_or_default();
     let directory = context.state_directory(&GROUP);
     let mut options = BooksOptions::new(directory, context.setup.node.cluster_id);
-    options.mutant = rig.mutant;
-    options.part = rig.part.unwrap_or(options.part);
-    let open = move |disk: &mut dyn Disk, mends| {
+    options.mutant = hooks.mutant;
+    options.part = hooks.part.unwrap_or(options.part);
+    let open = move |disk: &mut dyn Disk, repairs| {
         let options = options.clone();
-        Books::open(disk, BooksOptions { mends, ..options })
+        Books::open(disk, BooksOptions { mends: repairs, ..options })
     };
     let (group, started) = context.add_group(&GROUP, open, Books::next_expiry);
-    context.add_part(LedgerHandle::new(group.group, rig.mutant));
+    context.add_part(LedgerHandle::new(group.group, hooks.mutant));
 
     let host = context.setup.host.clone();
     let members = context.cluster.members();
@@ -92,13 +92,13 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
         let Some((books, next_expiry)) = started.await else {
             return;
         };
-        let server = Door {
+        let server = TigerBeetleServer {
             host,
             books,
             next_expiry,
             members,
             cluster,
-            mutant: rig.mutant,
+            mutant: hooks.mutant,
         };
         match listener {
             Some(TigerBeetleListener(listener)) => {

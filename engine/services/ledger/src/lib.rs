@@ -3,7 +3,7 @@
 //! - [`Books`] is the ledger as the disk machine of a Raft group of its own. A request is one entry of its log, whatever the number of
 //!   transfers in it.
 //! - [`api`] has the operations over HTTP, which reach the books by a [`LedgerHandle`].
-//! - [`Door`] speaks TigerBeetle's client protocol. Clients of any node of the cluster see the same books.
+//! - [`TigerBeetleServer`] speaks TigerBeetle's client protocol. Clients of any node of the cluster see the same books.
 //! - [`Client`] is a client in that protocol.
 //! - [`LedgerSection`] is its part of a node's configuration.
 //!
@@ -15,7 +15,8 @@ mod archive;
 mod batches;
 mod books;
 mod client;
-mod door;
+mod compat;
+mod server;
 mod frame;
 mod handle;
 mod journal;
@@ -25,13 +26,14 @@ mod operation;
 mod section;
 mod sessions;
 
+pub use compat::*;
 pub use answer::{Change, results};
 pub use archive::Whole;
 pub use books::{Books, BooksOptions};
 pub use client::{Client, Evicted};
-pub use door::Door;
+pub use server::TigerBeetleServer;
 pub use handle::LedgerHandle;
 pub use journal::Journal;
-pub use launch::{LedgerRig, MANIFEST};
+pub use launch::{LedgerTestHooks, MANIFEST};
 pub use mutant::Mutant;
 pub use section::LedgerSection;

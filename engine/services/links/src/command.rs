@@ -72,7 +72,7 @@ pub enum Outcome {
 
 /// Why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum LinksError {
     /// There is no such job.
     #[error("job {0} not found")]
     NotFound(JobId),

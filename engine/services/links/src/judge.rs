@@ -78,9 +78,9 @@ pub(crate) fn failure(error: &FetchError) -> Judgement {
         FetchError::RedirectScheme { .. } | FetchError::AddressNotAllowed { .. } => {
             Judgement::new(Verdict::Unverifiable, name, detail)
         }
-        FetchError::NotAdmitted(refusal) => {
-            let judgement = Judgement::new(Verdict::Unverifiable, refusal.name, detail);
-            match refusal.name {
+        FetchError::NotAdmitted(rejection) => {
+            let judgement = Judgement::new(Verdict::Unverifiable, rejection.name, detail);
+            match rejection.name {
                 crate::robots::UNAVAILABLE => judgement.passing(),
                 _ => judgement,
             }

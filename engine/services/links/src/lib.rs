@@ -11,6 +11,7 @@
 pub mod api;
 mod choice;
 mod command;
+mod compat;
 mod config;
 pub mod folder;
 mod harvest;
@@ -33,10 +34,11 @@ mod userinfo;
 mod verdict;
 mod worker;
 
+pub use compat::*;
 pub use choice::{Choice, InvalidChoice};
 pub use command::{
     Checked, Command, Found, FoundTarget, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward,
-    Outcome, Refusal, Scope, Task,
+    Outcome, LinksError, Scope, Task,
 };
 pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;

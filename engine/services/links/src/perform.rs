@@ -158,7 +158,7 @@ impl Checker {
         // A name and a password go along to the end of a chain, and to no other target.
         let has_credentials = !url.username().is_empty() || url.password().is_some();
         let gate = RobotsGate {
-            hands_over: !task.follow && !has_credentials,
+            delegates_redirects: !task.follow && !has_credentials,
             ..self.gate(task)
         };
         let mut request = Request::get(url.clone());
@@ -187,7 +187,7 @@ impl Checker {
                 ),
                 status => judge::status(status),
             },
-            Err(FetchError::NotAdmitted(refusal)) if refusal.name == UNREACHABLE => {
+            Err(FetchError::NotAdmitted(rejection)) if rejection.name == UNREACHABLE => {
                 // Who cannot be asked for robots.txt cannot be asked for the page.
                 judge::failure(&failure.expect("the gate kept it"))
             }
@@ -480,7 +480,7 @@ impl Checker {
             robots: &self.robots,
             gap: Duration::from_millis(task.gap_ms),
             failure: Mutex::new(None),
-            hands_over: false,
+            delegates_redirects: false,
             onward: Mutex::new(None),
         }
     }

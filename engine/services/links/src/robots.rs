@@ -1,7 +1,7 @@
 use crate::{command::MAX_URL_BYTES, mutant::Mutant};
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_http::{
-    BodyPolicy, Client, CookieJar, FetchError, Gate, Hop, Origin, Refusal, Request,
+    BodyPolicy, Client, CookieJar, FetchError, Gate, Hop, Origin, GateError, Request,
 };
 use holdfast_planted::planted;
 use holdfast_web::{Robots, robots::ProductToken, urls};
@@ -25,11 +25,11 @@ const MAX_ORIGINS: usize = 10_000;
 /// Bytes of one that are read (RFC 9309, section 2.5 asks for 500 KiB at least).
 const MAX_BYTES: u64 = 512 << 10;
 
-/// The `name` of the refusal when robots.txt forbids a page.
+/// The `name` of the gate error when robots.txt forbids a page.
 pub(crate) const FORBIDDEN: &str = "robots";
-/// The `name` of the refusal when robots.txt is there and cannot be had: nothing may be fetched.
+/// The `name` of the gate error when robots.txt is there and cannot be had: nothing may be fetched.
 pub(crate) const UNAVAILABLE: &str = "robots_unavailable";
-/// The `name` of the refusal when the host cannot be reached.
+/// The `name` of the gate error when the host cannot be reached.
 pub(crate) const UNREACHABLE: &str = "robots_unreachable";
 
 /// What was learned of one host.
@@ -197,7 +197,7 @@ impl RobotsCache {
 struct Spaced(Duration);
 
 impl Gate for Spaced {
-    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
@@ -213,7 +213,7 @@ pub(crate) struct RobotsGate<'a> {
     /// Why the last hop's host could not be reached, if it could not.
     pub failure: Mutex<Option<FetchError>>,
     /// Redirects are left to whom they lead to, where that is a target of its own.
-    pub hands_over: bool,
+    pub delegates_redirects: bool,
     /// Where one led that was not followed.
     pub onward: Mutex<Option<Url>>,
 }
@@ -227,10 +227,10 @@ impl Gate for RobotsGate<'_> {
         }
     }
 
-    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(async move {
             if hop.as_str().len() > MAX_URL_BYTES {
-                return Err(Refusal {
+                return Err(GateError {
                     name: FORBIDDEN,
                     detail: "the URL is too long".into(),
                 });
@@ -238,23 +238,23 @@ impl Gate for RobotsGate<'_> {
             match self.robots.rules(hop, self.gap).await {
                 Ok(Rules::Known(_) | Rules::Unavailable(_)) if self.robots.is_open(hop) => Ok(()),
                 Ok(Rules::Known(robots)) if robots.allows(urls::path_and_query(hop)) => Ok(()),
-                Ok(Rules::Known(_)) => Err(Refusal {
+                Ok(Rules::Known(_)) => Err(GateError {
                     name: FORBIDDEN,
                     detail: "disallowed by robots.txt".into(),
                 }),
-                Ok(Rules::Unavailable(status)) => Err(Refusal {
+                Ok(Rules::Unavailable(status)) => Err(GateError {
                     name: UNAVAILABLE,
                     detail: format!(
                         "robots.txt returned status {status}, which disallows all URLs"
                     ),
                 }),
                 Ok(Rules::Failed(error)) | Err(error) => {
-                    let refusal = Refusal {
+                    let rejection = GateError {
                         name: UNREACHABLE,
                         detail: error.to_string(),
                     };
                     *self.failure.lock().expect("nobody panics with it") = Some(error);
-                    Err(refusal)
+                    Err(rejection)
                 }
             }
         })
@@ -269,7 +269,7 @@ impl Gate for RobotsGate<'_> {
         let is_fit = target.as_str().len() <= MAX_URL_BYTES;
         // A place that a redirect names itself is known only to who follows it (RFC 9110, section 10.2.2).
         let has_place = hop.location.contains('#');
-        if !self.hands_over || has_place || !cookies.cookies().is_empty() || !is_other || !is_fit {
+        if !self.delegates_redirects || has_place || !cookies.cookies().is_empty() || !is_other || !is_fit {
             return true;
         }
         *self.onward.lock().expect("nobody panics with it") = Some(target.clone());

@@ -1,7 +1,7 @@
 use crate::{
     CheckJob, JobId, Status,
     command::{
-        Checked, Command, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, Refusal, Task,
+        Checked, Command, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, LinksError, Task,
         authority,
     },
     intake::Intake,
@@ -31,7 +31,7 @@ pub struct Links {
 impl Service for Links {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = LinksError;
 
     const SINCE: u32 = 1;
     const SCHEMA: Schema = Schema {
@@ -43,7 +43,7 @@ impl Service for Links {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<Refusal>> {
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<LinksError>> {
         match command {
             Command::Create(new) => create(self, change, &new),
             Command::Cancel { id, version } => cancel(self, change, id, version),
@@ -139,15 +139,15 @@ fn forget_scaffolding(change: &Change<'_>, number: i64) -> Result<(), SqlError> 
     Ok(())
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> Fault<LinksError> {
+    Fault::Refused(LinksError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
     })
 }
 
 /// The start pages as they are fetched, or what is wrong with them.
-fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<Refusal>> {
+fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<LinksError>> {
     if new.start_urls.is_empty() || new.start_urls.len() > MAX_STARTS {
         let reason = format!("must contain between 1 and {MAX_STARTS} URLs");
         return Err(invalid("start_urls", reason));
@@ -172,7 +172,7 @@ fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<Refusal>> {
     Ok(starts)
 }
 
-fn check_options(new: &NewJob) -> Result<(), Fault<Refusal>> {
+fn check_options(new: &NewJob) -> Result<(), Fault<LinksError>> {
     let options = &new.options;
     for (field, value, least, most) in [
         ("max_depth", u64::from(options.max_depth), 0, 10_000),
@@ -210,7 +210,7 @@ fn check_options(new: &NewJob) -> Result<(), Fault<Refusal>> {
     }
 }
 
-fn create(links: &Links, change: &mut Change<'_>, new: &NewJob) -> Result<Outcome, Fault<Refusal>> {
+fn create(links: &Links, change: &mut Change<'_>, new: &NewJob) -> Result<Outcome, Fault<LinksError>> {
     let starts = starts(new)?;
     check_options(new)?;
     let now = change.time().as_nanos();
@@ -225,7 +225,7 @@ fn create(links: &Links, change: &mut Change<'_>, new: &NewJob) -> Result<Outcom
         |row| row.get(0),
     )?;
     if count.cast_unsigned() >= MAX_JOBS {
-        return Err(Fault::Refused(Refusal::TooMany(MAX_JOBS)));
+        return Err(Fault::Refused(LinksError::TooMany(MAX_JOBS)));
     }
     let starts: Vec<String> = starts.into_iter().map(String::from).collect();
     let number = insert(change, &starts, new, now)?;
@@ -323,19 +323,19 @@ fn found(
     change: &Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<(i64, CheckJob), Fault<Refusal>> {
+) -> Result<(i64, CheckJob), Fault<LinksError>> {
     let Some((number, job)) = query::by_id(**change, id)? else {
-        return Err(Fault::Refused(Refusal::NotFound(id)));
+        return Err(Fault::Refused(LinksError::NotFound(id)));
     };
     match version {
         Some(version) if version != job.version => {
-            Err(Fault::Refused(Refusal::Changed(job.version)))
+            Err(Fault::Refused(LinksError::Changed(job.version)))
         }
         _ => Ok((number, job)),
     }
 }
 
-fn answer(change: &Change<'_>, number: i64) -> Result<Outcome, Fault<Refusal>> {
+fn answer(change: &Change<'_>, number: i64) -> Result<Outcome, Fault<LinksError>> {
     let job = query::by_number(**change, number)?.expect("it has just been changed");
     Ok(Outcome::Job(Box::new(job)))
 }
@@ -345,10 +345,10 @@ fn cancel(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if job.status.has_ended() {
-        return Err(Fault::Refused(Refusal::WrongStatus(job.status)));
+        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
     if !planted!(links.mutant, CountedTwice) {
@@ -375,10 +375,10 @@ fn resume(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if !matches!(job.status, Status::Cancelled | Status::Failed) {
-        return Err(Fault::Refused(Refusal::WrongStatus(job.status)));
+        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
     change.execute(
@@ -403,10 +403,10 @@ fn delete(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<Refusal>> {
+) -> Result<Outcome, Fault<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if !job.status.has_ended() {
-        return Err(Fault::Refused(Refusal::WrongStatus(job.status)));
+        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
     change.execute(

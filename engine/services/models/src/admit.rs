@@ -8,7 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::contained;
-use holdfast_tensor::{Model, Named, Runtime, Spec, Tensor, Unfit};
+use holdfast_tensor::{Model, Named, Runtime, Spec, Tensor, ModelError};
 use std::sync::Arc;
 
 /// Golden outputs must be met within this, absolutely or relatively, unless the upload says otherwise.
@@ -91,7 +91,7 @@ impl Runtimes {
 
     /// Loads the file of a version, and runs it once.
     pub fn warm(&self, version: &Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
-        let model = load(self.named(&version.runtime)?, file).map_err(|unfit| unfit.to_string())?;
+        let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
         // Some models take no made-up inputs, and are served all the same.
         let _ = try_made_up(&*model);
         Ok(model)
@@ -106,7 +106,7 @@ impl Runtimes {
         for runtime in candidates {
             match load(runtime, &upload.file) {
                 Ok(model) => return Ok((runtime, model)),
-                Err(unfit) => reasons.push(format!("{}: {unfit}", runtime.name())),
+                Err(error) => reasons.push(format!("{}: {error}", runtime.name())),
             }
         }
         if upload.runtime.is_none() && self.named("onnxruntime").is_err() {
@@ -127,7 +127,7 @@ impl Runtimes {
         heritage: Option<Heritage>,
     ) -> Result<Admitted, String> {
         let description =
-            holdfast_onnx::describe(&upload.file).map_err(|unfit| unfit.to_string())?;
+            holdfast_onnx::describe(&upload.file).map_err(|error| error.to_string())?;
         let (runtime, model) = self.choose(&upload)?;
         let (signature, mut notes) = (model.signature().clone(), Vec::new());
         if let Some(names) = description
@@ -206,8 +206,8 @@ impl Runtimes {
     }
 }
 
-fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
-    contained(|| runtime.load(file)).map_err(Unfit::Malformed)?
+fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
+    contained(|| runtime.load(file)).map_err(ModelError::Malformed)?
 }
 
 fn check_golden(

@@ -86,7 +86,7 @@ pub(crate) struct Retuning {
 
 /// The reason why a command has changed nothing.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Refusal {
+pub enum RegistryError {
     Missing(String),
     Conflict(String),
     Full(String),
@@ -94,31 +94,31 @@ pub enum Refusal {
     Unknown,
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
+impl From<RegistryError> for Problem {
+    fn from(rejection: RegistryError) -> Problem {
         let unavailable = |detail| Problem::new(ProblemKind::Unavailable, detail);
-        match refusal {
-            Refusal::Missing(detail) => Problem::new(ProblemKind::NotFound, detail),
-            Refusal::Conflict(detail) => Problem::new(ProblemKind::WrongStatus, detail),
-            Refusal::Full(detail) => Problem::new(ProblemKind::QuotaReached, detail),
-            Refusal::Incomplete => {
+        match rejection {
+            RegistryError::Missing(detail) => Problem::new(ProblemKind::NotFound, detail),
+            RegistryError::Conflict(detail) => Problem::new(ProblemKind::WrongStatus, detail),
+            RegistryError::Full(detail) => Problem::new(ProblemKind::QuotaReached, detail),
+            RegistryError::Incomplete => {
                 unavailable("the file was deleted while it was being stored; add it again")
             }
-            Refusal::Unknown => {
+            RegistryError::Unknown => {
                 unavailable("a cluster member runs a version that does not support this command")
             }
         }
     }
 }
 
-type Applied<T> = Result<T, Fault<Refusal>>;
+type Applied<T> = Result<T, Fault<RegistryError>>;
 
 fn conflict<T>(detail: String) -> Applied<T> {
-    Err(Fault::Refused(Refusal::Conflict(detail)))
+    Err(Fault::Refused(RegistryError::Conflict(detail)))
 }
 
 fn full<T>(detail: String) -> Applied<T> {
-    Err(Fault::Refused(Refusal::Full(detail)))
+    Err(Fault::Refused(RegistryError::Full(detail)))
 }
 
 fn text(value: &impl Serialize) -> String {
@@ -133,7 +133,7 @@ impl Service for Models {
     type Command = Command;
     /// For an order, a [`Changed`] in JSON.
     type Outcome = String;
-    type Refusal = Refusal;
+    type Refusal = RegistryError;
 
     const SCHEMA: Schema = Schema {
         name: "models",
@@ -157,7 +157,7 @@ impl Service for Models {
             Command::Page(page) => self.append(change, &page)?,
             Command::Order { name, order } => {
                 let order = serde_json::from_str(&order);
-                let order = order.map_err(|_| Fault::Refused(Refusal::Unknown))?;
+                let order = order.map_err(|_| Fault::Refused(RegistryError::Unknown))?;
                 change.concerns(format!("models/{name}"));
                 return Ok(text(&self.carry_out(change, name, order)?));
             }
@@ -189,7 +189,7 @@ impl Models {
             ..Model::default()
         });
         if model.is_deleted() && !matches!(order, Order::Publish { .. }) {
-            return Err(Fault::Refused(Refusal::Missing(
+            return Err(Fault::Refused(RegistryError::Missing(
                 no_model(&model.name).detail,
             )));
         }
@@ -255,7 +255,7 @@ struct Edit<'a, 'b> {
 impl Edit<'_, '_> {
     fn version(&self, named: &str) -> Applied<Version> {
         let number = self.model.resolve(named);
-        let number = number.map_err(|why| Fault::Refused(Refusal::Missing(why)))?;
+        let number = number.map_err(|why| Fault::Refused(RegistryError::Missing(why)))?;
         let version = Version::find(**self.change, &self.model.name, number)?;
         Ok(version.expect("a model lists only versions that it has"))
     }
@@ -266,7 +266,7 @@ impl Edit<'_, '_> {
         if stored as u64 == blob.bytes || planted!(self.mutant, PublishedFirst) {
             Ok(())
         } else {
-            Err(Fault::Refused(Refusal::Incomplete))
+            Err(Fault::Refused(RegistryError::Incomplete))
         }
     }
 

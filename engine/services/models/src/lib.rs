@@ -10,6 +10,7 @@
 mod admit;
 pub mod api;
 mod apply;
+mod compat;
 mod config;
 mod entry;
 mod journal;
@@ -21,7 +22,7 @@ mod queue;
 mod record;
 mod runner;
 mod server;
-mod shelf;
+mod cache;
 mod store;
 mod tally;
 mod trial;

@@ -15,7 +15,7 @@ impl Lifecycle for Server {
 
     fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            check.raise(self.troubles());
+            check.raise(self.warnings());
             if let Some(page) = check.metrics() {
                 self.write_metrics(page);
             }

@@ -9,7 +9,7 @@ use crate::{
     lock,
     record::{BUCKETS, check_name, is_within},
     runner::{Runner, Urgency},
-    shelf::{Served, Shelf},
+    cache::{Served, ModelCache},
     store::Store,
     trial::judge,
 };
@@ -67,13 +67,13 @@ pub struct Settings {
 pub struct Server {
     pub(crate) host: Host,
     pub(crate) section: ModelsSection,
-    pub(crate) shelf: Arc<Shelf>,
+    pub(crate) cache: Arc<ModelCache>,
     pub(crate) journal: Journal,
     chance: Mutex<ChaCha8Rng>,
 }
 
 /// The parameters of a request.
-struct Wishes {
+struct RequestOptions {
     /// Decides between the live version and the canary. Without one, chance does.
     unit: Option<String>,
     min_revision: u64,
@@ -81,8 +81,8 @@ struct Wishes {
     is_logged: bool,
 }
 
-impl Wishes {
-    fn of(request: &Request, timeout: Duration) -> Result<Wishes, Problem> {
+impl RequestOptions {
+    fn of(request: &Request, timeout: Duration) -> Result<RequestOptions, Problem> {
         let wrong = |name: &str, what: &str| {
             Problem::bad_request(format!("parameter `{name}` must be {what}"))
         };
@@ -113,7 +113,7 @@ impl Wishes {
         let is_logged = request
             .parameter("log")
             .map_or(Some(true), Parameter::as_bool);
-        Ok(Wishes {
+        Ok(RequestOptions {
             unit,
             min_revision: number("min_revision")?.unwrap_or(0),
             urgency: Urgency {
@@ -200,7 +200,7 @@ impl Server {
             host.rng("models"),
         );
         Arc::new(Server {
-            shelf: Arc::new(Shelf::new(
+            cache: Arc::new(ModelCache::new(
                 store,
                 Runtimes(runtimes),
                 section.load_time,
@@ -221,31 +221,31 @@ impl Server {
     }
 
     pub(crate) fn store(&self) -> &Store {
-        &self.shelf.store
+        &self.cache.store
     }
 
     /// Follows the tables, whose last index `changed` tells, keeps the log, and looks for drift, until the replica stops.
     pub fn run(&self, changed: watch::Receiver<u64>) -> holdfast_host::BoxFuture<'_, ()> {
         Box::pin(async {
             let tasks = both(self.journal.keep(self.store()), self.look_for_drift());
-            first(self.shelf.follow(changed), tasks).await;
+            first(self.cache.follow(changed), tasks).await;
         })
     }
 
-    /// Stores the predictions that wait for the log, if that is done within `patience`.
-    pub fn flush(&self, patience: Duration) -> holdfast_host::BoxFuture<'_, ()> {
+    /// Stores the predictions that wait for the log, if that is done within `timeout`.
+    pub fn flush(&self, timeout: Duration) -> holdfast_host::BoxFuture<'_, ()> {
         Box::pin(async move {
             drop(
                 self.host
-                    .timeout(patience, self.journal.flush(self.store()))
+                    .timeout(timeout, self.journal.flush(self.store()))
                     .await,
             )
         })
     }
 
     /// Says why models are not served here as the cluster wants.
-    pub fn troubles(&self) -> Vec<String> {
-        self.shelf.troubles()
+    pub fn warnings(&self) -> Vec<String> {
+        self.cache.warnings()
     }
 
     /// Changes a model, and returns when this node serves the change. Also tells whether it had been made before.
@@ -264,7 +264,7 @@ impl Server {
     async fn serve(&self, changed: &mut Changed) {
         changed
             .notes
-            .extend(match self.shelf.adopt(changed.model.clone()).await {
+            .extend(match self.cache.adopt(changed.model.clone()).await {
                 Ok(served) => served
                     .faults
                     .values()
@@ -302,7 +302,7 @@ impl Server {
         let heritage = self.heritage(name).await?;
         let live = heritage.as_ref().map(|heritage| heritage.version.number);
         let has_golden = upload.golden.is_some();
-        let runtimes = self.shelf.runtimes.clone();
+        let runtimes = self.cache.runtimes.clone();
         let admitted = self
             .host
             .blocking(move |_| runtimes.admit(upload, heritage));
@@ -351,7 +351,7 @@ impl Server {
             .chain([(version.file.clone(), file)]);
         let (order, mut caller) = (Order::Publish { version, place }, Some(caller));
         let mut published = None;
-        if planted!(self.shelf.mutant, PublishedFirst) {
+        if planted!(self.cache.mutant, PublishedFirst) {
             published = Some(store.order(caller.take(), name, &order).await?);
         }
         for (blob, bytes) in blobs {
@@ -362,7 +362,7 @@ impl Server {
             None => store.order(caller, name, &order).await?,
         };
         if let Some(version) = changed.version.clone().filter(|_| !is_replayed) {
-            self.shelf.keep(name, version, model);
+            self.cache.keep(name, version, model);
         }
         changed.notes = notes;
         self.serve(&mut changed).await;
@@ -374,10 +374,10 @@ impl Server {
     }
 
     /// Returns the version of the canary (0) or the shadow (1), if the request belongs to its share and this node can run it.
-    fn share(&self, served: &Served, role: usize, wishes: &Wishes) -> Option<u64> {
+    fn share(&self, served: &Served, role: usize, options: &RequestOptions) -> Option<u64> {
         let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
-        let bucket = match &wishes.unit {
-            Some(unit) if !planted!(self.shelf.mutant, CanaryByChance) => {
+        let bucket = match &options.unit {
+            Some(unit) if !planted!(self.cache.mutant, CanaryByChance) => {
                 served.salts[role].bucket(unit, BUCKETS)
             }
             _ => self.draw(),
@@ -387,7 +387,7 @@ impl Server {
 
     /// Refuses a request that could not be read, and counts it for the version that it was meant for.
     pub(crate) fn unread(&self, name: &str, version: &str, malformed: Malformed) -> Problem {
-        let served = self.shelf.served(name);
+        let served = self.cache.served(name);
         if let Some(runner) = served
             .as_ref()
             .and_then(|served| served.runners.get(&served.model.resolve(version).ok()?))
@@ -404,34 +404,34 @@ impl Server {
         version: &str,
         request: Request,
     ) -> Result<Reply, Problem> {
-        let (began, wishes) = (self.host.now(), Wishes::of(&request, self.section.timeout)?);
-        let wanted = if planted!(self.shelf.mutant, RevisionIgnored) {
+        let (began, options) = (self.host.now(), RequestOptions::of(&request, self.section.timeout)?);
+        let wanted = if planted!(self.cache.mutant, RevisionIgnored) {
             0
         } else {
-            wishes.min_revision
+            options.min_revision
         };
         let served = self
-            .shelf
+            .cache
             .find(name, |model| {
                 model.revision >= wanted && resolve(model, version).is_ok()
             })
             .await?;
         let is_routed = version.is_empty();
-        let canary = is_routed.then(|| self.share(&served, 0, &wishes)).flatten();
+        let canary = is_routed.then(|| self.share(&served, 0, &options)).flatten();
         let number = resolve(&served.model, version).map(|named| canary.unwrap_or(named))?;
-        let runner = self.shelf.runner(&served, number).await?;
-        let shadow = is_routed.then(|| self.share(&served, 1, &wishes)).flatten();
+        let runner = self.cache.runner(&served, number).await?;
+        let shadow = is_routed.then(|| self.share(&served, 1, &options)).flatten();
         let rows = request.inputs.first().map_or(1, |(_, input)| input.rows());
         let mut reply = self
-            .predict(&served, &runner, shadow, request, &wishes)
+            .predict(&served, &runner, shadow, request, &options)
             .await;
         match &mut reply {
             Ok(reply)
                 if is_routed
                     && canary.is_none()
-                    && planted!(self.shelf.mutant, NamedAfterwards) =>
+                    && planted!(self.cache.mutant, NamedAfterwards) =>
             {
-                let live = self.shelf.served(name).and_then(|served| served.model.live);
+                let live = self.cache.served(name).and_then(|served| served.model.live);
                 reply.model_version = live.unwrap_or(number).to_string();
             }
             Ok(_) => {
@@ -450,7 +450,7 @@ impl Server {
         runner: &Arc<Runner>,
         shadow: Option<u64>,
         request: Request,
-        wishes: &Wishes,
+        options: &RequestOptions,
     ) -> Result<Reply, Problem> {
         let (model, signature) = (&served.model, &runner.version.signature);
         let inputs = Arc::new(signature.arrange(request.inputs).map_err(mismatch)?);
@@ -478,11 +478,11 @@ impl Server {
             ));
         }
         let outputs = runner
-            .predict(&inputs, &model.tuning, wishes.urgency)
+            .predict(&inputs, &model.tuning, options.urgency)
             .await?;
         let mut parameters = vec![("revision".to_owned(), Parameter::Int(model.revision as i64))];
         let tuning = &model.tuning;
-        let is_logged = wishes.is_logged
+        let is_logged = options.is_logged
             && tuning.log_bytes > 0
             && (tuning.log_percent >= 100.0 || is_within(self.draw(), tuning.log_percent));
         if is_logged
@@ -491,7 +491,7 @@ impl Server {
             parameters.push(("prediction".to_owned(), Parameter::Text(id.to_string())));
         }
         if let Some(number) =
-            shadow.filter(|number| wishes.is_logged && *number != runner.version.number)
+            shadow.filter(|number| options.is_logged && *number != runner.version.number)
         {
             let copy = Shadowed {
                 served: served.clone(),
@@ -544,7 +544,7 @@ impl Server {
 
     /// Runs the shadow, after all requests of clients that wait for that version.
     async fn shadow(self: Arc<Self>, copy: Shadowed) {
-        let Ok(runner) = self.shelf.runner(&copy.served, copy.number).await else {
+        let Ok(runner) = self.cache.runner(&copy.served, copy.number).await else {
             return;
         };
         let (began, model) = (self.host.now(), &copy.served.model);

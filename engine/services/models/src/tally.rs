@@ -141,7 +141,7 @@ const METRICS: [Metric; 7] = [
 impl Server {
     /// Writes the metrics of the versions that this node has run.
     pub fn write_metrics(&self, page: &mut Page) {
-        let all = self.shelf.stats();
+        let all = self.cache.stats();
         let numbers = Vec::from_iter(all.iter().map(|(one, _)| one.version.to_string()));
         let labelled = || {
             let pairs = all.iter().zip(&numbers);
@@ -179,7 +179,7 @@ impl Server {
             Kind::Gauge,
             "The live version according to this node.",
         );
-        for (name, live) in self.shelf.live_versions() {
+        for (name, live) in self.cache.live_versions() {
             page.sample(&[("model", &name)], live as f64);
         }
         for (name, kind, help, value) in METRICS {

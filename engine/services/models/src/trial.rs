@@ -155,7 +155,7 @@ impl Server {
         let Some(number) = number else {
             return Ok(None);
         };
-        let Some(runner) = self.shelf.try_load(name, number).await? else {
+        let Some(runner) = self.cache.try_load(name, number).await? else {
             return Ok(None);
         };
 
@@ -203,7 +203,7 @@ impl Server {
         }
 
         // A node that cannot load a version keeps its routes by itself.
-        let Some(runner) = self.shelf.try_load(name, target).await? else {
+        let Some(runner) = self.cache.try_load(name, target).await? else {
             return Ok(());
         };
         let baseline = self.baseline(name, current).await?;

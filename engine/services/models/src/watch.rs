@@ -8,7 +8,7 @@ use crate::{
     lock,
     runner::{Runner, Urgency, join, rows_of},
     server::{PRIORITY, resolve},
-    shelf::Served,
+    cache::Served,
 };
 use holdfast_api::{Problem, ProblemKind, rfc3339};
 use holdfast_host::{UnixTime, contained};
@@ -205,7 +205,7 @@ impl Server {
     /// Finds a model as the cluster has it now, after this node has stored what it gathers.
     async fn current(&self, name: &str) -> Result<Arc<Served>, Problem> {
         self.flush(FLUSH).await;
-        self.shelf.find(name, |_| false).await
+        self.cache.find(name, |_| false).await
     }
 
     async fn view(
@@ -284,7 +284,7 @@ impl Server {
     }
 
     async fn named_runner(&self, served: &Served, version: &str) -> Result<Arc<Runner>, Problem> {
-        self.shelf
+        self.cache
             .runner(served, resolve(&served.model, version)?)
             .await
     }
@@ -514,7 +514,7 @@ impl Server {
         loop {
             self.host.sleep(LOOK).await;
             let before = std::mem::take(&mut seen);
-            for (stats, tally) in self.shelf.stats() {
+            for (stats, tally) in self.cache.stats() {
                 let key = (stats.name, stats.version);
                 if before.get(&key).copied().unwrap_or(0) != stats.answered
                     && let Ok(Drift { report, .. }) = self.drift_of(&key.0, key.1, ROWS).await

@@ -3,7 +3,7 @@
 //! This module only reads. [`apply`](crate::apply) holds an attempt that fails the check, until an operator approves or cancels it.
 
 use crate::{
-    command::Wish,
+    command::PayoutSpec,
     ids::{self, SPAN},
     store::{self, Attempt, Ordered, kind},
     types::{Notice, Payee, Recipient, Status},
@@ -50,7 +50,7 @@ pub(crate) fn failures(
         (Hold::BlockedAccount, blocked_account(tables, payee)?),
         (
             Hold::ChangedRecipient,
-            changed_recipient(tables, &ordered.wish, payee)?,
+            changed_recipient(tables, &ordered.spec, payee)?,
         ),
         (Hold::Duplicate, duplicate(tables, &candidate)?),
     ];
@@ -86,10 +86,10 @@ fn blocked_account(tables: Reader<'_>, payee: &Payee) -> Result<Option<String>, 
 
 fn changed_recipient(
     tables: Reader<'_>,
-    wish: &Wish,
+    spec: &PayoutSpec,
     payee: &Payee,
 ) -> Result<Option<String>, SqlError> {
-    let Some(id) = &wish.recipient else {
+    let Some(id) = &spec.recipient else {
         return Ok(None);
     };
     let Some(recipient) = store::record::<Recipient>(tables, id)? else {
@@ -117,13 +117,13 @@ pub(crate) struct Candidate<'a> {
 }
 
 /// Returns the key under which payouts with the same account, amount and reference are indexed. It is stored, so it must not change.
-pub(crate) fn bill_key(wish: &Wish, payee: &Payee) -> Option<String> {
-    let mut reference = wish.reference.as_ref()?.to_ascii_lowercase();
+pub(crate) fn bill_key(spec: &PayoutSpec, payee: &Payee) -> Option<String> {
+    let mut reference = spec.reference.as_ref()?.to_ascii_lowercase();
     reference.retain(|letter| letter.is_ascii_alphanumeric() || !letter.is_ascii());
     Some(ids::hashed(&[
         &payee.key(),
-        &wish.amount.to_string(),
-        wish.currency.code(),
+        &spec.amount.to_string(),
+        spec.currency.code(),
         &reference,
     ]))
 }
@@ -133,7 +133,7 @@ pub(crate) fn duplicate(
     tables: Reader<'_>,
     candidate: &Candidate<'_>,
 ) -> Result<Option<String>, SqlError> {
-    let Some(key) = bill_key(&candidate.ordered.wish, candidate.payee) else {
+    let Some(key) = bill_key(&candidate.ordered.spec, candidate.payee) else {
         return Ok(None);
     };
     let own_place = candidate.id / SPAN;
@@ -160,7 +160,7 @@ pub(crate) fn duplicate(
         if is_same_bill(pair, (candidate.arrives - other.arrives).abs()) {
             return Ok(Some(format!(
                 "the payout `{}` ({}) has the same account, amount and reference",
-                ordered.wish.id.unwrap_or_default(),
+                ordered.spec.id.unwrap_or_default(),
                 other.status
             )));
         }
@@ -171,12 +171,12 @@ pub(crate) fn duplicate(
 /// Tells a duplicate from a recurring payment such as rent, for two payouts with the same account, amount and reference.
 fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64) -> bool {
     let is_new_run =
-        first.list.is_some() && second.wish.run.is_some() && second.wish.run != first.wish.run;
+        first.list.is_some() && second.spec.run.is_some() && second.spec.run != first.spec.run;
     if is_new_run {
         return false;
     }
 
-    let reference = second.wish.reference.as_deref().unwrap_or_default();
+    let reference = second.spec.reference.as_deref().unwrap_or_default();
     let signs = [
         reference.bytes().filter(u8::is_ascii_digit).count() >= MIN_BILL_DIGITS,
         days_apart < MIN_RECURRENCE_DAYS,

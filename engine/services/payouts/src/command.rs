@@ -1,4 +1,4 @@
-//! The commands of the log, their outcomes and their refusals.
+//! The commands of the log, their outcomes and their errors.
 
 use crate::{
     fact::Fact,
@@ -11,8 +11,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::Deserializ
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
-pub use holdfast_tables::refusal::Refusal;
-pub(crate) use holdfast_tables::refusal::{Applied, conflict, invalid, not_found, separated};
+pub use holdfast_tables::rejection::CommandError;
+pub(crate) use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
 
 /// An order, with the time and the timetable of the node that proposed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ mod as_json {
 
 /// A payout as a client wants it, with checked members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
+pub struct PayoutSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     pub amount: i64,
@@ -89,7 +89,7 @@ pub enum Order {
     },
     /// Orders payouts. A part of a list names that, and the number of its rows that follow.
     Create {
-        wishes: Vec<Wish>,
+        wishes: Vec<PayoutSpec>,
         list: Option<(String, usize)>,
     },
     Approve(Targets),

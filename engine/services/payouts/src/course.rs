@@ -48,14 +48,14 @@ impl Course {
         store::write_note(change, KIND, "", self)
     }
 
-    pub fn doubts(&self, now: i64) -> bool {
+    pub fn is_clock_suspect(&self, now: i64) -> bool {
         self.seen
             .is_some_and(|seen| !(seen - BEHIND..=seen + AHEAD).contains(&now))
     }
 
     /// Returns true if a leader should note the time.
     pub fn is_stale(&self, now: i64) -> bool {
-        self.seen.is_some_and(|seen| now >= seen + DAY) && !self.doubts(now)
+        self.seen.is_some_and(|seen| now >= seen + DAY) && !self.is_clock_suspect(now)
     }
 
     /// Returns the reason why no file leaves, with the remedy.
@@ -65,7 +65,7 @@ impl Course {
                 "a backup was restored, or a node recovered. First run `engine payouts read` on the files that were \
                  sent and received after the restore point".to_owned()
             }
-            Some(seen) if self.doubts(now) => {
+            Some(seen) if self.is_clock_suspect(now) => {
                 format!("this node's clock reads {}, but payouts were last processed at {}. Correct the clock if it is wrong", time(now), time(seen))
             }
             _ if self.is_paused => "requested by an operator".to_owned(),

@@ -1,7 +1,7 @@
 //! Finds what is stuck. Everything that waits has a time by which it is to be over, and this is where those are read.
 
 use crate::{
-    Troubles,
+    WorkerFailures,
     course::{Course, DAY},
     proposer::now,
     rails::{self, MAX_RECORDS, Terms},
@@ -31,7 +31,7 @@ pub struct Backlog {
 pub fn backlog<'a>(
     host: &Host,
     tables: &'a TablesHandle,
-    own: &Troubles,
+    own: &WorkerFailures,
 ) -> BoxFuture<'a, Option<Backlog>> {
     let (now, own) = (now(host), own.all());
     Box::pin(async move {
@@ -73,32 +73,32 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             )?,
         ),
     ];
-    let mut troubles: Vec<String> = course.brake(now).into_iter().chain(own).collect();
+    let mut warnings: Vec<String> = course.brake(now).into_iter().chain(own).collect();
     let first = tables.first(
         "SELECT text FROM payouts_findings WHERE is_open = 1 ORDER BY place LIMIT 1",
         [],
         |row| row.get::<_, String>(0),
     )?;
-    troubles.extend(first.map(|text| {
+    warnings.extend(first.map(|text| {
         format!("{text}. `engine payouts findings` lists all {findings} findings, and `dismiss` closes them")
     }));
     if let Some(entry) = store::entries(tables, course.booked, 1)?
         .pop()
         .filter(|entry| entry.time < now - SLOW)
     {
-        troubles.push(format!("ledger entries have been pending since {}. Check that ledger.enabled and payouts.enabled are set on all members", time(entry.time)));
+        warnings.push(format!("ledger entries have been pending since {}. Check that ledger.enabled and payouts.enabled are set on all members", time(entry.time)));
     }
     let sql =
         "SELECT id, body ->> 1 FROM payouts_records WHERE kind = ?1 AND body ->> 0 < ?2 LIMIT 1";
-    troubles.extend(tables.first(sql, params![kind::UNFINISHED, now - SLOW], |row| <(String, i64)>::try_from(row))?.map(|(list, left)| {
+    warnings.extend(tables.first(sql, params![kind::UNFINISHED, now - SLOW], |row| <(String, i64)>::try_from(row))?.map(|(list, left)| {
         format!("the import of list {list} was interrupted with {left} rows remaining. Import it again, or run `dismiss all`")
     }));
-    troubles.extend(of_holds(tables)?);
-    troubles.extend(of_files(tables, now)?);
+    warnings.extend(of_holds(tables)?);
+    warnings.extend(of_files(tables, now)?);
     for terms in rails::read(tables)?.values() {
-        troubles.extend(of_rail(tables, terms, now)?);
+        warnings.extend(of_rail(tables, terms, now)?);
     }
-    troubles.extend(of_statements(tables)?);
+    warnings.extend(of_statements(tables)?);
     for Webhook { id, .. } in store::records(tables, "", MAX_RECORDS)? {
         let delivered: i64 = store::note(tables, kind::DELIVERED, &id)?.unwrap_or_default();
         let next = tables.first(
@@ -106,12 +106,12 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             [delivered + 1],
             |row| row.get::<_, i64>(0),
         )?;
-        troubles.extend(
+        warnings.extend(
             next.filter(|next| *next < now - SLOW_HOOK)
                 .map(|next| format!("webhook `{id}` has undelivered events since {}", time(next))),
         );
     }
-    Ok(Backlog { waiting, troubles })
+    Ok(Backlog { waiting, troubles: warnings })
 }
 
 /// Says why an attempt is held, and which commands end that.
@@ -143,17 +143,17 @@ fn of_holds(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
                WHERE r.kind = ?1 AND a.status NOT IN (4, 5) LIMIT ?2";
     let ids: Vec<i64> = tables.all(sql, params![kind::HELD, MAX_HOLDS], |row| row.get(0))?;
 
-    let mut troubles = Vec::new();
+    let mut warnings = Vec::new();
     for id in ids {
         if let Some(attempt) = store::attempt(tables, id)? {
-            troubles.push(describe_hold(tables, &attempt)?);
+            warnings.push(describe_hold(tables, &attempt)?);
         }
     }
-    Ok(troubles)
+    Ok(warnings)
 }
 
 fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
-    let mut troubles = Vec::new();
+    let mut warnings = Vec::new();
     for state in [FileState::Staged, FileState::Written, FileState::Cut] {
         let Some(file) = store::files_in(tables, state, 0, 1)?
             .pop()
@@ -162,7 +162,7 @@ fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
             continue;
         };
         let (id, name) = (&file.id, file.name.as_deref().unwrap_or("not written"));
-        troubles.push(match state {
+        warnings.push(match state {
             FileState::Cut => format!("file {id} has not been written: see the leader's log for the cause"),
             FileState::Written => format!("file {id} has not been sent. If a member has an outbox, run `check` on that member for the cause. \
              Otherwise, run `engine payouts take {id}` and upload it to the bank"),
@@ -172,7 +172,7 @@ fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
             ),
         });
     }
-    Ok(troubles)
+    Ok(warnings)
 }
 
 /// Finds the attempt with this status on a rail that has been due for longest, between two times.
@@ -193,7 +193,7 @@ fn overdue(
 }
 
 fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, SqlError> {
-    let (rail, mut troubles) = (&terms.rail.id, Vec::new());
+    let (rail, mut warnings) = (&terms.rail.id, Vec::new());
     for (status, grace) in [
         (Status::Sent, SLOW),
         (Status::Accepted, SLOW),
@@ -204,7 +204,7 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
             continue;
         };
         let (name, due) = (it.end_to_end(), time(it.due.unwrap_or_default()));
-        troubles.push(match status {
+        warnings.push(match status {
             Status::AwaitingApproval => format!("{name} was due to be sent at {due}, but still awaits an approval: approve or cancel it"),
             Status::Approved if !terms.is_enabled() => format!("{name} was due to be sent at {due}, but rail `{rail}` is disabled"),
             Status::Approved => format!("{name} was due to be sent on rail `{rail}` at {due}, but is not in a file"),
@@ -224,19 +224,19 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
             Status::Cancelled,
             Status::Rerouted,
         ] {
-            troubles.extend(overdue(tables, terms, status, covered)?.map(|it| {
+            warnings.extend(overdue(tables, terms, status, covered)?.map(|it| {
                 let way = if it.is(store::Mark::Debited) { "come back" } else { "leave" };
                 format!("{} is {status}, but no bank statement shows the funds {way}. See `engine payouts unmatched`, or ask the bank", it.end_to_end())
             }));
         }
     }
-    Ok(troubles)
+    Ok(warnings)
 }
 
 fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let sql = "SELECT id, body ->> 'why' FROM payouts_lines WHERE state < 2 AND state = 0 ORDER BY place LIMIT 1";
     let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
-    let mut troubles: Vec<String> = suspect
+    let mut warnings: Vec<String> = suspect
         .map(|(id, why)| {
             format!(
                 "bank statement line {id} does not match: {why}. See `engine payouts unmatched`"
@@ -256,8 +256,8 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
             && gap != 0
         {
             let gap = currency.show(gap);
-            troubles.push(format!("the statements of `{id}` from {} to {} have a gap of {gap}: a statement is missing", first.date, last.date));
+            warnings.push(format!("the statements of `{id}` from {} to {} have a gap of {gap}: a statement is missing", first.date, last.date));
         }
     }
-    Ok(troubles)
+    Ok(warnings)
 }

@@ -1,6 +1,6 @@
 //! Alarms and metrics of payouts.
 
-use crate::{Troubles, backlog};
+use crate::{WorkerFailures, backlog};
 use holdfast_api::{
     Backend,
     lifecycle::{HealthCheck, Lifecycle},
@@ -10,13 +10,13 @@ use holdfast_host::BoxFuture;
 use std::sync::Arc;
 
 /// Returns the hooks that report the backlog of a node that works on payouts, and the errors of its worker.
-pub(crate) fn lifecycle(backend: Arc<Backend>, errors: Troubles) -> Arc<dyn Lifecycle> {
+pub(crate) fn lifecycle(backend: Arc<Backend>, errors: WorkerFailures) -> Arc<dyn Lifecycle> {
     Arc::new(Monitor { backend, errors })
 }
 
 struct Monitor {
     backend: Arc<Backend>,
-    errors: Troubles,
+    errors: WorkerFailures,
 }
 
 impl Lifecycle for Monitor {

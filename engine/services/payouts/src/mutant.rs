@@ -1,6 +1,6 @@
 use crate::{
     Payouts,
-    command::{Applied, Command, Done, Order, Refusal},
+    command::{Applied, Command, Done, Order, CommandError},
 };
 use holdfast_tables::{Change, Schema, Service, SqlError};
 
@@ -19,7 +19,7 @@ pub enum Mutant {
     LatestReportWins,
     /// P6: an ACH return is matched by its amount.
     ReturnByAmount,
-    /// P7: the refusal of a duplicate fails the original.
+    /// P7: the rejection of a duplicate fails the original.
     DuplicateFails,
     /// P8: a line of a statement that comes again is booked again.
     LineAgain,
@@ -65,7 +65,7 @@ pub(crate) struct Unchecked(pub Payouts);
 impl Service for Unchecked {
     type Command = Command;
     type Outcome = Done;
-    type Refusal = Refusal;
+    type Refusal = CommandError;
 
     const SCHEMA: Schema = Payouts::SCHEMA;
     const SINCE: u32 = Payouts::SINCE;

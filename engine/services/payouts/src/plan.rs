@@ -1,7 +1,7 @@
 //! Decides whether a payout can be made, on which rail, and who must approve it. It only reads, so a whole list can be checked first.
 
 use crate::{
-    command::{Applied, Wish, conflict, invalid, not_found},
+    command::{Applied, PayoutSpec, conflict, invalid, not_found},
     course::Course,
     ids,
     rails::{self, MAX_RECORDS, Rails, Slot, Terms, Timetable},
@@ -50,12 +50,12 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the place of the payout that was ordered with this id before. Refuses an id that another payout has.
-    pub fn known(&self, wish: &Wish) -> Applied<Option<i64>> {
-        let Some(id) = &wish.id else { return Ok(None) };
+    pub fn known(&self, spec: &PayoutSpec) -> Applied<Option<i64>> {
+        let Some(id) = &spec.id else { return Ok(None) };
         let Some(place) = store::place_of(self.tables, &ids::code(id))? else {
             return Ok(None);
         };
-        let known = store::ordered(self.tables, place)?.wish;
+        let known = store::ordered(self.tables, place)?.spec;
         let known_id = known.id.as_deref().unwrap_or_default();
         if self.has_checks && !ids::is_repetition(known_id, id) {
             return Err(conflict(format!(
@@ -66,16 +66,16 @@ impl<'a> Planner<'a> {
         let differences = [
             (
                 "amount",
-                (known.amount, known.currency) != (wish.amount, wish.currency),
+                (known.amount, known.currency) != (spec.amount, spec.currency),
             ),
             (
                 "recipient",
-                known.recipient != wish.recipient
-                    || (wish.recipient.is_none() && known.payee.key() != wish.payee.key()),
+                known.recipient != spec.recipient
+                    || (spec.recipient.is_none() && known.payee.key() != spec.payee.key()),
             ),
-            ("reference", known.reference != wish.reference),
-            ("source", known.source != wish.source),
-            ("day", known.on != wish.on),
+            ("reference", known.reference != spec.reference),
+            ("source", known.source != spec.source),
+            ("day", known.on != spec.on),
         ];
         match differences.iter().find(|(_, differs)| *differs) {
             Some((member, _)) => Err(conflict(format!(
@@ -86,15 +86,15 @@ impl<'a> Planner<'a> {
     }
 
     /// Plans an attempt that a client asks for.
-    pub fn plan(&self, wish: &Wish) -> Applied<Plan> {
-        let payee = match &wish.recipient {
+    pub fn plan(&self, spec: &PayoutSpec) -> Applied<Plan> {
+        let payee = match &spec.recipient {
             Some(id) => {
                 let recipient = store::record::<Recipient>(self.tables, id)?;
                 recipient
                     .ok_or_else(|| not_found(format!("recipient `{id}` not found")))?
                     .payee()
             }
-            None => wish.payee.clone(),
+            None => spec.payee.clone(),
         };
         let notice = self
             .has_notices
@@ -110,17 +110,17 @@ impl<'a> Planner<'a> {
                 "an earlier payout to {id} was returned ({reason}). Run `engine payouts forget-notice {id}` to unblock the account"
             )));
         }
-        let mut plan = self.route(wish, payee, &[])?;
+        let mut plan = self.route(spec, payee, &[])?;
         for rule in self
             .rules
             .iter()
-            .filter(|rule| rule.concerns(wish.amount, wish.currency))
+            .filter(|rule| rule.concerns(spec.amount, spec.currency))
         {
             if rule.refuse == Some(true) {
                 return Err(conflict(format!(
                     "rule `{}` rejects a payout of {}",
                     rule.id,
-                    wish.currency.show(wish.amount)
+                    spec.currency.show(spec.amount)
                 )));
             }
             plan.needs = plan.needs.max(rule.approvals.unwrap_or(1).into());
@@ -130,8 +130,8 @@ impl<'a> Planner<'a> {
     }
 
     /// Chooses a rail other than those to avoid.
-    pub fn route(&self, wish: &Wish, payee: Payee, avoided: &[&str]) -> Applied<Plan> {
-        if let Some(rail) = wish
+    pub fn route(&self, spec: &PayoutSpec, payee: Payee, avoided: &[&str]) -> Applied<Plan> {
+        if let Some(rail) = spec
             .rail
             .as_ref()
             .filter(|rail| !self.rails.contains_key(*rail))
@@ -143,15 +143,15 @@ impl<'a> Planner<'a> {
         // The test rail pays nobody, so it must not stand in for a real one.
         let is_real = |terms: &Terms| terms.scheme != Scheme::Test;
         let has_real = self.rails.values().any(is_real);
-        let offered = self.rails.values().filter(|terms| match &wish.rail {
+        let offered = self.rails.values().filter(|terms| match &spec.rail {
             _ if avoided.contains(&terms.rail.id.as_str()) => false,
             Some(rail) => *rail == terms.rail.id,
             None => is_real(terms) || !has_real,
         });
         let usable = offered
             .clone()
-            .filter_map(|terms| Some((terms, self.slot(terms, wish, &payee).ok()?)));
-        let best = match wish.speed.unwrap_or_default() {
+            .filter_map(|terms| Some((terms, self.slot(terms, spec, &payee).ok()?)));
+        let best = match spec.speed.unwrap_or_default() {
             Speed::Cheapest => {
                 usable.min_by_key(|(terms, slot)| (terms.cost, terms.scheme, slot.arrives))
             }
@@ -169,7 +169,7 @@ impl<'a> Planner<'a> {
                 Some(format!(
                     "`{}` {}",
                     terms.rail.id,
-                    self.slot(terms, wish, &payee).err()?
+                    self.slot(terms, spec, &payee).err()?
                 ))
             });
             return Err(invalid(match why.collect::<Vec<_>>().join("; ") {
@@ -190,12 +190,12 @@ impl<'a> Planner<'a> {
         })
     }
 
-    fn slot(&self, terms: &Terms, wish: &Wish, payee: &Payee) -> Result<Slot, String> {
-        if let Some(obstacle) = terms.obstacle(payee, wish.amount, wish.currency) {
+    fn slot(&self, terms: &Terms, spec: &PayoutSpec, payee: &Payee) -> Result<Slot, String> {
+        if let Some(obstacle) = terms.obstacle(payee, spec.amount, spec.currency) {
             return Err(obstacle);
         }
         if terms.scheme.is_ach()
-            && wish
+            && spec
                 .reference
                 .as_ref()
                 .is_some_and(|text| text.len() > ACH_REFERENCE)
@@ -206,8 +206,8 @@ impl<'a> Planner<'a> {
         }
         let slot = self
             .timetable
-            .slot(&terms.rail.id, wish.on.map_or(0, Date::number));
-        match (slot.ok_or("was just added: try again")?, wish.arrive_by) {
+            .slot(&terms.rail.id, spec.on.map_or(0, Date::number));
+        match (slot.ok_or("was just added: try again")?, spec.arrive_by) {
             (slot, Some(last)) if slot.arrives > last => {
                 Err(format!("would arrive on {}", slot.arrives))
             }

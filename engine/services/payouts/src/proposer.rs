@@ -24,7 +24,7 @@ pub(crate) fn now(host: &Host) -> i64 {
     (host.unix_time().as_nanos() / 1_000_000_000).cast_signed()
 }
 
-/// Reads the tables. A refusal becomes a problem.
+/// Reads the tables. An error becomes a problem.
 pub(crate) async fn read<T: Send + 'static>(
     backend: &Backend,
     consistency: Consistency,

@@ -18,9 +18,9 @@ pub(crate) const MAX_RECORDS: usize = 100;
 /// The most payouts in a file.
 pub(crate) const MAX_FILE_SIZE: u16 = 10_000;
 /// The time in which a bank is to answer an instant transfer, in seconds.
-const INSTANT_PATIENCE: i64 = 15 * 60;
+const INSTANT_RESPONSE_TIMEOUT: i64 = 15 * 60;
 /// The banking days after the expected arrival in which a bank is to answer other transfers.
-const DAYS_OF_PATIENCE: u32 = 2;
+const RESPONSE_TIMEOUT_DAYS: u32 = 2;
 
 impl Scheme {
     pub(crate) fn is_ach(self) -> bool {
@@ -253,17 +253,17 @@ impl Terms {
         }
         let departure = hours.leaving(now.cast_unsigned());
         let end_of = |day: Date| hours.start_of(day.plus(1)).cast_signed();
-        let patience = match self.scheme {
+        let timeout = match self.scheme {
             scheme if scheme.is_ach() => end_of(departure.arrives) - now,
-            scheme if scheme.is_instant() => INSTANT_PATIENCE,
-            _ => end_of(hours.plus_days(departure.arrives, DAYS_OF_PATIENCE)) - now,
+            scheme if scheme.is_instant() => INSTANT_RESPONSE_TIMEOUT,
+            _ => end_of(hours.plus_days(departure.arrives, RESPONSE_TIMEOUT_DAYS)) - now,
         };
         let next = hours.next(end_of(departure.day).cast_unsigned());
         Leaving {
             day: departure.day,
             arrives: departure.arrives,
             local: hours.local(now.cast_unsigned()),
-            patience,
+            patience: timeout,
             next_day: (next.at.cast_signed(), next.arrives),
         }
     }

@@ -40,18 +40,18 @@ fn attempt(tables: Reader<'_>, it: Attempt, currency: Currency) -> Result<Attemp
 pub(crate) fn brief(tables: Reader<'_>, counting: Attempt) -> Result<Payout, SqlError> {
     let ordered = store::ordered(tables, counting.place())?;
     let payee = counting.payee(&ordered).clone();
-    let Ordered { wish, maker, list } = ordered;
+    let Ordered { spec, maker, list } = ordered;
     Ok(Payout {
-        id: wish.id.unwrap_or_default(),
+        id: spec.id.unwrap_or_default(),
         status: counting.status,
-        amount: Amount::of(wish.amount, wish.currency),
-        currency: wish.currency,
-        recipient: wish.recipient,
-        reference: wish.reference,
-        source: wish
+        amount: Amount::of(spec.amount, spec.currency),
+        currency: spec.currency,
+        recipient: spec.recipient,
+        reference: spec.reference,
+        source: spec
             .source
-            .unwrap_or_else(|| Book::Owed.of(wish.currency.code())),
-        attempts: vec![attempt(tables, counting, wish.currency)?],
+            .unwrap_or_else(|| Book::Owed.of(spec.currency.code())),
+        attempts: vec![attempt(tables, counting, spec.currency)?],
         payee,
         list,
         maker,
@@ -102,13 +102,13 @@ pub(crate) fn events(
     let (last, mut events) = (rows.last().map_or(after, |row| row.0), Vec::new());
     for (sequence, seconds, id, status) in rows.into_iter().filter(|row| wanted(row.3)) {
         let it = store::attempt(tables, id)?.ok_or(SqlError::QueryReturnedNoRows)?;
-        let wish = store::ordered(tables, id / SPAN)?.wish;
+        let spec = store::ordered(tables, id / SPAN)?.spec;
         events.push(Event {
             time: time(seconds),
-            payout: wish.id.unwrap_or_default(),
+            payout: spec.id.unwrap_or_default(),
             end_to_end: it.end_to_end(),
-            amount: Amount::of(it.amount, wish.currency),
-            currency: wish.currency,
+            amount: Amount::of(it.amount, spec.currency),
+            currency: spec.currency,
             rail: it.rail,
             reason: it.more.reason.filter(|_| status.is_unpaid()),
             sequence,

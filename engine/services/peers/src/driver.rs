@@ -70,7 +70,7 @@ pub(crate) struct Driver {
     /// What the next of several nodes is to do, and when.
     spaced: BTreeMap<(Nanos, u64), Pending>,
     next_number: u64,
-    patience: Nanos,
+    lookup_timeout: Nanos,
     sweep_at: Nanos,
     /// The time from which the next turn logs that no node has answered yet.
     alone_at: Nanos,
@@ -113,7 +113,7 @@ impl Driver {
             pending: BTreeMap::new(),
             spaced: BTreeMap::new(),
             next_number: 0,
-            patience: nanos(settings.patience),
+            lookup_timeout: nanos(settings.patience),
             sweep_at: Nanos::MAX,
             alone_at: match settings.bootstrap.is_empty() {
                 true => Nanos::MAX,
@@ -266,7 +266,7 @@ impl Driver {
             self.renew(now, key, request);
         }
         self.take_turns(now);
-        // The oldest stand first, and all have the same patience.
+        // The oldest come first, and all have the same timeout.
         while let Some(entry) = self.pending.first_entry()
             && entry.get().deadline <= now
         {

@@ -22,6 +22,7 @@
 
 pub mod api;
 pub mod cluster;
+mod compat;
 mod config;
 mod crawl;
 mod direct;

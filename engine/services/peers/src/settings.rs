@@ -40,7 +40,7 @@ pub struct Settings {
     /// How long a lookup may take before it is given up. Each ends by itself in far less, unless more is asked than can be.
     pub patience: Duration,
     /// Whether what one local node sends to another goes straight there, and not through the network. It is right where
-    /// many nodes are run for their own sake, and wrong where they are to be as far apart as strangers.
+    /// many nodes are run for their own sake, and wrong where they are to be as far apart as unrelated nodes.
     pub is_direct: bool,
     /// A bug to plant; has an effect only where debug assertions are on.
     pub mutant: Option<Mutant>,

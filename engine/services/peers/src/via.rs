@@ -1,5 +1,5 @@
 /// Through which local nodes something is done. A host with several addresses runs a node at each (BEP 45): to
-/// everybody else they are strangers to one another.
+/// everybody else they are unknown peers to one another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Via {
     /// This one, by its place in [`Settings::nodes`](crate::Settings::nodes).

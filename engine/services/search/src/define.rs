@@ -1,13 +1,13 @@
 //! Creates indexes and changes their definitions. What would be ignored is rejected before it enters the log.
 
-use crate::handle::{Reach, Refusal};
+use crate::handle::{Reach, SearchError};
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_fulltext::{Absent, Command, Definition, ExtendedCommand, options::Options};
 use serde_json::Value;
 
 impl Reach<'_> {
     /// `definition` has `settings`, `mappings` and `aliases`.
-    pub async fn create(self, name: &str, definition: Value) -> Result<(), Refusal> {
+    pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let text = definition.to_string();
         let is_extended = Options::of("index definition", &definition).and_then(|options| {
             Definition::validate_new(options.value("settings"), options.value("mappings"))
@@ -24,7 +24,7 @@ impl Reach<'_> {
     }
 
     /// `change` has `settings` and `mappings`.
-    pub async fn define(self, names: &str, change: Value) -> Result<(), Refusal> {
+    pub async fn define(self, names: &str, change: Value) -> Result<(), SearchError> {
         let text = change.to_string();
         let indexes = self.describe(names, Absent::Refused).await?;
         let validate = move || {
@@ -47,7 +47,7 @@ impl Reach<'_> {
         }
     }
 
-    async fn propose_definition(self, command: ExtendedCommand) -> Result<(), Refusal> {
+    async fn propose_definition(self, command: ExtendedCommand) -> Result<(), SearchError> {
         if !self.is_upgraded().await {
             let message = "a member is down or runs an older version that would ignore [scaled_float], [search_as_you_type], \
              [index_options], completion subfields, or the defaults under [index.mapping]; start or upgrade it, and \

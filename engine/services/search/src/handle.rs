@@ -6,7 +6,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_api::{
-    Backend, Consistency, DiskGroup, Founder, LateGroup, Parts, Problem, ProblemKind,
+    Backend, Consistency, DiskGroup, GroupCreator, LateGroup, Parts, Problem, ProblemKind,
 };
 use holdfast_fulltext::{
     Absent, Action, Command, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant, Store,
@@ -53,12 +53,12 @@ impl SearchHandle {
     /// Makes a handle to a group that starts when it is founded.
     pub fn new(
         group: DiskGroup,
-        founder: Arc<dyn Founder>,
+        creator: Arc<dyn GroupCreator>,
         limits: SearchLimits,
         mutant: Option<Mutant>,
     ) -> SearchHandle {
         SearchHandle {
-            group: LateGroup { group, founder },
+            group: LateGroup { group, founder: creator },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
             upgrade_check: None,
@@ -104,7 +104,7 @@ impl SearchHandle {
             .into_iter();
         results.try_for_each(|result| match result {
             // There is nothing to delete.
-            Err(Refusal::Index(error)) if error.kind == ErrorKind::NoIndex => Ok(()),
+            Err(SearchError::Index(error)) if error.kind == ErrorKind::NoIndex => Ok(()),
             result => Ok(result.map(drop)?),
         })
     }
@@ -112,34 +112,34 @@ impl SearchHandle {
 
 /// The reason why a request was not carried out.
 #[derive(Clone, Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum SearchError {
     Index(Error),
     Node(Problem),
 }
 
-impl From<Error> for Refusal {
-    fn from(error: Error) -> Refusal {
-        Refusal::Index(error)
+impl From<Error> for SearchError {
+    fn from(error: Error) -> SearchError {
+        SearchError::Index(error)
     }
 }
 
-impl From<String> for Refusal {
-    fn from(message: String) -> Refusal {
-        Refusal::Index(message.into())
+impl From<String> for SearchError {
+    fn from(message: String) -> SearchError {
+        SearchError::Index(message.into())
     }
 }
 
-impl From<Problem> for Refusal {
-    fn from(problem: Problem) -> Refusal {
-        Refusal::Node(problem)
+impl From<Problem> for SearchError {
+    fn from(problem: Problem) -> SearchError {
+        SearchError::Node(problem)
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        let error = match refusal {
-            Refusal::Index(error) => error,
-            Refusal::Node(problem) => return problem,
+impl From<SearchError> for Problem {
+    fn from(rejection: SearchError) -> Problem {
+        let error = match rejection {
+            SearchError::Index(error) => error,
+            SearchError::Node(problem) => return problem,
         };
         let kind = match error.kind {
             ErrorKind::Invalid | ErrorKind::Syntax | ErrorKind::Document => ProblemKind::BadRequest,
@@ -181,14 +181,14 @@ impl<'a> Reach<'a> {
     }
 
     pub fn now(self) -> i64 {
-        crate::upkeep::now(&self.backend.host)
+        crate::maintenance::now(&self.backend.host)
     }
 
     /// Looks at the store, which holds up commands. `None`: the cluster has never had an index.
     pub async fn look<T: Send + 'static>(
         self,
         look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
-    ) -> Result<Option<T>, Refusal> {
+    ) -> Result<Option<T>, SearchError> {
         let consistency = if planted!(self.handle.mutant, StaleRead) {
             Consistency::Stale
         } else {
@@ -199,7 +199,7 @@ impl<'a> Reach<'a> {
         Ok(found.await?.transpose()?)
     }
 
-    pub async fn describe(self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, Refusal> {
+    pub async fn describe(self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, SearchError> {
         let asked = names.to_owned();
         let found = self
             .look(move |store, _| store.describe(&asked, absent))
@@ -207,7 +207,7 @@ impl<'a> Reach<'a> {
         Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
     }
 
-    pub async fn views(self, names: &str, absent: Absent) -> Result<Vec<Arc<View>>, Refusal> {
+    pub async fn views(self, names: &str, absent: Absent) -> Result<Vec<Arc<View>>, SearchError> {
         let asked = names.to_owned();
         let found = self
             .look(move |store, disk| store.views(disk, &asked, absent))
@@ -215,7 +215,7 @@ impl<'a> Reach<'a> {
         Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
     }
 
-    pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, Refusal> {
+    pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, SearchError> {
         let asked = name.to_owned();
         Ok(self
             .look(move |store, disk| store.view(disk, &asked, version))
@@ -227,7 +227,7 @@ impl<'a> Reach<'a> {
     pub async fn search<T: Send + 'static>(
         self,
         search: impl FnOnce() -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, SearchError> {
         // When the client has gone, this future is dropped. The job keeps its turn until it has noticed.
         let waiting = Arc::new(());
         let wanted = Arc::downgrade(&waiting);
@@ -269,16 +269,16 @@ impl<'a> Reach<'a> {
         is_upgraded
     }
 
-    pub async fn propose(self, command: Command) -> Result<Done, Refusal> {
+    pub async fn propose(self, command: Command) -> Result<Done, SearchError> {
         self.propose_encoded(encode(&command)).await
     }
 
     /// The cluster must be [upgraded](Self::is_upgraded).
-    pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, Refusal> {
+    pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.propose_encoded(encode_extended(&command)).await
     }
 
-    async fn propose_encoded(self, payload: Bytes) -> Result<Done, Refusal> {
+    async fn propose_encoded(self, payload: Bytes) -> Result<Done, SearchError> {
         self.parameters.map_or(Ok(()), Parameters::finish)?;
         let proposed = self.handle.group.propose(self.backend, payload);
         let outcome = proposed.await?;
@@ -287,7 +287,7 @@ impl<'a> Reach<'a> {
     }
 
     /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.
-    pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, Refusal>> {
+    pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, SearchError>> {
         let writes = writes
             .into_iter()
             .map(|write| (write, WriteOptions::default()));
@@ -299,7 +299,7 @@ impl<'a> Reach<'a> {
     pub async fn write_with(
         self,
         writes: Vec<(Write, WriteOptions)>,
-    ) -> Vec<Result<Written, Refusal>> {
+    ) -> Vec<Result<Written, SearchError>> {
         let has_options = writes
             .iter()
             .any(|(_, options)| *options != WriteOptions::default());
@@ -329,8 +329,8 @@ impl<'a> Reach<'a> {
             };
             match proposed {
                 Ok(done) => results.extend(done.written.into_iter().map(|written| Ok(written?))),
-                Err(refusal) => {
-                    results.resize(count, Err(refusal));
+                Err(rejection) => {
+                    results.resize(count, Err(rejection));
                     break;
                 }
             }

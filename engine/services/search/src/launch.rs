@@ -49,9 +49,9 @@ fn start(section: &SearchSection, context: &mut StartContext) {
         mutant: setup.planted.get(),
         ..defaults
     };
-    let open = move |disk: &mut dyn Disk, mends| {
+    let open = move |disk: &mut dyn Disk, repairs| {
         let store = store.clone();
-        Indexes::open(disk, IndexesOptions { store, mends })
+        Indexes::open(disk, IndexesOptions { store, mends: repairs })
     };
     let (group, started) = context.add_group(&GROUP, open, Indexes::due);
 

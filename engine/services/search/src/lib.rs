@@ -7,6 +7,7 @@
 //! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
 
 pub mod api;
+mod compat;
 mod config;
 mod define;
 mod elastic;
@@ -14,12 +15,13 @@ mod handle;
 pub mod import;
 mod launch;
 mod machine;
-mod upkeep;
+mod maintenance;
 
+pub use compat::*;
 pub use config::SearchSection;
 pub use handle::{SearchHandle, SearchLimits};
-pub use holdfast_api::Founder;
+pub use holdfast_api::GroupCreator;
 pub use holdfast_fulltext as fulltext;
 pub use launch::MANIFEST;
 pub use machine::{Indexes, IndexesOptions};
-pub use upkeep::{Due, keep_up};
+pub use maintenance::{Due, keep_up};

@@ -130,7 +130,7 @@ fn a_schema_grows_step_by_step_and_never_changes_its_past() {
         };
         let error = open(disk, &[OTHER, SECOND]).map(drop).unwrap_err();
         assert!(error.to_string().contains("migration 1 (words)"), "{error}");
-        // A refusal leaves everything as it was, and nobody locked out.
+        // A rejection leaves everything as it was, and nobody locked out.
         open(disk, &[FIRST, SECOND]).unwrap();
     });
 }

@@ -109,8 +109,8 @@ pub fn measure(comparison: &Comparison, measure: Measure) -> Picture {
     .draw()
 }
 
-/// Draws the upkeep of each way.
-pub fn upkeep(comparison: &Comparison) -> Picture {
+/// Draws the maintenance of each way.
+pub fn maintenance(comparison: &Comparison) -> Picture {
     let rows = comparison.ways.iter().map(|way| Row {
         name: &way.name,
         value: Some(way.upkeep),

@@ -11,7 +11,7 @@ mod library;
 #[allow(dead_code, reason = "other benchmarks use the rest")]
 mod measure;
 #[cfg(feature = "rivals")]
-mod rivals;
+mod baselines;
 mod trace;
 
 use holdfast_record::worker::BenchRow;
@@ -64,17 +64,17 @@ fn main() -> ExitCode {
 
 fn rows() -> Result<Vec<BenchRow>> {
     #[cfg(feature = "rivals")]
-    let rivals = rivals::ALL;
+    let baselines = baselines::ALL;
     #[cfg(not(feature = "rivals"))]
-    let rivals: [Player; 0] = [];
+    let baselines: [Player; 0] = [];
     let mut rows = Vec::new();
     for (name, path) in TRACES {
         let trace = Trace::read(path)?;
         let mut ours = Vec::new();
-        let mut theirs: Vec<Vec<Taken>> = rivals.iter().map(|_| Vec::new()).collect();
+        let mut theirs: Vec<Vec<Taken>> = baselines.iter().map(|_| Vec::new()).collect();
         for round in 0..=ROUNDS {
             let our = replay::<Ours>(&trace)?;
-            let their = rivals.iter().map(|(_, replay)| replay(&trace));
+            let their = baselines.iter().map(|(_, replay)| replay(&trace));
             let their = their.collect::<Result<Vec<Taken>>>()?;
             if round > 0 {
                 ours.push(our);
@@ -86,7 +86,7 @@ fn rows() -> Result<Vec<BenchRow>> {
         for column in columns(&trace) {
             let middle =
                 |all: &Vec<Taken>| median(all.iter().map(column.of).collect()) * column.scale;
-            let names = rivals.iter().map(|(name, _)| *name);
+            let names = baselines.iter().map(|(name, _)| *name);
             let values = names.zip(theirs.iter().map(middle)).collect();
             rows.extend(compare(name, &column, middle(&ours), values));
         }
@@ -142,19 +142,19 @@ fn columns(trace: &Trace) -> [Column; 6] {
     ]
 }
 
-/// Rows of one column: ours beside each rival, the best one first.
-fn compare(trace: &str, column: &Column, ours: f64, mut rivals: Vec<(&str, f64)>) -> Vec<BenchRow> {
+/// Rows of one column: ours beside each baseline, the best one first.
+fn compare(trace: &str, column: &Column, ours: f64, mut baselines: Vec<(&str, f64)>) -> Vec<BenchRow> {
     let name = format!("{trace}: {}", column.name);
-    if rivals.is_empty() {
+    if baselines.is_empty() {
         return vec![alone(&name, ours, column.unit, column.note)];
     }
-    rivals.sort_by(|one, other| one.1.total_cmp(&other.1));
-    let rows = rivals.iter().enumerate().map(|(place, (rival, value))| {
-        let (rival, note) = match place {
-            0 => (format!("{rival} (best baseline)"), column.note),
-            _ => ((*rival).to_owned(), ""),
+    baselines.sort_by(|one, other| one.1.total_cmp(&other.1));
+    let rows = baselines.iter().enumerate().map(|(place, (baseline, value))| {
+        let (baseline, note) = match place {
+            0 => (format!("{baseline} (best baseline)"), column.note),
+            _ => ((*baseline).to_owned(), ""),
         };
-        beside(&name, ours, column.unit, (&rival, *value), note)
+        beside(&name, ours, column.unit, (&baseline, *value), note)
     });
     rows.collect()
 }

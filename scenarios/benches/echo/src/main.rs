@@ -43,12 +43,12 @@ fn main() {
     let note = format!(
         "{CLIENTS} clients and one server, {BYTES} bytes each way over streams, 1 ms latency, medians of {ROUNDS} rounds"
     );
-    let row = |rival, note| {
+    let row = |baseline, note| {
         beside(
             "full lane, echo",
             ours,
             "round trips per CPU second",
-            rival,
+            baseline,
             note,
         )
     };

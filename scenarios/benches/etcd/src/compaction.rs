@@ -24,12 +24,12 @@ const BATCH: (usize, usize) = (100, 64 << 10);
 /// The puts are measured at least so long from the start of the compaction, so that their p99 has a meaning.
 const SHORTEST: Duration = Duration::from_secs(1);
 /// The longest wait for the room that a compaction frees.
-const PATIENCE: Duration = Duration::from_secs(1_200);
+const TIMEOUT: Duration = Duration::from_secs(1_200);
 /// The times that a busy cluster may refuse a transaction.
-const REFUSALS: usize = 20;
+const MAX_REJECTIONS: usize = 20;
 
 pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
-    for _ in 0..REFUSALS {
+    for _ in 0..MAX_REJECTIONS {
         let Err(error) = ask(channel, Call::TXN, request.clone()).await else {
             return Ok(());
         };
@@ -110,7 +110,7 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
     while let Some(freed) = freed
         && cluster.disk_megabytes().await? > before - 0.9 * freed
     {
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > TIMEOUT {
             return Err("timed out waiting for compaction to free disk space".into());
         }
         tokio::time::sleep(Duration::from_millis(500)).await;

@@ -25,7 +25,7 @@ const READERS: u64 = 16;
 const STRIDE: u64 = 2_654_435_761;
 /// The member that is stopped while the store is written.
 const LATE: usize = 2;
-const PATIENCE: Duration = Duration::from_secs(1_200);
+const TIMEOUT: Duration = Duration::from_secs(1_200);
 
 fn key(number: u64) -> Bytes {
     format!("/bench/large/{number:012}").into()
@@ -107,7 +107,7 @@ async fn start_late(cluster: &mut Cluster) -> Result<f64> {
         let answered = async { read(&cluster.connect_to(LATE).await?, 0).await };
         match answered.await {
             Ok(()) => return Ok(began.elapsed().as_secs_f64()),
-            Err(error) if began.elapsed() > PATIENCE => return Err(error),
+            Err(error) if began.elapsed() > TIMEOUT => return Err(error),
             Err(_) => cluster.check_alive()?,
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

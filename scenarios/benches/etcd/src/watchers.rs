@@ -20,7 +20,7 @@ const KEYS: usize = WATCHERS / AUDIENCE;
 const STREAMS: usize = 100;
 const RATE: u32 = 1000;
 /// The time after the last put in which all events must have come.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn key(round: u16, number: usize) -> Bytes {
     format!("/bench/watched/{round}/{number:04}").into()
@@ -101,7 +101,7 @@ pub async fn round(cluster: &Cluster, time: Duration, round: u16) -> Result<Vec<
         (number < puts).then(|| (key(round, number % KEYS), value.into()))
     });
     let waits = waits.await?;
-    let all = tokio::time::timeout(PATIENCE, tasks.join_all()).await;
+    let all = tokio::time::timeout(TIMEOUT, tasks.join_all()).await;
     let all = all.map_err(|_| "timed out waiting for events")?;
     let delays = all.into_iter().collect::<Result<Vec<_>>>()?.concat();
     let each = (cluster.cpu_seconds()? - before) * 1e6 / delays.len() as f64;

@@ -19,7 +19,7 @@ use sides::{Bare, Ours, Wanted};
 
 /// Rounds of each side, in turns.
 const ROUNDS: usize = 5;
-const RIVAL: &str = "tantivy";
+const BASELINE: &str = "tantivy";
 /// Each kind of query: its name, its number of words, what stands between them, and what around them.
 const KINDS: [(&str, usize, &str, &str); 5] = [
     ("one word", 1, "", ""),
@@ -101,7 +101,7 @@ fn race(
         let (ours, bare) = (ours?, bare?);
         if ours.abs_diff(bare) > bare / 10 {
             return Err(format!(
-                "{name}: result mismatch: {ours} with Holdfast, {bare} with {RIVAL}"
+                "{name}: result mismatch: {ours} with Holdfast, {bare} with {BASELINE}"
             )
             .into());
         }
@@ -112,7 +112,7 @@ fn race(
         name,
         median(rates.0),
         amount.1,
-        (RIVAL, median(rates.1)),
+        (BASELINE, median(rates.1)),
         note,
     ))
 }

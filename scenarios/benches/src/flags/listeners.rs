@@ -20,7 +20,7 @@ const SWITCHES: usize = 10;
 /// The pause between two switches.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The longest wait for anything.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Measures. The listeners are in this process, and the node is another one.
 pub fn rows() -> Result<Vec<BenchRow>> {
@@ -74,7 +74,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let applied = send(address, "PUT", "/v1/flags/definition", &definition).await;
         match applied {
             Ok(answer) if answer.starts_with("HTTP/1.1 200") => break,
-            _ if began.elapsed() > PATIENCE => {
+            _ if began.elapsed() > TIMEOUT => {
                 return Err("timed out waiting for the node to serve requests".into());
             }
             _ => sleep(Duration::from_millis(100)).await,
@@ -87,7 +87,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
             "GET /ofrep/v1/events HTTP/1.1\r\nhost: node\r\naccept: text/event-stream\r\n\r\n";
         stream.write_all(request.as_bytes()).await?;
         let mut bytes = [0; 1024];
-        let count = timeout(PATIENCE, stream.read(&mut bytes)).await??;
+        let count = timeout(TIMEOUT, stream.read(&mut bytes)).await??;
         if !bytes[..count].starts_with(b"HTTP/1.1 200") {
             return Err(String::from_utf8_lossy(&bytes[..count]).into_owned().into());
         }
@@ -109,7 +109,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let path = format!("/v1/flags/{verb}/banner");
         let answer = tokio::spawn(async move { send(address, "POST", &path, "{}").await.is_ok() });
         for _ in 0..LISTENERS {
-            let at = timeout(PATIENCE, heard.recv()).await?.ok_or("a listener")?;
+            let at = timeout(TIMEOUT, heard.recv()).await?.ok_or("a listener")?;
             waits.push((at - sent).as_secs_f64() * 1e3);
         }
         if !answer.await? {

@@ -13,7 +13,7 @@ use std::{
 };
 
 /// How long one run may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A link checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +145,7 @@ impl Checker {
                 command.arg(format!("--file-output={file}")).arg(task.root);
             }
         }
-        let usage = process::run(&mut command, PATIENCE)?;
+        let usage = process::run(&mut command, TIMEOUT)?;
         // What a checker finds is told by its exit code, too; whether it worked, by whether there is a document.
         let broken = std::fs::read_to_string(&output)
             .map_err(Into::into)

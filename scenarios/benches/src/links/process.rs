@@ -23,11 +23,11 @@ pub struct Usage {
     pub peak_bytes: f64,
 }
 
-/// Runs a command to its end, and no longer than `patience`.
-pub fn run(command: &mut Command, patience: Duration) -> Result<Usage> {
+/// Runs a command to its end, and no longer than `timeout`.
+pub fn run(command: &mut Command, timeout: Duration) -> Result<Usage> {
     let began = Instant::now();
     let mut child = command.spawn()?;
-    let watched = watch(&child, began, patience);
+    let watched = watch(&child, began, timeout);
     if watched.is_err() {
         // It may just have ended.
         let _ = child.kill();
@@ -36,7 +36,7 @@ pub fn run(command: &mut Command, patience: Duration) -> Result<Usage> {
     watched
 }
 
-fn watch(child: &Child, began: Instant, patience: Duration) -> Result<Usage> {
+fn watch(child: &Child, began: Instant, timeout: Duration) -> Result<Usage> {
     let folder = format!("/proc/{}", child.id());
     let mut usage = Usage::default();
     loop {
@@ -55,8 +55,8 @@ fn watch(child: &Child, began: Instant, patience: Duration) -> Result<Usage> {
         if fields[0] == "Z" {
             return Ok(usage);
         }
-        if began.elapsed() > patience {
-            return Err(format!("the process did not end within {patience:?}").into());
+        if began.elapsed() > timeout {
+            return Err(format!("the process did not end within {timeout:?}").into());
         }
         let status = std::fs::read_to_string(format!("{folder}/status"))?;
         let mut lines = status.lines();

@@ -8,7 +8,7 @@ use holdfast_raft::{
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::collections::VecDeque;
 
-/// Behind everybody's first patience and before anything is due.
+/// After every node's first election timeout and before anything is due.
 const NOW: u64 = 10_000_000_000;
 const SECOND: u64 = 1_000_000_000;
 

@@ -125,7 +125,7 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
         "of the {} queries that flooding satisfies, in a network without churn",
         ours.questions
     );
-    for (name, unit, value, rival) in [
+    for (name, unit, value, baseline) in [
         (
             "queries satisfied",
             "%",
@@ -143,8 +143,8 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
         let alone = row(name, value, unit, note.clone());
         rows.push(BenchRow {
             rival: Some("flooding".into()),
-            rival_value: Some(rival),
-            ratio: Some(value / rival),
+            rival_value: Some(baseline),
+            ratio: Some(value / baseline),
             ..alone
         });
     }

@@ -98,8 +98,8 @@ async fn run(
     load.stop().await?;
     let history = recorder.take();
     real::check(nodes, &history).await?;
-    if let Some(refusal) = recorder.refusal() {
-        return Err(refusal);
+    if let Some(unexpected_rejection) = recorder.unexpected_rejection() {
+        return Err(unexpected_rejection);
     }
     if let Some(exit) = faults.machines.odd_exit() {
         return Err(Violation::new("exit", exit));

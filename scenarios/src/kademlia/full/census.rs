@@ -92,11 +92,11 @@ impl Census {
     /// What each process that runs stores under a target, as far as it answers.
     pub(super) async fn take(&mut self, target: Id) -> BTreeMap<SocketAddr, Stored> {
         let mut left = BTreeMap::new();
-        for door in self.stage.doors() {
-            let kind = self.stage.chosen.kinds[door.node as usize];
+        for handle in self.stage.handles() {
+            let kind = self.stage.chosen.kinds[handle.node as usize];
             for (family, is_in) in kind.families.into_iter().enumerate() {
                 if is_in && !kind.is_read_only {
-                    left.insert(address_of(door.node, family), door.start);
+                    left.insert(address_of(handle.node, family), handle.start);
                 }
             }
         }

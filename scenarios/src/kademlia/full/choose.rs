@@ -52,7 +52,7 @@ pub(super) struct Chosen {
     /// How often tables are saved.
     pub save_interval: Duration,
     /// How long a lookup may take.
-    pub patience: Duration,
+    pub lookup_timeout: Duration,
     /// Paths of a lookup.
     pub paths: usize,
     /// How many nodes the others are told of.
@@ -125,7 +125,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     Chosen {
         kinds,
         save_interval: Duration::from_nanos(draws.magnitude(2 * SECOND, 300 * SECOND)),
-        patience: Duration::from_nanos(draws.magnitude(8 * SECOND, 60 * SECOND)),
+        lookup_timeout: Duration::from_nanos(draws.magnitude(8 * SECOND, 60 * SECOND)),
         paths: if draws.chance(0.3) { 3 } else { 1 },
         well_known,
         late_name: draws.chance(0.5).then(|| {
@@ -183,7 +183,7 @@ impl Chosen {
             bootstrap,
             directory: Some(DIRECTORY.into()),
             save_interval: self.save_interval,
-            patience: self.patience,
+            patience: self.lookup_timeout,
             is_direct: false,
             mutant,
         }

@@ -7,7 +7,7 @@ use super::{
     choose::SETTLING,
     ledger::Item,
     people::{Person, holders, item_lifetime, peer_lifetime},
-    stage::{Door, Stage},
+    stage::{NodeHandle, Stage},
 };
 use holdfast_host::Host;
 use holdfast_kademlia::{Id, Request};
@@ -85,7 +85,7 @@ impl Judge {
 
     fn all_run(&self) {
         for node in 0..self.stage.world.plan().nodes {
-            if self.stage.door(node).is_none() {
+            if self.stage.handle(node).is_none() {
                 let message = "the node is not running long after the last fault".to_owned();
                 self.fail("recovery", message, Some(node));
             }
@@ -97,47 +97,47 @@ impl Judge {
     }
 
     async fn know_others(&self) {
-        for door in self.stage.doors() {
-            let status = door.handle.status();
-            let Some(status) = self.stage.at_once(&self.host, &door, status).await else {
+        for handle in self.stage.handles() {
+            let status = handle.handle.status();
+            let Some(status) = self.stage.at_once(&self.host, &handle, status).await else {
                 continue;
             };
             for family in &status.nodes[0].families {
-                let others = self.stage.truth(family.family, door.id, door.node).len();
+                let others = self.stage.truth(family.family, handle.id, handle.node).len();
                 let table = family.table;
                 if table.good + table.questionable < others.min(K) {
                     let message = format!(
                         "{:.0} s after the last fault, the routing table is {table:?}, although there are {others} other nodes",
                         SETTLING.as_secs_f64()
                     );
-                    self.fail("knows-others", message, Some(door.node));
+                    self.fail("knows-others", message, Some(handle.node));
                 }
             }
         }
     }
 
     /// Some nodes by lot.
-    fn some(&mut self, count: usize) -> Vec<Door> {
-        let mut doors = self.stage.doors();
-        self.person.draws.shuffle(&mut doors);
-        doors.truncate(count);
-        doors
+    fn some(&mut self, count: usize) -> Vec<NodeHandle> {
+        let mut handles = self.stage.handles();
+        self.person.draws.shuffle(&mut handles);
+        handles.truncate(count);
+        handles
     }
 
     async fn find_closest(&mut self) {
         let (mut wanted, mut missing) = (0, 0);
         let mut last = String::new();
-        for door in self.some(LOOKING) {
+        for handle in self.some(LOOKING) {
             let target = self.person.some_id();
-            let Some(outcome) = self.person.run(&door, Request::FindNode { target }).await else {
+            let Some(outcome) = self.person.run(&handle, Request::FindNode { target }).await else {
                 continue;
             };
             for report in &outcome.reports {
-                let (of, lost) = self.check_closest(&door, target, report);
+                let (of, lost) = self.check_closest(&handle, target, report);
                 wanted += of;
                 missing += lost;
                 if lost > 0 {
-                    last = format!("{target} by node {}", door.node);
+                    last = format!("{target} by node {}", handle.node);
                 }
             }
             self.pause().await;
@@ -151,9 +151,9 @@ impl Judge {
     }
 
     /// The closest one is always found. Of how many that should be found how many were not.
-    fn check_closest(&self, door: &Door, target: Id, report: &Report) -> (usize, usize) {
-        let truth = self.stage.truth(report.family, target, door.node);
-        let truth: Vec<Id> = truth.iter().take(K).map(|door| door.id).collect();
+    fn check_closest(&self, handle: &NodeHandle, target: Id, report: &Report) -> (usize, usize) {
+        let truth = self.stage.truth(report.family, target, handle.node);
+        let truth: Vec<Id> = truth.iter().take(K).map(|handle| handle.id).collect();
         // Who was asked and has not answered in time is only slow.
         let is_known = |id: &Id| {
             let mut closest = report.closest.iter();
@@ -166,7 +166,7 @@ impl Judge {
                 report.family,
                 report.hops.len()
             );
-            self.fail("finds-closest", message, Some(door.node));
+            self.fail("finds-closest", message, Some(handle.node));
         }
         (truth.len(), missing)
     }
@@ -190,18 +190,18 @@ impl Judge {
                 let message = format!("{target} is still served after it should have expired");
                 self.fail("item-expired", message, None);
             }
-            let Some(door) = self.some(1).pop() else {
+            let Some(handle) = self.some(1).pop() else {
                 return;
             };
             let salt = item.owner.as_ref().map(|owner| owner.salt.clone());
             let is_salted = salt.as_ref().is_some_and(|salt| !salt.is_empty());
             let got = self
                 .person
-                .get(&door, target, salt.unwrap_or_default())
+                .get(&handle, target, salt.unwrap_or_default())
                 .await;
             let Some(got) = got else { continue };
             let mark = |name: &str| self.stage.world.mark(name);
-            self.check_found(&door, target, &item, &stored, &got, is_last);
+            self.check_found(&handle, target, &item, &stored, &got, is_last);
             if got.item.is_some() && is_salted {
                 mark("salted-item-found");
             }
@@ -241,7 +241,7 @@ impl Judge {
 
     fn check_found(
         &self,
-        door: &Door,
+        handle: &NodeHandle,
         target: Id,
         item: &Item,
         stored: &BTreeMap<SocketAddr, Stored>,
@@ -264,13 +264,13 @@ impl Judge {
             let message = format!(
                 "the lookup of {target} found {found:?}, but the queried nodes have {there:?}"
             );
-            self.fail("item-found", message, Some(door.node));
+            self.fail("item-found", message, Some(handle.node));
         }
         let newest = item.offers.iter().map(|offer| offer.sequence).max();
         // The two families know nothing of each other.
         let families = |node: u32| self.stage.chosen.kinds[node as usize].families;
         let is_near = |keeper: &u32| {
-            let mut both = families(door.node).into_iter().zip(families(*keeper));
+            let mut both = families(handle.node).into_iter().zip(families(*keeper));
             both.any(|(own, other)| own && other)
         };
         let kept = item.kept(&self.stage);
@@ -283,7 +283,7 @@ impl Judge {
             let message = format!(
                 "sequence number {kept:?} of {target} is being republished, but the lookup found {found:?}"
             );
-            self.fail("item-kept", message, Some(door.node));
+            self.fail("item-kept", message, Some(handle.node));
         }
         if found.is_none() {
             return;
@@ -304,17 +304,17 @@ impl Judge {
     async fn peers(&mut self, is_last: bool) {
         let torrents = self.stage.ledger().torrents(&self.stage, peer_lifetime());
         for (info_hash, is_over) in torrents {
-            let Some(door) = self.some(1).pop() else {
+            let Some(handle) = self.some(1).pop() else {
                 return;
             };
-            let Some(outcome) = self.person.get_peers(&door, info_hash).await else {
+            let Some(outcome) = self.person.get_peers(&handle, info_hash).await else {
                 continue;
             };
             let kept = self.stage.ledger().kept_peers(&self.stage);
-            let families = self.stage.chosen.kinds[door.node as usize].families;
+            let families = self.stage.chosen.kinds[handle.node as usize].families;
             for (torrent, address, (node, _)) in kept {
                 let is_in = families[usize::from(address.is_ipv6())];
-                if torrent != info_hash || !is_in || node == door.node {
+                if torrent != info_hash || !is_in || node == handle.node {
                     continue;
                 }
                 // An address is one peer of a torrent; it may have said another port since.
@@ -322,7 +322,7 @@ impl Judge {
                     let message = format!(
                         "{address} keeps announcing itself for {info_hash} but was not found"
                     );
-                    self.fail("peer-kept", message, Some(door.node));
+                    self.fail("peer-kept", message, Some(handle.node));
                 } else if is_last {
                     self.stage.world.mark("kept-peer-found");
                 }
@@ -341,7 +341,7 @@ impl Judge {
     async fn compare(&mut self) {
         const CAS_MISMATCH: i64 = 301;
         const TOO_LOW: i64 = 302;
-        let Some(door) = self.some(1).pop() else {
+        let Some(handle) = self.some(1).pop() else {
             return;
         };
         let steps = [
@@ -353,10 +353,10 @@ impl Judge {
             (9, Some(5), None),
         ];
         let mut closest: Option<Vec<SocketAddr>> = None;
-        for (sequence, cas, refusal) in steps {
+        for (sequence, cas, rejection) in steps {
             let put = self
                 .person
-                .put_version(&door, 0, b"compared", sequence, cas, false);
+                .put_version(&handle, 0, b"compared", sequence, cas, false);
             let Some(outcome) = put.await else { return };
             let holders: Vec<SocketAddr> = holders(&outcome);
             if closest.as_ref().is_some_and(|known| *known != holders) {
@@ -364,15 +364,15 @@ impl Judge {
                 return;
             }
             let asked = holders.len() as u32;
-            let expected = match refusal {
+            let expected = match rejection {
                 None => (asked, 0),
                 Some(_) => (0, asked),
             };
-            let refused = refusal.map_or(0, |number| outcome.refused_with(number));
+            let refused = rejection.map_or(0, |number| outcome.refused_with(number));
             if (outcome.stored(), refused) != expected {
                 let message = format!(
                     "put of sequence number {sequence} with cas {cas:?}: of {asked} nodes, {} stored it and {refused} \
-                     rejected it with {refusal:?}; {:?}",
+                     rejected it with {rejection:?}; {:?}",
                     outcome.stored(),
                     outcome
                         .reports
@@ -380,7 +380,7 @@ impl Judge {
                         .map(|report| &report.refusals)
                         .collect::<Vec<_>>()
                 );
-                self.fail("compare-and-swap", message, Some(door.node));
+                self.fail("compare-and-swap", message, Some(handle.node));
             }
             closest = Some(holders);
             self.pause().await;
@@ -422,9 +422,9 @@ impl Judge {
 
     /// Nobody waits for anything any more.
     async fn nothing_left(&self) {
-        for door in self.stage.doors() {
-            let status = door.handle.status();
-            let Some(status) = self.stage.at_once(&self.host, &door, status).await else {
+        for handle in self.stage.handles() {
+            let status = handle.handle.status();
+            let Some(status) = self.stage.at_once(&self.host, &handle, status).await else {
                 continue;
             };
             // What renews what is kept is nobody's wait, and soon over.
@@ -433,7 +433,7 @@ impl Judge {
                     "{} lookups are still in flight with no caller",
                     status.lookups
                 );
-                self.fail("lookup-leak", message, Some(door.node));
+                self.fail("lookup-leak", message, Some(handle.node));
             }
         }
     }
@@ -442,9 +442,9 @@ impl Judge {
     async fn stop_some(&mut self, stops: &[Notify]) {
         let before: BTreeMap<u32, Id> = self
             .stage
-            .doors()
+            .handles()
             .iter()
-            .map(|door| (door.node, door.id))
+            .map(|handle| (handle.node, handle.id))
             .collect();
         for stop in stops.iter().step_by(2) {
             stop.notify_waiters();
@@ -452,9 +452,9 @@ impl Judge {
         self.host.sleep(BACK).await;
         let after: BTreeSet<(u32, Id)> = self
             .stage
-            .doors()
+            .handles()
             .iter()
-            .map(|door| (door.node, door.id))
+            .map(|handle| (handle.node, handle.id))
             .collect();
         let lost = before.into_iter().find(|known| !after.contains(known));
         if let Some((node, id)) = lost {

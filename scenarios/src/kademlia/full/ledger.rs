@@ -1,6 +1,6 @@
 //! What was put and announced, by whom, and who said that he has stored it: what may be found, and what must.
 
-use super::stage::{Door, Stage};
+use super::stage::{NodeHandle, Stage};
 use holdfast_kademlia::{Id, bencode::Raw, item::MutableItem};
 use holdfast_peers::{FoundItem, Outcome};
 use std::{
@@ -220,14 +220,14 @@ impl Ledger {
     }
 
     /// Whether peers that were found may be found.
-    pub fn check_peers(&self, stage: &Stage, door: &Door, outcome: &Outcome, lifetime: Duration) {
+    pub fn check_peers(&self, stage: &Stage, handle: &NodeHandle, outcome: &Outcome, lifetime: Duration) {
         for peer in &outcome.peers {
             let fail = |property, what: &str| {
                 let message = format!(
                     "{peer} was returned as a peer of {}, {what}",
                     outcome.target
                 );
-                stage.world.fail(property, message, Some(door.node));
+                stage.world.fail(property, message, Some(handle.node));
             };
             match self.announced.get(&(outcome.target, *peer)) {
                 None => fail("peer-announced", "but was never announced"),
@@ -243,14 +243,14 @@ impl Ledger {
     pub fn check_item(
         &self,
         stage: &Stage,
-        door: &Door,
+        handle: &NodeHandle,
         target: Id,
         found: &FoundItem,
         lifetime: Duration,
     ) {
         let fail = |property, what: &str| {
             let message = format!("{found:?} was found under {target}, {what}");
-            stage.world.fail(property, message, Some(door.node));
+            stage.world.fail(property, message, Some(handle.node));
         };
         let sequence = found.version.map(|(sequence, _)| sequence);
         let Some(item) = self.items.get(&target) else {

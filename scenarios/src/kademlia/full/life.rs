@@ -2,10 +2,10 @@
 
 use super::{
     choose::DIRECTORY,
-    stage::{Door, Stage, TableFile},
+    stage::{NodeHandle, Stage, TableFile},
 };
 use holdfast_host::Host;
-use holdfast_kademlia::{MAX_SPARES, MAX_UNDER_WAY};
+use holdfast_kademlia::{MAX_REPLACEMENTS, MAX_UNDER_WAY};
 use holdfast_node::race::{First, first};
 use holdfast_peers::{Dht, DhtError, Settings, Status};
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -58,7 +58,7 @@ pub(super) async fn live(
     };
     let id = handle.id(0);
     check_start(&stage, node, &file, id, &contacts);
-    stage.open_door(Door {
+    stage.add_handle(NodeHandle {
         handle: handle.clone(),
         node,
         start,
@@ -78,7 +78,7 @@ pub(super) async fn live(
             }
         }
     }
-    stage.close_door(node);
+    stage.remove_handle(node);
     if host.timeout(SHUTDOWN, handle.shutdown()).await.is_err() {
         let message = "shutdown timed out".to_owned();
         world.fail("shutdown", message, Some(node));
@@ -135,10 +135,10 @@ fn check_start(
                 v4.chain(v6)
                     .any(|known| known == (contact.id, contact.address))
             };
-            let stranger = contacts.iter().find(|contact| !known(contact));
-            if let Some(stranger) = stranger {
+            let unknown_node = contacts.iter().find(|contact| !known(contact));
+            if let Some(unknown_node) = unknown_node {
                 let message =
-                    format!("the node started with contact {stranger:?}, which it had not saved");
+                    format!("the node started with contact {unknown_node:?}, which it had not saved");
                 fail("table-taken", message);
             }
             let count = saved.v4.len() + saved.v6.len();
@@ -186,7 +186,7 @@ fn inspect(stage: &Stage, node: u32, settings: &Settings, status: &Status) {
         let table = &family.table;
         let contacts = table.good + table.questionable + table.bad;
         let room: usize = (0..table.buckets).map(|depth| config.room(depth)).sum();
-        if contacts > room || table.spares > MAX_SPARES {
+        if contacts > room || table.spares > MAX_REPLACEMENTS {
             fail(format!("the routing table is too large: {table:?}"));
         }
         if family.queries > MAX_UNDER_WAY || family.lookups > config.lookups + OWN_LOOKUPS {

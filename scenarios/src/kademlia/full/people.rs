@@ -4,7 +4,7 @@ use super::{
     census::address_of,
     choose::{LATE_NAME, PORTS},
     ledger::{Owner, Placed, Process},
-    stage::{Door, Stage},
+    stage::{NodeHandle, Stage},
 };
 use holdfast_host::Host;
 use holdfast_kademlia::{Id, Request, item::SecretKey, items::ItemLimits, peers::PeerLimits};
@@ -93,8 +93,8 @@ pub(super) async fn ask(stage: Stage, host: Host, number: u32) -> u64 {
     while stage.world.now() < stage.world.horizon() + AFTERWARDS {
         let pause = Duration::from_nanos(person.draws.exponential(pause));
         host.sleep(pause).await;
-        if let Some(door) = stage.any_door(&mut person.draws) {
-            person.ask(&door).await;
+        if let Some(handle) = stage.any_handle(&mut person.draws) {
+            person.ask(&handle).await;
         }
     }
     person.asked
@@ -114,64 +114,64 @@ impl Person {
         }
     }
 
-    async fn ask(&mut self, door: &Door) {
+    async fn ask(&mut self, handle: &NodeHandle) {
         match self.draws.range(0, 20) {
-            0..4 => self.look_up(door).await,
-            4..6 => self.put_immutable(door).await,
-            6..9 => self.put_mutable(door).await,
-            9..13 => self.get_some(door).await,
-            13..15 => self.announce(door).await,
+            0..4 => self.look_up(handle).await,
+            4..6 => self.put_immutable(handle).await,
+            6..9 => self.put_mutable(handle).await,
+            9..13 => self.get_some(handle).await,
+            13..15 => self.announce(handle).await,
             15..17 => {
                 let torrent = torrent(self.draws.range(0, TORRENTS + 1));
-                self.get_peers(door, torrent).await;
+                self.get_peers(handle, torrent).await;
             }
             17 => {
                 let target = some_id(&mut self.draws);
-                self.run(door, Request::Sample { target }).await;
+                self.run(handle, Request::Sample { target }).await;
             }
-            18 => self.give_up(door).await,
-            _ => self.look_at(door).await,
+            18 => self.give_up(handle).await,
+            _ => self.look_at(handle).await,
         }
     }
 
     /// Carries something out and checks what holds of all.
-    pub(super) async fn run(&mut self, door: &Door, request: Request) -> Option<Outcome> {
-        self.carry_out(door, request, false).await
+    pub(super) async fn run(&mut self, handle: &NodeHandle, request: Request) -> Option<Outcome> {
+        self.carry_out(handle, request, false).await
     }
 
-    async fn carry_out(&mut self, door: &Door, request: Request, keep: bool) -> Option<Outcome> {
+    async fn carry_out(&mut self, handle: &NodeHandle, request: Request, keep: bool) -> Option<Outcome> {
         self.asked += 1;
         let stage = self.stage.clone();
         let began = stage.world.now();
         let command = async {
             match keep {
-                true => door.handle.keep(0, request).await,
-                false => door.handle.run(0, request).await,
+                true => handle.handle.keep(0, request).await,
+                false => handle.handle.run(0, request).await,
             }
         };
-        let outcome = stage.bounded(&self.host, door, command).await?.ok()?;
-        stage.check_outcome(door, &outcome);
+        let outcome = stage.bounded(&self.host, handle, command).await?.ok()?;
+        stage.check_outcome(handle, &outcome);
         if stage.was_partitioned(began, stage.world.now()) {
             stage.world.mark("lookup-during-partition");
         }
         Some(outcome)
     }
 
-    async fn look_up(&mut self, door: &Door) {
+    async fn look_up(&mut self, handle: &NodeHandle) {
         let target = match self.draws.chance(0.3) {
-            true => match self.stage.any_door(&mut self.draws) {
+            true => match self.stage.any_handle(&mut self.draws) {
                 Some(other) => other.id,
                 None => return,
             },
             false => some_id(&mut self.draws),
         };
-        self.run(door, Request::FindNode { target }).await;
+        self.run(handle, Request::FindNode { target }).await;
     }
 
     /// Begins something and does not wait for it.
-    async fn give_up(&mut self, door: &Door) {
+    async fn give_up(&mut self, handle: &NodeHandle) {
         let target = some_id(&mut self.draws);
-        let Ok(mut lookup) = door.handle.begin(
+        let Ok(mut lookup) = handle.handle.begin(
             0,
             Request::GetPeers {
                 info_hash: target,
@@ -180,50 +180,50 @@ impl Person {
         ) else {
             return;
         };
-        let patience = Duration::from_millis(self.draws.range(0, 500));
-        let _ = self.host.timeout(patience, lookup.next()).await;
+        let timeout = Duration::from_millis(self.draws.range(0, 500));
+        let _ = self.host.timeout(timeout, lookup.next()).await;
         drop(lookup);
         self.stage.world.mark("lookup-given-up");
     }
 
     /// What a node says of itself, and what it must refuse.
-    async fn look_at(&mut self, door: &Door) {
+    async fn look_at(&mut self, node_handle: &NodeHandle) {
         let (stage, host) = (self.stage.clone(), self.host.clone());
         if stage.was_paused_now() {
             return;
         }
-        let handle = &door.handle;
-        if let Some(kept) = stage.at_once(&host, door, handle.kept()).await
+        let handle = &node_handle.handle;
+        if let Some(kept) = stage.at_once(&host, node_handle, handle.kept()).await
             && let Some(first) = kept.first()
             && self.draws.chance(0.2)
         {
             let forget = handle.forget(0, first.kind, first.target);
-            stage.at_once(&host, door, forget).await;
+            stage.at_once(&host, node_handle, forget).await;
             if first.kind == KeptKind::Item {
                 stage
                     .ledger()
-                    .forgotten(first.target, (door.node, door.start));
+                    .forgotten(first.target, (node_handle.node, node_handle.start));
             } else {
                 stage
                     .ledger()
-                    .forgotten_peer(first.target, (door.node, door.start));
+                    .forgotten_peer(first.target, (node_handle.node, node_handle.start));
             }
         }
         let wrong = host
-            .timeout(Duration::from_secs(2), handle.lookup(1, door.id))
+            .timeout(Duration::from_secs(2), handle.lookup(1, node_handle.id))
             .await;
         let is_right = matches!(wrong, Ok(Err(DhtError::NoSuchNode(1) | DhtError::Stopped)));
-        if !is_right && stage.is_open(door) && !stage.was_paused_now() {
+        if !is_right && stage.is_open(node_handle) && !stage.was_paused_now() {
             let message = format!("a lookup on a nonexistent node returned {wrong:?}");
-            stage.world.fail("refusal", message, Some(door.node));
+            stage.world.fail("refusal", message, Some(node_handle.node));
         }
     }
 
-    fn keeper(keeps: bool, door: &Door) -> Option<Process> {
-        keeps.then_some((door.node, door.start))
+    fn keeper(keeps: bool, handle: &NodeHandle) -> Option<Process> {
+        keeps.then_some((handle.node, handle.start))
     }
 
-    async fn put_immutable(&mut self, door: &Door) {
+    async fn put_immutable(&mut self, handle: &NodeHandle) {
         self.values += 1;
         let length = self.draws.range(0, 900) as usize;
         let mut text = format!("{}:{}:", self.number, self.values).into_bytes();
@@ -233,7 +233,7 @@ impl Person {
             return;
         };
         let keeps = self.draws.chance(0.3);
-        self.put(door, item, None, &value, None, keeps).await;
+        self.put(handle, item, None, &value, None, keeps).await;
     }
 
     fn key(&self, key: u64) -> [u8; 32] {
@@ -243,7 +243,7 @@ impl Person {
         seed
     }
 
-    async fn put_mutable(&mut self, door: &Door) {
+    async fn put_mutable(&mut self, handle: &NodeHandle) {
         let key = self.draws.range(0, KEYS);
         let salt = self.draws.range(0, SALTS.len() as u64) as usize;
         let last = &mut self.sequences[key as usize][salt];
@@ -257,14 +257,14 @@ impl Person {
             _ => None,
         };
         let keeps = self.draws.chance(0.3);
-        self.put_version(door, key, SALTS[salt], sequence, cas, keeps)
+        self.put_version(handle, key, SALTS[salt], sequence, cas, keeps)
             .await;
     }
 
     /// Puts a version of a mutable item.
     pub(super) async fn put_version(
         &mut self,
-        door: &Door,
+        handle: &NodeHandle,
         key: u64,
         salt: &[u8],
         sequence: i64,
@@ -278,7 +278,7 @@ impl Person {
             key: *SecretKey::from_seed(&seed).public(),
             salt: salt.to_vec(),
         };
-        let put = self.put(door, item, Some(owner), &value, Some(sequence), keeps);
+        let put = self.put(handle, item, Some(owner), &value, Some(sequence), keeps);
         let outcome = put.await?;
         if outcome.refused_with(301) > 0 {
             self.stage.world.mark("cas-refused");
@@ -288,7 +288,7 @@ impl Person {
 
     async fn put(
         &mut self,
-        door: &Door,
+        handle: &NodeHandle,
         item: NewItem,
         owner: Option<Owner>,
         value: &[u8],
@@ -305,9 +305,9 @@ impl Person {
         let before: Vec<Process> = (0..stage.world.plan().nodes)
             .map(|node| (node, stage.start_of(node)))
             .collect();
-        let outcome = self.carry_out(door, item.into_request(), keeps).await;
+        let outcome = self.carry_out(handle, item.into_request(), keeps).await;
         let now = stage.world.now();
-        let keeper = Person::keeper(keeps, door);
+        let keeper = Person::keeper(keeps, handle);
         let mut ledger = stage.ledger();
         ledger.offered(target, sequence, now, keeper);
         if let (Some(outcome), Some(item)) = (&outcome, ledger.items.get_mut(&target)) {
@@ -329,7 +329,7 @@ impl Person {
         outcome
     }
 
-    async fn get_some(&mut self, door: &Door) {
+    async fn get_some(&mut self, handle: &NodeHandle) {
         let all: Vec<(Id, Vec<u8>)> = {
             let ledger = self.stage.ledger();
             let items = ledger.items.iter();
@@ -342,38 +342,38 @@ impl Person {
             true => (some_id(&mut self.draws), Vec::new()),
             false => self.draws.pick(&all).clone(),
         };
-        self.get(door, target, salt).await;
+        self.get(handle, target, salt).await;
     }
 
     /// Looks for an item, and checks what is found.
-    pub(super) async fn get(&mut self, door: &Door, target: Id, salt: Vec<u8>) -> Option<Outcome> {
+    pub(super) async fn get(&mut self, handle: &NodeHandle, target: Id, salt: Vec<u8>) -> Option<Outcome> {
         let request = Request::Get {
             target,
             salt,
             is_mutable: false,
         };
-        let outcome = self.run(door, request).await?;
+        let outcome = self.run(handle, request).await?;
         if let Some(found) = &outcome.item {
             let stage = &self.stage;
             stage
                 .ledger()
-                .check_item(stage, door, target, found, item_lifetime());
+                .check_item(stage, handle, target, found, item_lifetime());
         }
         Some(outcome)
     }
 
-    async fn announce(&mut self, door: &Door) {
+    async fn announce(&mut self, handle: &NodeHandle) {
         let stage = self.stage.clone();
         let info_hash = torrent(self.draws.range(0, TORRENTS));
         let port = match self.draws.chance(0.5) {
             true => NonZeroU16::new(self.draws.range(1_024, 1_030) as u16),
             false => None,
         };
-        let families = stage.chosen.kinds[door.node as usize].families;
+        let families = stage.chosen.kinds[handle.node as usize].families;
         let addresses: Vec<SocketAddr> = (0..2)
             .filter(|family| families[*family])
             .map(|family| {
-                let mut address = address_of(door.node, family);
+                let mut address = address_of(handle.node, family);
                 address.set_port(port.map_or(PORTS[family], NonZeroU16::get));
                 address
             })
@@ -385,23 +385,23 @@ impl Person {
             port,
             is_seed: false,
         };
-        self.carry_out(door, request, keeps).await;
-        let keeper = Person::keeper(keeps, door);
+        self.carry_out(handle, request, keeps).await;
+        let keeper = Person::keeper(keeps, handle);
         let now = stage.world.now();
         stage.ledger().announced(info_hash, &addresses, now, keeper);
     }
 
     /// Looks for peers, and checks who is found.
-    pub(super) async fn get_peers(&mut self, door: &Door, info_hash: Id) -> Option<Outcome> {
+    pub(super) async fn get_peers(&mut self, handle: &NodeHandle, info_hash: Id) -> Option<Outcome> {
         let request = Request::GetPeers {
             info_hash,
             no_seeds: false,
         };
-        let outcome = self.run(door, request).await?;
+        let outcome = self.run(handle, request).await?;
         let stage = &self.stage;
         stage
             .ledger()
-            .check_peers(stage, door, &outcome, peer_lifetime());
+            .check_peers(stage, handle, &outcome, peer_lifetime());
         Some(outcome)
     }
 

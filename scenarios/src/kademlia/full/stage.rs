@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-/// What a command may take beyond the patience that nodes are told to have, drift of clocks included.
+/// What a command may take beyond the nodes' lookup timeout, including clock drift.
 const SLACK: Duration = Duration::from_secs(3);
 /// How long an answer about the node itself may take.
 const AT_ONCE: Duration = Duration::from_secs(2);
@@ -38,7 +38,7 @@ pub(super) struct Stage {
 
 #[derive(Default)]
 struct Seen {
-    doors: BTreeMap<u32, Door>,
+    handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
     /// Every id that a node ever had.
     ids: BTreeSet<(u32, Id)>,
@@ -48,7 +48,7 @@ struct Seen {
 
 /// The way to a node's process.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct NodeHandle {
     pub handle: DhtHandle,
     pub node: u32,
     /// Which of the node's processes.
@@ -113,42 +113,42 @@ impl Stage {
     }
 
     /// A process can be asked.
-    pub(super) fn open_door(&self, door: Door) {
+    pub(super) fn add_handle(&self, handle: NodeHandle) {
         let mut seen = lock(&self.seen);
-        seen.ids.insert((door.node, door.id));
-        seen.doors.insert(door.node, door);
+        seen.ids.insert((handle.node, handle.id));
+        seen.handles.insert(handle.node, handle);
     }
 
     /// A process ends in order.
-    pub(super) fn close_door(&self, node: u32) {
-        lock(&self.seen).doors.remove(&node);
+    pub(super) fn remove_handle(&self, node: u32) {
+        lock(&self.seen).handles.remove(&node);
     }
 
     /// The way to a node, when its process runs.
-    pub(super) fn door(&self, node: u32) -> Option<Door> {
+    pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
         let seen = lock(&self.seen);
-        let door = seen.doors.get(&node).cloned()?;
+        let handle = seen.handles.get(&node).cloned()?;
         let start = seen.starts.get(&node).copied();
         drop(seen);
-        (self.world.is_running(node) && start == Some(door.start)).then_some(door)
+        (self.world.is_running(node) && start == Some(handle.start)).then_some(handle)
     }
 
-    /// Whether the process behind a door still runs, and nobody has told it to stop.
-    pub(super) fn is_open(&self, door: &Door) -> bool {
-        self.door(door.node)
-            .is_some_and(|now| now.start == door.start)
+    /// Whether the process behind a handle still runs, and nobody has told it to stop.
+    pub(super) fn is_open(&self, handle: &NodeHandle) -> bool {
+        self.handle(handle.node)
+            .is_some_and(|now| now.start == handle.start)
     }
 
     /// A node by lot that can be asked.
-    pub(super) fn any_door(&self, draws: &mut Draws) -> Option<Door> {
+    pub(super) fn any_handle(&self, draws: &mut Draws) -> Option<NodeHandle> {
         let nodes = u64::from(self.world.plan().nodes);
-        self.door(draws.range(0, nodes) as u32)
+        self.handle(draws.range(0, nodes) as u32)
     }
 
     /// All that can be asked.
-    pub(super) fn doors(&self) -> Vec<Door> {
+    pub(super) fn handles(&self) -> Vec<NodeHandle> {
         let nodes = 0..self.world.plan().nodes;
-        nodes.filter_map(|node| self.door(node)).collect()
+        nodes.filter_map(|node| self.handle(node)).collect()
     }
 
     /// Whether a node ever had this id.
@@ -235,40 +235,40 @@ impl Stage {
     pub(super) async fn bounded<T>(
         &self,
         host: &Host,
-        door: &Door,
+        handle: &NodeHandle,
         command: impl Future<Output = Result<T, DhtError>>,
     ) -> Option<Result<T, DhtError>> {
         let began = self.world.now();
         let mut command = pin!(command);
-        let patience = self.chosen.patience + self.chosen.patience / 100 + SLACK;
+        let timeout = self.chosen.lookup_timeout + self.chosen.lookup_timeout / 100 + SLACK;
         loop {
-            if let Ok(ended) = host.timeout(patience, &mut command).await {
+            if let Ok(ended) = host.timeout(timeout, &mut command).await {
                 if let Err(error) = &ended {
-                    self.check_error(door, *error);
+                    self.check_error(handle, *error);
                 }
                 return Some(ended);
             }
             let now = self.world.now();
             let is_pause = |kind: &FaultKind| matches!(kind, FaultKind::Pause { .. });
-            if now - began > patience + self.overlap(began, now, is_pause) {
+            if now - began > timeout + self.overlap(began, now, is_pause) {
                 let took = (now - began).as_secs_f64();
                 let message = format!("a command has not finished after {took:.1} s");
-                self.world.fail("command-ends", message, Some(door.node));
+                self.world.fail("command-ends", message, Some(handle.node));
                 return None;
             }
         }
     }
 
     /// Whether a command may be refused in this way.
-    fn check_error(&self, door: &Door, error: DhtError) {
+    fn check_error(&self, handle: &NodeHandle, error: DhtError) {
         let is_right = match error {
-            DhtError::Stopped => !self.is_open(door),
+            DhtError::Stopped => !self.is_open(handle),
             DhtError::TimedOut => true,
             _ => false,
         };
         if !is_right {
             let message = format!("a command was rejected: {error}");
-            self.world.fail("refusal", message, Some(door.node));
+            self.world.fail("refusal", message, Some(handle.node));
         }
     }
 
@@ -276,30 +276,30 @@ impl Stage {
     pub(super) async fn at_once<T>(
         &self,
         host: &Host,
-        door: &Door,
+        handle: &NodeHandle,
         question: impl Future<Output = Result<T, DhtError>>,
     ) -> Option<T> {
         match host.timeout(AT_ONCE, question).await {
             Ok(Ok(answer)) => Some(answer),
             Ok(Err(error)) => {
-                self.check_error(door, error);
+                self.check_error(handle, error);
                 None
             }
             Err(_) => {
                 let message = "a status request timed out".to_owned();
-                self.world.fail("command-ends", message, Some(door.node));
+                self.world.fail("command-ends", message, Some(handle.node));
                 None
             }
         }
     }
 
     /// What must hold of every outcome.
-    pub(super) fn check_outcome(&self, door: &Door, outcome: &Outcome) {
+    pub(super) fn check_outcome(&self, handle: &NodeHandle, outcome: &Outcome) {
         let fail = |message: String| {
-            self.world.fail("lookup-result", message, Some(door.node));
+            self.world.fail("lookup-result", message, Some(handle.node));
         };
         let target = outcome.target;
-        let families = self.chosen.kinds[door.node as usize].families;
+        let families = self.chosen.kinds[handle.node as usize].families;
         if outcome.reports.len() != families.iter().filter(|is_in| **is_in).count() {
             let reports = outcome.reports.len();
             fail(format!(
@@ -326,30 +326,30 @@ impl Stage {
                 ));
             }
             let seen = lock(&self.seen);
-            let stranger = report.closest.iter().find(|node| {
+            let unknown_node = report.closest.iter().find(|node| {
                 let number = super::census::node_at(node.address);
                 number.is_none_or(|number| !seen.ids.contains(&(number, node.id)))
             });
-            if let Some(stranger) = stranger {
+            if let Some(unknown_node) = unknown_node {
                 fail(format!(
-                    "got a response from {stranger:?}, which never existed"
+                    "got a response from {unknown_node:?}, which never existed"
                 ));
             }
         }
     }
 
     /// The nodes of a family that answer, closest to a target first, without one.
-    pub(super) fn truth(&self, family: Family, target: Id, without: u32) -> Vec<Door> {
-        let mut doors = self.doors();
-        doors.retain(|door| {
-            let kind = self.chosen.kinds[door.node as usize];
+    pub(super) fn truth(&self, family: Family, target: Id, without: u32) -> Vec<NodeHandle> {
+        let mut handles = self.handles();
+        handles.retain(|handle| {
+            let kind = self.chosen.kinds[handle.node as usize];
             let is_in = match family {
                 Family::V4 => kind.families[0],
                 Family::V6 => kind.families[1],
             };
-            is_in && !kind.is_read_only && door.node != without
+            is_in && !kind.is_read_only && handle.node != without
         });
-        doors.sort_by_key(|door| target.distance(door.id));
-        doors
+        handles.sort_by_key(|handle| target.distance(handle.id));
+        handles
     }
 }

@@ -113,8 +113,8 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
                 format!("a data directory from another cluster stopped this cluster: {error}");
             return scene.fail("liveness", message, member);
         }
-        let stranger = scene.client(&[member], Retry::Never);
-        if let Ok(read) = stranger.get(KEY, None, Consistency::Linearizable).await {
+        let outsider = scene.client(&[member], Retry::Never);
+        if let Ok(read) = outsider.get(KEY, None, Consistency::Linearizable).await {
             let message = format!("a node with another cluster's data serves requests: {read:?}");
             return scene.fail("linearizability", message, member);
         }

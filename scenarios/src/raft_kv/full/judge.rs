@@ -107,9 +107,9 @@ pub(super) async fn convergence(
     host: &Host,
     client: &Client,
     endpoints: &[String],
-    patience: Duration,
+    timeout: Duration,
 ) -> Option<Vec<StatusReply>> {
-    let deadline = stage.world.now() + patience;
+    let deadline = stage.world.now() + timeout;
     loop {
         let mut statuses: Vec<StatusReply> = Vec::new();
         for (node, endpoint) in endpoints.iter().enumerate() {

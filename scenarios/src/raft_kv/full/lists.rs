@@ -20,7 +20,7 @@ const SHARE: f64 = 0.5;
 /// The entity of [`Domain::Workload`] that draws it.
 const ENTITY: u64 = (1 << 37) + 2;
 /// The longest time until a member's snapshot has the addresses.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The member whose list is old.
 pub(super) struct OldList {
@@ -114,7 +114,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
         .status(endpoint)
         .await
         .map_or(0, |status| status.last_index);
-    let until = host.now().saturating_add(PATIENCE);
+    let until = host.now().saturating_add(TIMEOUT);
     let has_snapshot = async || {
         let status = cluster.status(endpoint).await;
         status.is_ok_and(|status| moved > 0 && status.snapshot_index > moved)
@@ -140,7 +140,7 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
     }
     scene.stage.tell_members(member, Some(vec![member]));
     world.restart(member);
-    let returned = scene.client(&[member], Retry::For(PATIENCE));
+    let returned = scene.client(&[member], Retry::For(TIMEOUT));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {
         let message = format!(
             "the member cannot reach the others although the cluster sent it their addresses: {error}"

@@ -21,7 +21,7 @@ use crate::{
     record::{cpu_ns, failure},
 };
 use holdfast_host::Host;
-use holdfast_node::{Node, NodeError, Rig, config::NodeConfig, race::First};
+use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig, race::First};
 use holdfast_record::{Failure, TimelineEvent};
 use holdfast_replica::{Mutant, StartError, StoreError};
 use holdfast_sim::{
@@ -88,7 +88,7 @@ const DRAIN: Duration = Duration::from_millis(500);
 const WATCH_PROGRESS: Duration = Duration::from_millis(500);
 
 /// The entity of [`Domain::Workload`] that draws how nodes are rigged.
-const RIG: u64 = 1 << 35;
+const TEST_HOOKS: u64 = 1 << 35;
 
 /// What the clients and the judge bring back.
 struct Told {
@@ -170,22 +170,22 @@ async fn simulate(
         false => 10_000,
     };
     let least = (network.delay_min_ns + network.delay_tail_ns) / piece_ns;
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, RIG);
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, TEST_HOOKS);
     let snapshot_chunk_bytes = draws.magnitude(least.max(64), 2 * least.max(2_048));
     let snapshot_window = snapshot_chunk_bytes * draws.range(1, 5);
     for node in 0..nodes {
-        let rig = Rig {
+        let hooks = TestHooks {
             mutant,
             kv_mutant,
             observer: Some(stage.observer(node)),
             snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
             snapshot_window,
-            ..Rig::default()
+            ..TestHooks::default()
         };
         let (stage, config, stops) = (stage.clone(), config(node, nodes, &chosen), stops.clone());
         world.machine(&name(node), move |host| {
-            let (config, rig) = (config.clone(), rig.clone());
-            live(stage.clone(), host, node, config, rig, stops.clone())
+            let (config, hooks) = (config.clone(), hooks.clone());
+            live(stage.clone(), host, node, config, hooks, stops.clone())
         });
     }
     let endpoints = endpoints(nodes);
@@ -325,7 +325,7 @@ async fn live(
     host: Host,
     node: u32,
     mut config: NodeConfig,
-    rig: Rig,
+    hooks: TestHooks,
     stops: Arc<Vec<Notify>>,
 ) {
     let outside = stage.world.clone();
@@ -335,7 +335,7 @@ async fn live(
         .retain(|peer, _| stage.is_told(node, *peer as u32 - 1));
     let life = Life::begin(&outside, node);
     loop {
-        let running = match Node::start_with(host.clone(), config.clone(), rig.clone()).await {
+        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
             Ok(running) => running,
             Err(
                 NodeError::LeftBehind { .. }

@@ -18,7 +18,7 @@ use holdfast_record::{PlannedCall, TimelineEvent};
 use holdfast_sim::{
     check::kv::{Answer, Call, Operation},
     draw::{Domain, Draws},
-    plan::{Calls, Twist},
+    plan::{Calls, SwarmOption},
 };
 use std::{ops::Range, sync::Arc, time::Duration};
 use tokio::sync::Notify;
@@ -28,11 +28,11 @@ const PAUSE_NS: u64 = 45_000_000;
 /// The mean pause of the operator.
 const OPERATOR_PAUSE_NS: u64 = 3_000_000_000;
 /// How long before the last fault ends the operator leaves the nodes alone.
-const HANDS_OFF: Duration = Duration::from_secs(2);
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
 /// How long a watch of some keys lasts, on average, before another takes its place.
 const WATCH_NS: u64 = 8_000_000_000;
 /// How long a client tries again.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Entities of [`Domain::Workload`] beside the clients, which are numbered from zero.
 const WATCHER: u64 = 1 << 33;
 const OPERATOR: u64 = 1 << 34;
@@ -70,7 +70,7 @@ pub(super) async fn call(
             return None;
         }
         Err(error) => {
-            if error.refusal() == Some(ProblemKind::OutcomeNotKept) {
+            if error.problem_kind() == Some(ProblemKind::OutcomeNotKept) {
                 world.mark("outcome-too-long-to-keep");
             }
             None
@@ -125,7 +125,7 @@ pub(super) async fn ask(
         .with_transactions(chosen.transactions);
     let mut config = match number % 2 {
         0 => ClientConfig {
-            retry: Retry::For(PATIENCE),
+            retry: Retry::For(TIMEOUT),
             ..ClientConfig::new(endpoints)
         },
         _ => ClientConfig::single_attempt(endpoints),
@@ -342,9 +342,9 @@ pub(super) async fn operate(
         let node = draws.range(0, u64::from(plan.nodes));
         let action = draws.range(0, 10);
         // To stop a node is a fault, too: there are none after the horizon, and none in a plan without faults.
-        let is_safe = !plan.faults.is_empty() && world.now() + HANDS_OFF < world.horizon();
+        let is_safe = !plan.faults.is_empty() && world.now() + QUIET_PERIOD < world.horizon();
         let result = match action {
-            0..3 if is_safe && !plan.has(Twist::NoHandovers) => {
+            0..3 if is_safe && !plan.has(SwarmOption::NoHandovers) => {
                 world.note(lane, || format!("transfer leadership to node {}", node + 1));
                 let asked = client.transfer_leader(node + 1).await;
                 asked.map(|()| world.mark("transfer-accepted"))

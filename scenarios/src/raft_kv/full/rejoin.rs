@@ -14,7 +14,7 @@ const SHARE: f64 = 0.25;
 /// The entity of [`Domain::Workload`] that draws it.
 const ENTITY: u64 = (1 << 37) + 1;
 /// The longest time until it votes again.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Draws whether a member is removed and added again in this run, and which.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
@@ -41,7 +41,7 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
         );
     }
     let is_done = async |wanted: Option<&str>| {
-        let until = host.now().saturating_add(PATIENCE);
+        let until = host.now().saturating_add(TIMEOUT);
         while host.now() < until {
             for endpoint in cluster.endpoints() {
                 let Ok(reply) = cluster.cluster(endpoint).await else {

@@ -30,7 +30,7 @@ const KEYS: u32 = 5;
 #[derive(Default)]
 pub struct Recorder {
     operations: Mutex<Vec<Operation>>,
-    refusal: Mutex<Option<String>>,
+    unexpected_rejection: Mutex<Option<String>>,
 }
 
 impl Recorder {
@@ -45,9 +45,9 @@ impl Recorder {
     }
 
     /// Returns the first call that was refused as invalid. The clients make only valid calls.
-    pub fn refusal(&self) -> Option<Violation> {
-        let refusal = self.refusal.lock().expect("nobody panicked");
-        refusal
+    pub fn unexpected_rejection(&self) -> Option<Violation> {
+        let unexpected_rejection = self.unexpected_rejection.lock().expect("nobody panicked");
+        unexpected_rejection
             .as_ref()
             .map(|message| Violation::new("refusal", message))
     }
@@ -188,8 +188,8 @@ impl Actor {
             // A call may be turned away because of the moment, never because of what it asks.
             Err(error) if error.is_definite() => {
                 if !is_passing(&call, &error) {
-                    let mut refusal = self.recorder.refusal.lock().expect("nobody panicked");
-                    refusal.get_or_insert(format!("{call:?} was rejected: {error}"));
+                    let mut unexpected_rejection = self.recorder.unexpected_rejection.lock().expect("nobody panicked");
+                    unexpected_rejection.get_or_insert(format!("{call:?} was rejected: {error}"));
                 }
                 return;
             }

@@ -3,6 +3,7 @@
 mod load;
 mod verdict;
 
+pub use crate::compat::real_aliases::*;
 pub use load::{Load, Recorder, is_write};
 pub use verdict::{changes, check, check_that_a_loss_shows, judge};
 
@@ -15,26 +16,26 @@ use holdfast_sim::check::Violation;
 use std::time::Duration;
 
 /// How long to wait for a cluster to react before that counts as a failure.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval.
 const LOOK: Duration = Duration::from_millis(5);
 
 /// Polls `look` until it returns a value.
 ///
 /// # Errors
-/// When it returns none for [`PATIENCE`].
+/// When it returns none for [`TIMEOUT`].
 pub async fn wait_for<T>(
     host: &Host,
     what: &str,
     mut look: impl AsyncFnMut() -> Option<T>,
 ) -> Result<T, Violation> {
-    let deadline = host.now().saturating_add(PATIENCE);
+    let deadline = host.now().saturating_add(TIMEOUT);
     loop {
         if let Some(found) = look().await {
             return Ok(found);
         }
         if host.now() >= deadline {
-            let message = format!("timed out after {PATIENCE:?} waiting for {what}");
+            let message = format!("timed out after {TIMEOUT:?} waiting for {what}");
             return Err(Violation::new("liveness", message));
         }
         host.sleep(LOOK).await;

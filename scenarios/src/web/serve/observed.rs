@@ -159,11 +159,11 @@ impl Observed {
         let origin = record.origin;
         let mut seen = self.seen();
         let seen = &mut *seen;
-        let asker = match self.is_cluster {
+        let requester = match self.is_cluster {
             true => IpAddr::from([0, 0, 0, 0]),
             false => record.client,
         };
-        let of_client = seen.attempts.entry((asker, origin)).or_default();
+        let of_client = seen.attempts.entry((requester, origin)).or_default();
         let attempt = match of_client.get_mut(&record.target) {
             Some(count) => {
                 *count = count.saturating_add(1);

@@ -2,7 +2,7 @@
 //! no link is missing and none is there twice.
 
 use crate::chaos::{
-    PATIENCE,
+    TIMEOUT,
     cluster::{Cluster, wait_for},
     engine_binary, skip, tell,
 };
@@ -139,7 +139,7 @@ async fn run(host: &Host, engine: &Path, folder: &Path) {
     });
     let resumed = resumed.await.since(killed_at);
     let mut job = Value::Null;
-    let deadline = host.now().saturating_add(PATIENCE * 4);
+    let deadline = host.now().saturating_add(TIMEOUT * 4);
     while job["status"] != "completed" {
         assert!(host.now() < deadline, "{job}");
         host.sleep(Duration::from_millis(50)).await;

@@ -11,7 +11,7 @@ mod links;
 use cluster::{Cluster, ELECTION_TIMEOUT};
 use holdfast_fixtures::skip;
 use holdfast_host::{Host, tokio_host};
-use holdfast_scenarios::raft_kv::real::{self, Load, PATIENCE, Recorder};
+use holdfast_scenarios::raft_kv::real::{self, Load, TIMEOUT, Recorder};
 use std::{
     io::Write,
     path::{Path, PathBuf},
@@ -68,7 +68,7 @@ async fn run(host: &Host, engine: &Path, folder: &Path) {
         let status = cluster.nodes.status(cluster.leader().await).await;
         let revision = status.expect("it leads").revision;
         real::check_that_a_loss_shows(&history, real::changes(&cluster.nodes, revision).await?);
-        recorder.refusal().map_or(Ok(history), Err)
+        recorder.unexpected_rejection().map_or(Ok(history), Err)
     };
     let history = judged
         .await

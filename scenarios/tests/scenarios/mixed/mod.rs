@@ -31,7 +31,7 @@ use tokio::runtime::Runtime;
 const OURS: usize = 20;
 const THEIRS: usize = 5;
 /// How long anything is tried before the test fails: datagrams get lost, and clients wait for answers that do not come.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// In which DHTs the nodes of a network are, which know nothing of each other (BEP 32).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,14 +81,14 @@ enum Meeting {
     /// Without limits, and three of ours are named to each of them, which then has time to get to know more.
     Acquainted,
     /// Under the limits that everybody meets, and each of them, which knows one of ours, asks at once.
-    Strangers,
+    ThirdParty,
 }
 
 impl Meeting {
     fn rates(self) -> RateLimits {
         match self {
             Meeting::Acquainted => RateLimits::NONE,
-            Meeting::Strangers => RateLimits::default(),
+            Meeting::ThirdParty => RateLimits::default(),
         }
     }
 
@@ -96,7 +96,7 @@ impl Meeting {
     fn named(self) -> usize {
         match self {
             Meeting::Acquainted => 3,
-            Meeting::Strangers => 1,
+            Meeting::ThirdParty => 1,
         }
     }
 }
@@ -160,7 +160,7 @@ impl Network {
         }
     }
 
-    /// Adds nodes of another kind, and waits until all know others, unless they come as strangers.
+    /// Adds nodes of another kind, and waits until all know others, unless they join as unknown third parties.
     fn add(&mut self, mut foreign: Foreign) {
         let kind = self.kinds.len() as u8 + 1;
         let listen = |n| {
@@ -192,7 +192,7 @@ impl Network {
 
     /// Tries until there is something.
     fn until<T>(&self, what: &str, mut attempt: impl FnMut(&Network) -> Option<T>) -> T {
-        let end = self.host.now().saturating_add(PATIENCE);
+        let end = self.host.now().saturating_add(TIMEOUT);
         loop {
             if let Some(value) = attempt(self) {
                 return value;
@@ -210,7 +210,7 @@ impl Network {
         what: &str,
         mut attempt: impl FnMut(&Runtime, &mut Kind) -> Option<T>,
     ) -> T {
-        let end = self.host.now().saturating_add(PATIENCE);
+        let end = self.host.now().saturating_add(TIMEOUT);
         loop {
             if let Some(value) = attempt(&self.runtime, &mut self.kinds[kind]) {
                 return value;
@@ -412,12 +412,12 @@ fn what_one_kind_stores_every_kind_finds() {
     check(families, Meeting::Acquainted, foreign);
 }
 
-/// One kind at a time, so that everything strangers get comes from our nodes.
+/// One kind at a time, so that everything that third-party nodes get comes from our nodes.
 #[test]
-fn strangers_find_what_is_stored_and_store_what_is_found() {
+fn third_party_nodes_find_what_is_stored_and_store_what_is_found() {
     let families = Families::V4;
     for foreign in [libtorrent(families), bittorrent_dht()] {
-        check(families, Meeting::Strangers, [foreign]);
+        check(families, Meeting::ThirdParty, [foreign]);
     }
 }
 

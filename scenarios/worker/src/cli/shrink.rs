@@ -26,9 +26,9 @@ const RECOVERY: [&str; 2] = ["liveness", "convergence"];
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(8);
 
-/// Shrinks the run that `args` name, within `patience`.
-pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
-    let until = Instant::now() + patience;
+/// Shrinks the run that `args` name, within `timeout`.
+pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
+    let until = Instant::now() + timeout;
     let runner = Runner::new(args)?;
     let source = match (&args.replay, args.seed) {
         (Some(plan), _) => Source::File(plan),
@@ -36,7 +36,7 @@ pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
         (None, None) => return Err("specify a seed with --seed, or a plan with --replay".into()),
     };
     let began = Instant::now();
-    let (record, timeline) = runner.describe(source, patience.as_secs())?;
+    let (record, timeline) = runner.describe(source, timeout.as_secs())?;
     let failure = record.failure.ok_or("this run does not fail")?;
     let limit = began.elapsed().as_secs_f64() * SLOWER + LEAST_SECONDS;
     let (plan, calls) = (plan_of(&timeline)?, timeline.calls);

@@ -57,7 +57,7 @@ fn a_kill_loses_no_byte() {
 }
 
 #[test]
-fn a_power_cut_spares_only_what_was_synced() {
+fn a_power_cut_keeps_only_what_was_synced() {
     let mut damaged = 0;
     for seed in 0..20 {
         let (durable, hoped) = survivors(seed, |world| world.power_cut(0));

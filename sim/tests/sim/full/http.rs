@@ -194,9 +194,9 @@ fn storm(seed: u64) -> Ended<Weather> {
         let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
         for (place, port) in [HTTP1, HTTP2, TLS].into_iter().enumerate() {
             let client = client(&host, &papers, plain(port));
-            for asker in 0..3 {
+            for requester in 0..3 {
                 let (host, client, send) = (host.clone(), client.clone(), send.clone());
-                let entity = (place * 3 + asker) as u64;
+                let entity = (place * 3 + requester) as u64;
                 let mut draws = Draws::new(seed, Domain::Scenario, 1 + entity);
                 host.clone().spawn("asker", async move {
                     for _ in 0..25 {

@@ -362,7 +362,7 @@ pub(super) async fn ledger(world: World) -> u64 {
         .map(|number| {
             let outside = world.clone();
             world.client(&format!("client-{number}"), move |host| {
-                asker(outside, host)
+                requester(outside, host)
             })
         })
         .collect();
@@ -386,7 +386,7 @@ async fn session(host: Host, mut stream: Stream) {
     }
 }
 
-async fn asker(outside: World, host: Host) -> u64 {
+async fn requester(outside: World, host: Host) -> u64 {
     let mut answered = 0;
     let nodes = outside.plan().nodes;
     let mut least = vec![0; nodes as usize];

@@ -2,7 +2,7 @@
 
 use super::*;
 use holdfast_host::BoxFuture;
-use holdfast_http::{BodyPolicy, Client, ClientConfig, Gate, Origin, Refusal, Request, tls::Roots};
+use holdfast_http::{BodyPolicy, Client, ClientConfig, Gate, Origin, GateError, Request, tls::Roots};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use url::Url;
@@ -15,7 +15,7 @@ const TOLERANCE: Duration = Duration::from_millis(10);
 struct OwnGap(Duration);
 
 impl Gate for OwnGap {
-    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(&'a self, _hop: &'a Url) -> BoxFuture<'a, Result<(), GateError>> {
         Box::pin(std::future::ready(Ok(())))
     }
 

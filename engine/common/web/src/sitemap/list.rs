@@ -26,7 +26,7 @@ const COLUMNS: [&[&str]; 4] = [
     &["priority"],
 ];
 
-fn refusal(line: u64, why: impl std::fmt::Display) -> io::Error {
+fn line_error(line: u64, why: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {why}"))
 }
 
@@ -46,7 +46,7 @@ pub fn read_list(
     let header = find_header(begin).or_else(|| guess_header(name, begin));
 
     match (first, header) {
-        (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, not a list of URLs")),
+        (Some(b'<'), _) => Err(line_error(1, "this is XML or HTML, not a list of URLs")),
         (Some(b'{' | b'['), _) => {
             input.consume(start);
             read_json(input, each)
@@ -97,7 +97,7 @@ fn read_lines(
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {
                 let why = "the line has several columns; name them in a header line, such as `url,lastmod`";
-                return Err(refusal(number, why));
+                return Err(line_error(number, why));
             }
             each(Listing {
                 url,
@@ -221,7 +221,7 @@ fn read_table(
         let priority = priority.map(|number| {
             let read = number.replace(',', ".").parse();
             read.map_err(|_| {
-                refusal(
+                line_error(
                     line,
                     format!("the priority `{number}` is not a valid number"),
                 )
@@ -232,7 +232,7 @@ fn read_table(
             lastmod,
             changefreq: frequency
                 .transpose()
-                .map_err(|error| refusal(line, error))?,
+                .map_err(|error| line_error(line, error))?,
             priority: priority.transpose()?,
             ..Listing::default()
         })?;

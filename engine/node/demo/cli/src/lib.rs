@@ -22,7 +22,7 @@ use std::{
 };
 
 /// Timeout for one step of the demo.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval between checks that the nodes are still running.
 const LOOK: Duration = Duration::from_millis(250);
 /// Delay before restarting a node that exits after the scripted steps.
@@ -87,7 +87,7 @@ impl Demo {
             endpoints,
             site: format!("http://{site}"),
             currency: "EUR",
-            patience: PATIENCE,
+            patience: TIMEOUT,
         };
         let shop = Shop::new(host, settings);
         match first(Box::pin(play(&shop, &mut stage)), casualty(host, &cluster)).await {

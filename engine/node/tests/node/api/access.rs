@@ -349,7 +349,7 @@ fn the_client_makes_and_revokes_keys() {
         let told = client.key(id).await.expect("there");
         assert!(told.revoked_at.is_some());
         let unknown = client.revoke_key(key(9).id()).await.expect_err("unknown");
-        assert_eq!(unknown.refusal(), Some(ProblemKind::NotFound));
+        assert_eq!(unknown.problem_kind(), Some(ProblemKind::NotFound));
     });
 }
 

@@ -7,7 +7,7 @@ use crate::api::{
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::UnixTime;
 use holdfast_node::{
-    Rig,
+    TestHooks,
     audit::{Audit, Record},
     auth::ApiKey,
     client::{Client, ClientConfig, Condition},
@@ -343,12 +343,12 @@ fn the_client_shows_its_key() {
         assert_eq!(put.expect("put").revision, 2);
         let put = client(Some(key(1))).put(b"a", "v", Condition::None).await;
         assert_eq!(
-            put.expect_err("refused").refusal(),
+            put.expect_err("refused").problem_kind(),
             Some(ProblemKind::InsufficientScope)
         );
         let put = client(None).put(b"a", "v", Condition::None).await;
         assert_eq!(
-            put.expect_err("refused").refusal(),
+            put.expect_err("refused").problem_kind(),
             Some(ProblemKind::Unauthenticated)
         );
     });
@@ -377,11 +377,11 @@ impl Audit for Kept {
 #[test]
 fn every_change_is_audited_whatever_comes_of_it() {
     let kept = Arc::new(Kept::default());
-    let rig = Rig {
+    let hooks = TestHooks {
         audit: Some(kept.clone()),
-        ..Rig::default()
+        ..TestHooks::default()
     };
-    let node = TestNode::start_rigged(rig, |config| {
+    let node = TestNode::start_with_hooks(hooks, |config| {
         guarded(
             config,
             vec![entry(&key(0), &["*"]), entry(&key(1), &["kv:read"])],

@@ -45,7 +45,7 @@ fn every_call_has_its_answer() {
             .put(key, "2", Condition::Absent)
             .await
             .expect_err("it is there");
-        assert_eq!(again.refusal(), Some(ProblemKind::PreconditionFailed));
+        assert_eq!(again.problem_kind(), Some(ProblemKind::PreconditionFailed));
         assert!(again.is_definite());
         client
             .put(key, "2", Condition::ModRevision(2))
@@ -277,7 +277,7 @@ fn a_watch_of_what_was_compacted_says_so() {
         .expect_json();
     let mut watch = client.watch(KeySet::prefix("k"), Some(2));
     let error = node.runtime.block_on(watch.next()).expect_err("compacted");
-    assert_eq!(error.refusal(), Some(ProblemKind::Compacted));
+    assert_eq!(error.problem_kind(), Some(ProblemKind::Compacted));
 }
 
 #[test]
@@ -330,7 +330,7 @@ fn a_backup_passes_over_nodes_that_take_none() {
         taken.expect("memory takes it")
     };
     let refused = backup(vec![old.clone(); 2]).expect_err("none takes one");
-    assert_eq!(refused.refusal(), Some(ProblemKind::UnknownRoute));
+    assert_eq!(refused.problem_kind(), Some(ProblemKind::UnknownRoute));
     // A client begins at any of its endpoints.
     for at in 0..4 {
         let mut endpoints = vec![old.clone(); 4];

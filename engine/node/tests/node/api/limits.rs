@@ -126,7 +126,7 @@ fn an_http2_client_that_takes_nothing_is_given_up() {
 
 /// A client that sends all of it before it reads sees why it was refused.
 #[test]
-fn a_refusal_is_seen_by_who_is_still_sending() {
+fn a_rejection_reaches_a_client_that_is_still_sending() {
     let node = TestNode::start();
     let body = vec![b'v'; 3 << 20];
     for (request, status) in [

@@ -3,7 +3,7 @@
 use holdfast_fixtures::free_ports;
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::Kv;
-use holdfast_node::{Node, Rig, config::NodeConfig};
+use holdfast_node::{Node, TestHooks, config::NodeConfig};
 use holdfast_replica::ReplicaHandle;
 use serde_json::Value;
 use std::{
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 /// How long a socket is read in vain before a test fails: far longer than anything takes.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster of one on ports of its own.
 pub struct TestNode {
@@ -44,27 +44,27 @@ impl TestNode {
     }
 
     /// One that is rigged.
-    pub fn start_rigged(rig: Rig, configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
-        let this = TestNode::start_on(Host::clone, rig, configure);
+    pub fn start_with_hooks(hooks: TestHooks, configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
+        let this = TestNode::start_on(Host::clone, hooks, configure);
         this.wait_until_ready();
         this
     }
 
     /// One that is not waited for.
     pub fn start_unready(configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
-        TestNode::start_on(Host::clone, Rig::default(), configure)
+        TestNode::start_on(Host::clone, TestHooks::default(), configure)
     }
 
     /// One that survives panics, as in production.
-    pub fn start_supervised(rig: Rig) -> TestNode {
-        let this = TestNode::start_on(holdfast_node::supervised, rig, |_| {});
+    pub fn start_supervised(hooks: TestHooks) -> TestNode {
+        let this = TestNode::start_on(holdfast_node::supervised, hooks, |_| {});
         this.wait_until_ready();
         this
     }
 
     fn start_on(
         adapt: fn(&Host) -> Host,
-        rig: Rig,
+        hooks: TestHooks,
         configure: impl FnOnce(&mut NodeConfig),
     ) -> TestNode {
         let folder = tempfile::tempdir().expect("a folder");
@@ -80,7 +80,7 @@ impl TestNode {
         let runtime = Runtime::new().expect("a runtime");
         let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
         let node_host = adapt(&host);
-        let start = Node::start_with(node_host.clone(), config.clone(), rig);
+        let start = Node::start_with(node_host.clone(), config.clone(), hooks);
         let node = runtime.block_on(start).expect("starts");
         config.node.listen = node.address();
         TestNode {
@@ -131,7 +131,7 @@ impl TestNode {
     /// Stops the node in order, and starts it again at the same address.
     pub fn restart(&mut self) {
         let node = self.node.take().expect("it runs");
-        self.runtime.block_on(node.shutdown(PATIENCE));
+        self.runtime.block_on(node.shutdown(TIMEOUT));
         let start = Node::start(self.host.clone(), self.config.clone());
         self.node = Some(self.runtime.block_on(start).expect("starts"));
         self.wait_until_ready();
@@ -202,17 +202,17 @@ impl TestNode {
 
 /// Looks again and again until it is so.
 pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_so() {
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} for {what}");
+        assert!(Instant::now() < deadline, "waited {TIMEOUT:?} for {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
 
 pub fn connect(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).expect("connects");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
-    stream.set_write_timeout(Some(PATIENCE)).expect("set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
+    stream.set_write_timeout(Some(TIMEOUT)).expect("set");
     stream
 }
 
@@ -271,7 +271,7 @@ impl Answer {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// Sees that this is a refusal of this kind, as RFC 9457 has it, and returns the document.
+    /// Checks that this is an RFC 9457 problem of this kind, and returns the document.
     #[track_caller]
     pub fn expect_problem(&self, status: u16, slug: &str) -> Value {
         assert_eq!(self.status, status, "{self:?}");

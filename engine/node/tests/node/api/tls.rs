@@ -191,8 +191,8 @@ fn the_client_knows_its_nodes() {
                 .await;
             assert_eq!(put.expect("put").revision, revision);
         }
-        for stranger in [client(Some(&other)), client(None)] {
-            let put = stranger
+        for outsider in [client(Some(&other)), client(None)] {
+            let put = outsider
                 .put(b"a", "v", Condition::None)
                 .await
                 .expect_err("refused");

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Far longer than anything takes.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A configuration file for each of `count` nodes; `rest` is said to all of them.
 fn write_files(folder: &Path, count: usize, rest: &str) -> Vec<PathBuf> {
@@ -46,12 +46,12 @@ fn leader(node: &Engine) -> Option<u64> {
 
 #[track_caller]
 fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} for {what}");
+        assert!(Instant::now() < deadline, "waited {TIMEOUT:?} for {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -94,7 +94,7 @@ fn a_cluster_of_three_files_goes_on_when_its_leader_is_stopped() {
 /// Status line and body of an answer.
 fn put(node: &Engine, key: &str) -> String {
     let mut stream = TcpStream::connect(&node.address).expect("connects");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     let head = format!(
         "PUT /v1/kv/keys/{key} HTTP/1.1\r\nHost: n\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv"
     );

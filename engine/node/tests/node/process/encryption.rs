@@ -80,7 +80,7 @@ impl Site {
 }
 
 #[test]
-fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
+fn a_running_cluster_begins_to_encrypt_and_rejects_untrusted_peers() {
     let site = Site::new();
     let all = [1, 2, 3];
     let mut nodes = Vec::from(all.map(|node| site.start(node, &all, &[])));
@@ -105,17 +105,17 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
     let other = site.write("other.key", "a-key-of-another-cluster-0123456789");
     let refused_with = |settings: &[String]| {
         let before = nodes[0].metric(REFUSED);
-        let stranger = site.start(3, &all, settings);
+        let outsider = site.start(3, &all, settings);
         wait_for("a refusal", || nodes[0].metric(REFUSED) > before);
-        assert_eq!(stranger.alarms(), ["no-leader"]);
-        stranger
+        assert_eq!(outsider.alarms(), ["no-leader"]);
+        outsider
     };
     drop(refused_with(&[]));
-    let stranger = refused_with(&[format!("peer_tls.cluster_key={other}")]);
-    wait_for("a failed handshake", || stranger.metric(REFUSED) > 0.0);
-    stranger.signal("-TERM");
+    let outsider = refused_with(&[format!("peer_tls.cluster_key={other}")]);
+    wait_for("a failed handshake", || outsider.metric(REFUSED) > 0.0);
+    outsider.signal("-TERM");
     // The caller checks the other key first, and either end may be the caller.
-    let (_, log) = stranger.wait();
+    let (_, log) = outsider.wait();
     assert!(
         log.contains("key is not trusted") || log.contains("rejected this node's key"),
         "{log}"

@@ -203,7 +203,7 @@ fn read_rest(mut log: BufReader<ChildStderr>) -> String {
 }
 
 /// The longest time that a command takes, on a busy machine, too. Then it is killed.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Addresses that the system chooses.
 pub const ANY_PORTS: [&str; 4] = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
@@ -253,7 +253,7 @@ pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
     let pid = child.id().to_string();
     let (ended, end) = mpsc::channel::<()>();
     let guard = thread::spawn(move || {
-        if end.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+        if end.recv_timeout(TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
             let _ = Command::new("kill").args(["-KILL", &pid]).status();
         }
     });

@@ -55,7 +55,7 @@ impl Cluster {
     }
 
     /// Starts a node that knows these members, expects it to fail, and returns its output.
-    fn refusal(&self, node: usize, members: &[usize]) -> String {
+    fn start_error(&self, node: usize, members: &[usize]) -> String {
         let data = self.data(node);
         let serve = ["serve", "--data", data.to_str().expect("text")];
         let arguments = self.arguments(node, members);
@@ -163,13 +163,13 @@ fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
     told(&cluster(&[&first, &second], &["add", "2", &place.peer(2)]));
     first.kill();
     std::fs::remove_dir_all(place.data(1)).expect("removed");
-    let words = place.refusal(1, &[]);
+    let words = place.start_error(1, &[]);
     assert!(words.contains("If the disk was lost"), "{words}");
 }
 
 /// Node 1 founded the cluster alone. It comes back without data, later it leaves for good, and others go on.
 #[test]
-fn founders_may_lose_their_disks_and_leave() {
+fn initial_members_may_lose_their_disks_and_leave() {
     let place = Cluster::new(4);
     let first = place.start(1, &[]);
     first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
@@ -207,13 +207,13 @@ fn data_that_a_cluster_went_on_without_are_not_served() {
     let alone = place.start(3, &[1, 2, 3]);
     alone.kv_out(&[&["put", "a", "alone"], &LONG[..]].concat());
     for node in 1..=2 {
-        let words = place.refusal(node, &[1, 2, 3]);
+        let words = place.start_error(node, &[1, 2, 3]);
         assert!(words.contains("without this directory's data"), "{words}");
     }
     // Together they would be a majority while the other one is away.
     alone.stop();
     for node in 1..=2 {
-        place.refusal(node, &[1, 2, 3]);
+        place.start_error(node, &[1, 2, 3]);
     }
     let alone = place.start(3, &[1, 2, 3]);
     std::fs::remove_dir_all(place.data(1)).expect("removed");
@@ -251,7 +251,7 @@ fn a_member_does_not_begin_a_cluster_of_its_own() {
     let mut nodes = place.three();
     nodes.remove(1).kill();
     std::fs::remove_dir_all(place.data(2)).expect("removed");
-    let words = place.refusal(2, &[]);
+    let words = place.start_error(2, &[]);
     assert!(words.contains("If the disk was lost"), "{words}");
     let second = place.start(2, &[1, 2, 3]);
     assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
@@ -263,8 +263,8 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
     let mut nodes = place.three();
     told(&cluster(&[&nodes[0]], &["remove", "3"]));
     let third = nodes.remove(2);
-    let patience = ["--timeout", "20s"];
-    let refused = third.kv(&[&["put", "a", "2"], &patience[..]].concat());
+    let timeout_flag = ["--timeout", "20s"];
+    let refused = third.kv(&[&["put", "a", "2"], &timeout_flag[..]].concat());
     let words = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
         words.contains("no longer a member of the cluster"),
@@ -280,7 +280,7 @@ fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
         "{words}"
     );
     told(&recover(&place.data(3), &["--accept-loss", "--removed"]));
-    let words = place.refusal(3, &[1, 2, 3]);
+    let words = place.start_error(3, &[1, 2, 3]);
     assert!(
         words.contains("the cluster is still running on nodes"),
         "{words}"
@@ -297,13 +297,13 @@ fn a_recovery_by_mistake_does_not_harm_the_others() {
     let words = String::from_utf8_lossy(&careless.stderr).into_owned();
     assert!(words.contains("up to entry"), "{words}");
     told(&recover(&place.data(1), &["--accept-loss"]));
-    let words = place.refusal(1, &[1]);
+    let words = place.start_error(1, &[1]);
     assert!(words.contains("the cluster is still running"), "{words}");
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
     for node in nodes {
         node.stop();
     }
-    let words = place.refusal(1, &[1]);
+    let words = place.start_error(1, &[1]);
     assert!(words.contains("recovered by mistake"), "{words}");
     let others = [place.start(2, &[1, 2, 3]), place.start(3, &[1, 2, 3])];
     std::fs::remove_dir_all(place.data(1)).expect("removed");
@@ -338,14 +338,14 @@ fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
     told(&recover(&place.data(3), &["--accept-loss"]));
     let newer = std::thread::scope(|scope| {
         let newer = scope.spawn(|| place.start(1, &[1, 2, 3]));
-        let words = place.refusal(3, &[1, 2, 3]);
+        let words = place.start_error(3, &[1, 2, 3]);
         assert!(words.contains("nodes [1] were also recovered"), "{words}");
         newer.join().expect("it starts")
     });
     assert_eq!(newer.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
 }
 
-/// Its first start names two founders, for the cluster of one is down.
+/// Its first start names two initial members, because the single-node cluster is down.
 #[test]
 fn a_node_that_started_before_its_cluster_answered_joins_it() {
     let place = Cluster::new(2);
@@ -430,7 +430,7 @@ fn all_members_may_move_at_once() {
 }
 
 #[test]
-fn a_leader_whose_disk_hangs_has_an_alarm_and_hands_all_groups_over() {
+fn a_leader_whose_disk_hangs_has_an_alarm_and_transfers_all_groups() {
     let place = Cluster::new(3);
     // The disk of a process hangs while there is a file with its id.
     let hang = r#"char name[4096]; __builtin_sprintf(name, MARK "%d", getpid()); while (!access(name, F_OK)) usleep(10000);"#;

@@ -6,7 +6,7 @@ mod cluster;
 mod curl;
 mod demo;
 mod deploy;
-mod doors;
+mod listeners;
 mod encryption;
 mod engine;
 mod folder;

@@ -443,7 +443,7 @@ fn texts_are_read_wherever_one_stands() {
 }
 
 #[test]
-fn wishes_are_about_files_as_they_are_called() {
+fn options_refer_to_files_by_name() {
     let site = serve(|_| None);
     let text = format!("[a](gone.md) [b]({site}/nope) [c](old/c.md)");
     let texts = folder(&[("v/a.md", &text)]);

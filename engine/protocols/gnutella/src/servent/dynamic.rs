@@ -45,7 +45,7 @@ pub(super) struct Dynamic {
     payload: Vec<u8>,
     pub keywords: Keywords,
     /// The requesting leaf, or `None` for the ultrapeer's own search.
-    pub asker: Option<LinkId>,
+    pub requester: Option<LinkId>,
     pub tally: Tally,
     /// The neighbours that were sent a copy, each with the copy's TTL.
     asked: Vec<(LinkId, u8)>,
@@ -119,7 +119,7 @@ impl Servent {
         let of_leaf = self
             .dynamic
             .iter()
-            .filter(|query| query.asker == Some(leaf));
+            .filter(|query| query.requester == Some(leaf));
         self.dynamic.len() < MAX_DYNAMIC && of_leaf.count() < MAX_OF_LEAF
     }
 
@@ -141,7 +141,7 @@ impl Servent {
             header,
             payload: asked.payload.to_vec(),
             keywords: asked.keywords.clone(),
-            asker: asked.from,
+            requester: asked.from,
             tally: Tally::new(wanted.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
             asked: Vec::new(),
             has_probed: false,
@@ -167,7 +167,7 @@ impl Servent {
             .of(Role::Ultrapeer)
             .chain(self.links.of(Role::Leaf));
         let times = open.map(|link| {
-            if link.peer.is_kin {
+            if link.peer.has_extensions {
                 link.round_trip + HOP_MARGIN
             } else {
                 LONGEST_HOP
@@ -177,7 +177,7 @@ impl Servent {
     }
 
     fn tell(&mut self, turn: &mut Turn<'_>, query: &Dynamic, progress: Progress) {
-        if let Some(leaf) = query.asker {
+        if let Some(leaf) = query.requester {
             self.report(turn, leaf, query.header.id, progress);
         }
     }
@@ -225,7 +225,7 @@ impl Servent {
                 Progress::DoneNearby
             },
         );
-        if query.asker.is_none() {
+        if query.requester.is_none() {
             self.end_search(turn, query.header.id, ending);
         }
     }

@@ -61,7 +61,7 @@ fn peer_of(head: &Head, config: &Config) -> Peer {
         }),
         takes_probes: head.get("X-Ext-Probes").is_some(),
         takes_vendor_messages: head.get("Vendor-Message").is_some(),
-        is_kin: offers("HOLD"),
+        has_extensions: offers("HOLD"),
     }
 }
 
@@ -97,7 +97,7 @@ impl Servent {
             return None;
         }
         self.timers
-            .look_by(turn.now + super::upkeep::HANDSHAKE_TIME);
+            .look_by(turn.now + super::maintenance::HANDSHAKE_TIME);
         self.links.add(turn.now, remote, Stage::Called)
     }
 
@@ -224,9 +224,9 @@ impl Servent {
         link.listen = link.listen.or_else(|| listen_address(head, link.remote));
         let (role, peer_id, listen, ip) = (peer.role, peer.id, link.listen, *link.remote.ip());
         link.peer = peer;
-        let refusal = |text: &str| Err(Fault(503, text.to_owned()));
+        let rejection = |text: &str| Err(Fault(503, text.to_owned()));
         if peer_id == Some(self.id) {
-            return refusal("this node has called itself");
+            return rejection("this node has called itself");
         }
         // If two servents connect to each other simultaneously, the connection from the lower id wins.
         let yields = peer_id.is_some_and(|peer| peer < self.id);
@@ -241,19 +241,19 @@ impl Servent {
             .all()
             .any(|other| other.id != id && is_twin(other))
         {
-            return refusal("the two nodes are connected already");
+            return rejection("the two nodes are connected already");
         }
         let has_place = |other: &&super::link::Link| {
             other.peer.role == role && matches!(other.stage, Stage::Open | Stage::Answered)
         };
         let taken = self.links.all().filter(has_place).count();
         match (self.config.role, role) {
-            (Role::Leaf, Role::Leaf) => refusal("both nodes are leaves"),
+            (Role::Leaf, Role::Leaf) => rejection("both nodes are leaves"),
             (Role::Leaf, Role::Ultrapeer) if taken >= self.config.uplinks => {
-                refusal("this leaf has enough ultrapeers")
+                rejection("this leaf has enough ultrapeers")
             }
             (Role::Ultrapeer, Role::Leaf) if taken >= self.config.leaves => {
-                refusal("no room for another leaf")
+                rejection("no room for another leaf")
             }
             (Role::Ultrapeer, Role::Ultrapeer) if taken >= self.config.ultrapeers => {
                 let may_evict =
@@ -261,22 +261,22 @@ impl Servent {
                 if may_evict {
                     Ok(())
                 } else {
-                    refusal("no room for another ultrapeer")
+                    rejection("no room for another ultrapeer")
                 }
             }
             _ => Ok(()),
         }
     }
 
-    /// Returns the neighbours that may be evicted in favour of `newcomer`. Without eviction, a growing network would
+    /// Returns the neighbours that may be evicted in favour of `new_link`. Without eviction, a growing network would
     /// become a chain of full clusters. The older half is protected, so that untrusted peers cannot take every slot.
-    fn evictable(&self, newcomer: LinkId) -> Vec<LinkId> {
+    fn evictable(&self, new_link: LinkId) -> Vec<LinkId> {
         let younger = self
             .links
             .of(Role::Ultrapeer)
             .skip(self.config.ultrapeers / 2);
         let learned =
-            younger.filter(|link| link.id != newcomer && !self.hosts.is_peer(link.address()));
+            younger.filter(|link| link.id != new_link && !self.hosts.is_peer(link.address()));
         learned.map(|link| link.id).collect()
     }
 
@@ -385,7 +385,7 @@ impl Servent {
 
     /// Returns the header that lists some of our ultrapeers, omitting those that the peer could not reach.
     fn hosts_to_try(&self, turn: &mut Turn<'_>, id: LinkId) -> String {
-        let Some(asker) = self.links.get(id) else {
+        let Some(requester) = self.links.get(id) else {
             return String::new();
         };
         let hosts = self
@@ -393,7 +393,7 @@ impl Servent {
             .of(Role::Ultrapeer)
             .filter_map(|link| link.listen);
         let hosts = hosts
-            .filter(|host| may_call(*asker.remote.ip(), *host))
+            .filter(|host| may_call(*requester.remote.ip(), *host))
             .choose_multiple(turn.rng, NAMED_HOSTS);
         let hosts: Vec<String> = hosts.iter().map(SocketAddrV4::to_string).collect();
         match hosts.is_empty() {

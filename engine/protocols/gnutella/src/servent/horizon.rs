@@ -93,11 +93,11 @@ impl Servent {
         let list: Vec<u8> = neighbours()
             .flat_map(|link| packed(link.address()))
             .collect();
-        let kin: Vec<LinkId> = neighbours()
-            .filter(|link| link.peer.is_kin)
+        let extended_peers: Vec<LinkId> = neighbours()
+            .filter(|link| link.peer.has_extensions)
             .map(|link| link.id)
             .collect();
-        for to in kin {
+        for to in extended_peers {
             self.send_vendor(turn, to, Guid::default(), NEIGHBOURS, &list);
         }
     }

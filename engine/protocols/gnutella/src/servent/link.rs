@@ -38,7 +38,7 @@ pub(super) struct Peer {
     pub takes_probes: bool,
     pub takes_vendor_messages: bool,
     /// Whether both sides support the Holdfast extensions.
-    pub is_kin: bool,
+    pub has_extensions: bool,
 }
 
 impl Default for Peer {
@@ -53,7 +53,7 @@ impl Default for Peer {
             table_width: None,
             takes_probes: false,
             takes_vendor_messages: false,
-            is_kin: false,
+            has_extensions: false,
         }
     }
 }
@@ -107,7 +107,7 @@ impl Link {
     #[inline]
     pub fn may_answer(&self, keywords: &Keywords) -> Option<bool> {
         let table = self.table.table()?;
-        Some(match self.peer.is_kin {
+        Some(match self.peer.has_extensions {
             true => keywords.are_all_in(|hash| table.has(hash)),
             false => keywords.are_mostly_in(|hash| table.has(hash)),
         })

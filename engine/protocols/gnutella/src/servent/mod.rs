@@ -10,7 +10,7 @@ mod queries;
 mod search;
 mod tables;
 mod tally;
-mod upkeep;
+mod maintenance;
 mod vendor;
 
 pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, USUAL_RESULTS, Wanted};
@@ -78,7 +78,7 @@ pub struct Servent {
     /// The dynamic queries of an ultrapeer, for itself and for its leaves.
     dynamic: Vec<dynamic::Dynamic>,
     searches: search::Searches,
-    timers: upkeep::Timers,
+    timers: maintenance::Timers,
     /// The rate limiters for connections triggered by pushes and for neighbour evictions.
     call_backs: Bucket,
     evictions: Bucket,
@@ -111,7 +111,7 @@ impl Servent {
             horizon: horizon::Horizon::default(),
             dynamic: Vec::new(),
             searches: search::Searches::default(),
-            timers: upkeep::Timers::new(&config, turn),
+            timers: maintenance::Timers::new(&config, turn),
             call_backs: Bucket::default(),
             evictions: Bucket::default(),
             config,
@@ -252,7 +252,7 @@ impl Servent {
         self.after_link(turn, &link);
         if was_open && link.peer.role == Role::Leaf {
             self.on_leaf_gone(turn);
-            self.dynamic.retain(|query| query.asker != Some(id));
+            self.dynamic.retain(|query| query.requester != Some(id));
         }
         if was_open && [self.config.role, link.peer.role] == [Role::Ultrapeer; 2] {
             self.on_neighbour_changed(turn, id);
@@ -274,7 +274,7 @@ impl Servent {
     /// Returns the time at which the driver must next call `wake`.
     #[inline]
     pub fn wake_at(&self) -> Nanos {
-        self.timers.upkeep.min(self.timers.searches)
+        self.timers.maintenance.min(self.timers.searches)
     }
 
     /// Runs the timers that are due.
@@ -284,7 +284,7 @@ impl Servent {
             self.advance_dynamic(turn);
             self.advance_searches(turn);
         }
-        if self.timers.upkeep <= turn.now {
+        if self.timers.maintenance <= turn.now {
             self.keep_up(turn);
         }
     }

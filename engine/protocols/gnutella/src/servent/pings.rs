@@ -91,8 +91,8 @@ impl Servent {
         if !link.budgets.pings.take(turn.now, PINGS, 1) {
             return Err(Dropped::Throttled);
         }
-        let (asker, asker_ip) = (link.address(), *link.remote.ip());
-        let pongs = self.pongs_for(turn, ping, asker, asker_ip);
+        let (requester, requester_ip) = (link.address(), *link.remote.ip());
+        let pongs = self.pongs_for(turn, ping, requester, requester_ip);
         for Cached {
             address,
             files,
@@ -128,8 +128,8 @@ impl Servent {
         &self,
         turn: &mut Turn<'_>,
         ping: Header,
-        asker: SocketAddrV4,
-        asker_ip: Ipv4Addr,
+        requester: SocketAddrV4,
+        requester_ip: Ipv4Addr,
     ) -> Vec<Cached> {
         let kilobytes = match (self.config.role, self.library.kilobytes()) {
             (Role::Ultrapeer, kilobytes) => marked(kilobytes),
@@ -165,7 +165,7 @@ impl Servent {
                 .filter(|pong| pong.hops < ping.ttl && turn.now < pong.at + CACHE_TIME);
             let hosts = neighbours.chain(farther.copied());
             let hosts =
-                hosts.filter(|pong| pong.address != asker && may_call(asker_ip, pong.address));
+                hosts.filter(|pong| pong.address != requester && may_call(requester_ip, pong.address));
             pongs.extend(hosts.choose_multiple(turn.rng, MAX_PONGS - 1));
         }
         pongs

@@ -244,8 +244,8 @@ impl Servent {
                 .of(Role::Ultrapeer)
                 .filter(|link| !search.asked.contains(&link.id))
         };
-        let kin = unasked().filter(|link| link.peer.is_kin).choose(turn.rng);
-        let chosen = unasked().filter(|link| kin.is_none_or(|kin| kin.id == link.id));
+        let extended_peers = unasked().filter(|link| link.peer.has_extensions).choose(turn.rng);
+        let chosen = unasked().filter(|link| extended_peers.is_none_or(|extended_peers| extended_peers.id == link.id));
         let chosen: Vec<(LinkId, u8)> = chosen
             .map(|link| (link.id, link.peer.max_ttl.min(LEAF_TTL)))
             .collect();
@@ -257,7 +257,7 @@ impl Servent {
             };
             return self.end_at(turn, place, ending);
         }
-        let silent_at = kin.map_or(Nanos::MAX, |_| turn.now + SILENCE);
+        let silent_at = extended_peers.map_or(Nanos::MAX, |_| turn.now + SILENCE);
         let header = self.new_query(turn, place);
         let search = &mut self.searches.running[place];
         search.working = chosen.iter().map(|(link, _)| *link).collect();

@@ -34,7 +34,7 @@ struct Merged {
     has_changed: bool,
     publish_at: Nanos,
     /// Whether any leaf lacks the Holdfast extensions. If so, a query matches when most of its keywords are present.
-    has_strangers: bool,
+    has_plain_leaves: bool,
 }
 
 impl Tables {
@@ -48,7 +48,7 @@ impl Tables {
                 published,
                 has_changed: false,
                 publish_at: 0,
-                has_strangers: false,
+                has_plain_leaves: false,
             })
         });
         Tables {
@@ -71,7 +71,7 @@ impl Tables {
     pub fn may_answer(&self, keywords: &Keywords) -> bool {
         self.merged
             .as_ref()
-            .is_none_or(|merged| match merged.has_strangers {
+            .is_none_or(|merged| match merged.has_plain_leaves {
                 true => keywords.are_mostly_in(|hash| merged.current.has(hash)),
                 false => keywords.are_all_in(|hash| merged.current.has(hash)),
             })
@@ -154,7 +154,7 @@ impl Servent {
                 return Err(Fault(413, "a QRP table that is almost full".to_owned()));
             }
             merged.current = merged.current.clone().with([table]);
-            merged.has_strangers |= !link.peer.is_kin;
+            merged.has_plain_leaves |= !link.peer.has_extensions;
             if !planted!(self.config.mutant, LeafWordsUnpublished) {
                 self.note_change(turn);
             }
@@ -192,7 +192,7 @@ impl Servent {
             .own
             .clone()
             .with(leaves().filter_map(|leaf| leaf.table.table()));
-        merged.has_strangers = leaves().any(|leaf| !leaf.peer.is_kin);
+        merged.has_plain_leaves = leaves().any(|leaf| !leaf.peer.has_extensions);
         merged.has_changed = false;
         if merged.current == merged.published {
             return;

@@ -1,6 +1,6 @@
 //! Any bytes: the readers do not panic, and the servent's answer is bounded.
 
-use crate::rig::{Rig, messages, query, table};
+use crate::harness::{Harness, messages, query, table};
 use flate2::{Compression, write::ZlibEncoder};
 use holdfast_gnutella::{
     Guid, Role, Sha1,
@@ -83,9 +83,9 @@ fn a_deflated_extension_is_inflated_up_to_its_limit() {
 
 #[test]
 fn a_compressed_flood_is_closed_before_it_is_all_inflated() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let link = rig.accept("8.8.8.8:1");
-    rig.give(
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let link = harness.accept("8.8.8.8:1");
+    harness.give(
         link,
         b"GNUTELLA CONNECT/0.6\r\n\r\nGNUTELLA/0.6 200 OK\r\nContent-Encoding: deflate\r\n\r\n",
     );
@@ -100,9 +100,9 @@ fn a_compressed_flood_is_closed_before_it_is_all_inflated() {
     (0..200)
         .try_for_each(|_| encoder.write_all(&message))
         .expect("memory takes all");
-    rig.give(link, &encoder.finish().expect("it ends"));
-    assert_eq!(rig.end_of(link), Some("too much traffic"));
-    assert!(rig.servent.counts().received < 150);
+    harness.give(link, &encoder.finish().expect("it ends"));
+    assert_eq!(harness.end_of(link), Some("too much traffic"));
+    assert!(harness.servent.counts().received < 150);
 }
 
 proptest! {
@@ -143,10 +143,10 @@ proptest! {
 
     #[test]
     fn noise_ends_a_link_with_one_short_reason(noise in vec(any::<u8>(), 100..300), is_open in any::<bool>()) {
-        let mut rig = Rig::new(Role::Ultrapeer);
-        let link = if is_open { rig.ultrapeer("8.8.8.8:1") } else { rig.accept("8.8.8.8:1") };
-        rig.give(link, &noise);
-        let (said, reason) = (rig.take(link), rig.end_of(link).expect("it is closed"));
+        let mut harness = Harness::new(Role::Ultrapeer);
+        let link = if is_open { harness.ultrapeer("8.8.8.8:1") } else { harness.accept("8.8.8.8:1") };
+        harness.give(link, &noise);
+        let (said, reason) = (harness.take(link), harness.end_of(link).expect("it is closed"));
         prop_assert!(said.len() < 100 && String::from_utf8_lossy(&said).contains(reason));
     }
 
@@ -154,12 +154,12 @@ proptest! {
     fn pieces_do_not_matter_and_each_message_gets_at_most_one_back(all in vec(any_message(), 1..30), piece in 1..60_usize, is_leaf in any::<bool>()) {
         let stream = all.concat();
         let [whole, pieces] = [stream.len(), piece].map(|piece| {
-            let mut rig = Rig::new(Role::Ultrapeer);
-            rig.share(&["river.txt"]);
-            let link = if is_leaf { rig.leaf("8.8.8.8:1", &[]) } else { rig.ultrapeer("8.8.8.8:1") };
-            let other = rig.open("7.7.7.7:1", "");
-            stream.chunks(piece).for_each(|piece| rig.give(link, piece));
-            (messages(&rig.take(link)), messages(&rig.take(other)), rig.end_of(link).is_some())
+            let mut harness = Harness::new(Role::Ultrapeer);
+            harness.share(&["river.txt"]);
+            let link = if is_leaf { harness.leaf("8.8.8.8:1", &[]) } else { harness.ultrapeer("8.8.8.8:1") };
+            let other = harness.open("7.7.7.7:1", "");
+            stream.chunks(piece).for_each(|piece| harness.give(link, piece));
+            (messages(&harness.take(link)), messages(&harness.take(other)), harness.end_of(link).is_some())
         });
         prop_assert_eq!(&whole, &pieces);
         let (back, onward, is_closed) = whole;

@@ -1,6 +1,6 @@
 //! Who becomes a neighbour, and whom a servent calls.
 
-use crate::rig::{OK, Rig, address};
+use crate::harness::{OK, Harness, address};
 use holdfast_gnutella::{
     Config, Role, SECOND,
     handshake::Head,
@@ -8,10 +8,10 @@ use holdfast_gnutella::{
     wire::{Bye, kind},
 };
 
-fn answer(rig: &mut Rig, from: &str, greeting: &[u8]) -> Head {
-    let link = rig.accept(from);
-    rig.give(link, greeting);
-    Head::parse(&rig.take(link))
+fn answer(harness: &mut Harness, from: &str, greeting: &[u8]) -> Head {
+    let link = harness.accept(from);
+    harness.give(link, greeting);
+    Head::parse(&harness.take(link))
         .expect("short")
         .expect("an answer")
         .0
@@ -40,7 +40,7 @@ fn a_wrong_greeting_gets_its_reason_at_once() {
         (&long, "400 no empty line within 8192 bytes of headers"),
     ] {
         assert_eq!(
-            answer(&mut Rig::new(Role::Ultrapeer), "8.8.8.8:1", greeting).line,
+            answer(&mut Harness::new(Role::Ultrapeer), "8.8.8.8:1", greeting).line,
             format!("GNUTELLA/0.6 {line}")
         );
     }
@@ -48,20 +48,20 @@ fn a_wrong_greeting_gets_its_reason_at_once() {
 
 #[test]
 fn a_caller_that_says_nothing_is_closed() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let link = rig.accept("8.8.8.8:1");
-    rig.give(link, b"GNUTELLA CONN");
-    rig.pass(11 * SECOND);
-    assert_eq!(rig.end_of(link), Some("the handshake took too long"));
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let link = harness.accept("8.8.8.8:1");
+    harness.give(link, b"GNUTELLA CONN");
+    harness.pass(11 * SECOND);
+    assert_eq!(harness.end_of(link), Some("the handshake took too long"));
 }
 
 #[test]
 fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
     let greeting = b"GNUTELLA CONNECT/0.6\r\nX-Ultrapeer: false\r\n\r\n";
-    let mut leaf = Rig::new(Role::Leaf);
+    let mut leaf = Harness::new(Role::Leaf);
     let link = leaf.call("7.7.7.7:7");
     leaf.give(link, OK);
-    let mut full = Rig::at(
+    let mut full = Harness::at(
         "9.9.9.9:1",
         Config {
             leaves: 0,
@@ -70,10 +70,10 @@ fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
     );
     full.ultrapeer("7.7.7.7:7");
     full.ultrapeer("10.0.0.1:7");
-    for mut rig in [leaf, full] {
-        let refusal = answer(&mut rig, "8.8.8.8:1", greeting);
+    for mut harness in [leaf, full] {
+        let rejection = answer(&mut harness, "8.8.8.8:1", greeting);
         assert_eq!(
-            (refusal.status(), refusal.get("X-Try-Ultrapeers")),
+            (rejection.status(), rejection.get("X-Try-Ultrapeers")),
             (Some(503), Some("7.7.7.7:7")),
             "no private host"
         );
@@ -81,16 +81,16 @@ fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
 }
 
 #[test]
-fn a_stranger_cannot_point_a_servent_at_its_own_site() {
-    let mut rig = Rig::new(Role::Leaf);
-    let link = rig.call("7.7.7.7:7");
-    rig.give(link, b"GNUTELLA/0.6 503 Full\r\nX-Try-Ultrapeers: 127.0.0.1:22,10.0.0.1:80,169.254.1.1:80,0.0.0.0:1,6.6.6.6:0,5.5.5.5:5\r\n\r\n");
+fn an_untrusted_peer_cannot_point_a_servent_at_its_own_site() {
+    let mut harness = Harness::new(Role::Leaf);
+    let link = harness.call("7.7.7.7:7");
+    harness.give(link, b"GNUTELLA/0.6 503 Full\r\nX-Try-Ultrapeers: 127.0.0.1:22,10.0.0.1:80,169.254.1.1:80,0.0.0.0:1,6.6.6.6:0,5.5.5.5:5\r\n\r\n");
     assert_eq!(
-        rig.end_of(link),
+        harness.end_of(link),
         Some("the peer rejected the handshake: 503 Full")
     );
     assert_eq!(
-        rig.servent.known_hosts(),
+        harness.servent.known_hosts(),
         ["5.5.5.5:5", "7.7.7.7:7"].map(address)
     );
     assert!(
@@ -101,18 +101,18 @@ fn a_stranger_cannot_point_a_servent_at_its_own_site() {
 
 #[test]
 fn a_servent_does_not_connect_to_itself() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let call = rig.call("7.7.7.7:7");
-    let greeting = rig.take(call);
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let call = harness.call("7.7.7.7:7");
+    let greeting = harness.take(call);
     assert_eq!(
-        answer(&mut rig, "7.7.7.7:50000", &greeting).line,
+        answer(&mut harness, "7.7.7.7:50000", &greeting).line,
         "GNUTELLA/0.6 503 this node has called itself"
     );
 }
 
 #[test]
-fn a_full_ultrapeer_drops_a_young_neighbour_for_a_newcomer_but_not_for_a_crowd() {
-    let mut rig = Rig::at(
+fn a_full_ultrapeer_drops_a_young_neighbour_for_a_new_peer_but_not_for_a_crowd() {
+    let mut harness = Harness::at(
         "9.9.9.9:1",
         Config {
             ultrapeers: 4,
@@ -120,27 +120,27 @@ fn a_full_ultrapeer_drops_a_young_neighbour_for_a_newcomer_but_not_for_a_crowd()
         },
     );
     let links: Vec<_> = (1..=8)
-        .map(|host| rig.ultrapeer(&format!("7.7.7.{host}:1")))
+        .map(|host| harness.ultrapeer(&format!("7.7.7.{host}:1")))
         .collect();
-    assert_eq!(rig.servent.peers().len(), 4);
+    assert_eq!(harness.servent.peers().len(), 4);
     assert!(
-        links[..2].iter().all(|old| rig.end_of(*old).is_none()) && rig.end_of(links[7]).is_none()
+        links[..2].iter().all(|old| harness.end_of(*old).is_none()) && harness.end_of(links[7]).is_none()
     );
     assert_eq!(
-        answer(&mut rig, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),
+        answer(&mut harness, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),
         Some(503)
     );
 }
 
 #[test]
 fn a_silent_peer_is_pinged_and_then_closed() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let link = rig.leaf("8.8.8.8:1", &[]);
-    rig.pass(80 * SECOND);
-    assert_eq!(rig.sent(link, kind::PING).len(), 1);
-    rig.pass(35 * SECOND);
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let link = harness.leaf("8.8.8.8:1", &[]);
+    harness.pass(80 * SECOND);
+    assert_eq!(harness.sent(link, kind::PING).len(), 1);
+    harness.pass(35 * SECOND);
     assert_eq!(
-        Bye::read(&rig.sent(link, kind::BYE)[0].1),
+        Bye::read(&harness.sent(link, kind::BYE)[0].1),
         Ok(Bye {
             code: 405,
             text: b"no answer to a ping"

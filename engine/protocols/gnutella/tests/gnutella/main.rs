@@ -3,7 +3,7 @@
 mod bytes;
 mod handshake;
 mod recorded;
-mod rig;
+mod harness;
 mod routing;
 mod tables;
 mod words;

@@ -1,6 +1,6 @@
 //! Conversations with gtk-gnutella 1.2.3, from public data. The servent plays each side in turn.
 
-use crate::rig::{Rig, messages};
+use crate::harness::{Harness, messages};
 use data_encoding::HEXLOWER;
 use flate2::{Compression, write::ZlibEncoder};
 use holdfast_gnutella::{
@@ -56,15 +56,15 @@ impl Zlib {
     }
 
     /// Gives the servent these messages byte by byte, and returns what it has said since the last time.
-    fn say(&mut self, rig: &mut Rig, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
+    fn say(&mut self, harness: &mut Harness, bytes: &[u8]) -> Vec<(Header, Vec<u8>)> {
         self.encoder
             .write_all(bytes)
             .and_then(|()| self.encoder.flush())
             .expect("memory takes all");
         std::mem::take(self.encoder.get_mut())
             .chunks(1)
-            .for_each(|byte| rig.give(self.link, byte));
-        let written = rig.take(self.link);
+            .for_each(|byte| harness.give(self.link, byte));
+        let written = harness.take(self.link);
         self.hear(&written)
     }
 
@@ -136,21 +136,21 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     let Some(recording) = read("gtk-gnutella-as-leaf") else {
         return;
     };
-    let mut rig = Rig::at("127.0.0.1:6421", Config::default());
-    let link = rig.accept("127.0.0.1:50000");
-    rig.give(link, &recording.step(1));
-    assert_same_head(&rig.take(link), &recording.step(2));
-    rig.give(link, &recording.step(3));
+    let mut harness = Harness::at("127.0.0.1:6421", Config::default());
+    let link = harness.accept("127.0.0.1:50000");
+    harness.give(link, &recording.step(1));
+    assert_same_head(&harness.take(link), &recording.step(2));
+    harness.give(link, &recording.step(3));
     let mut leaf = Zlib::new(link);
     leaf.say(
-        &mut rig,
+        &mut harness,
         &[5, 6, 10, 11, 12, 13, 14]
             .map(|step| recording.step(step))
             .concat(),
     );
 
     // The recorded pong lacks the mark of an ultrapeer in its last four bytes.
-    let [(header, pong)] = &leaf.say(&mut rig, &recording.step(8))[..] else {
+    let [(header, pong)] = &leaf.say(&mut harness, &recording.step(8))[..] else {
         panic!("one pong")
     };
     assert_eq!(
@@ -159,17 +159,17 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     );
 
     // The recorded query comes from another ultrapeer, and the leaf's hit goes back there.
-    let other = rig.ultrapeer("127.0.0.1:7000");
-    rig.give(other, &crate::rig::query(1, 1, 0, "purple elephant"));
-    rig.give(other, &recording.step(7));
+    let other = harness.ultrapeer("127.0.0.1:7000");
+    harness.give(other, &crate::harness::query(1, 1, 0, "purple elephant"));
+    harness.give(other, &recording.step(7));
     let (asked, query) = recording.message(7);
     assert_eq!(
-        leaf.say(&mut rig, &recording.step(15)),
+        leaf.say(&mut harness, &recording.step(15)),
         [(Header { hops: 1, ..asked }, query)]
     );
     let (answered, hit) = recording.message(15);
     assert_eq!(
-        rig.sent(other, kind::HIT),
+        harness.sent(other, kind::HIT),
         [(
             Header {
                 ttl: 5,
@@ -180,9 +180,9 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
         )]
     );
 
-    assert_eq!(leaf.say(&mut rig, &recording.step(20)), []);
+    assert_eq!(leaf.say(&mut harness, &recording.step(20)), []);
     assert_eq!(
-        rig.end_of(link),
+        harness.end_of(link),
         Some("the peer sent bye: 200 Servent shutdown")
     );
 }
@@ -229,7 +229,7 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
             .map(|root| root.len()),
         Some(24)
     );
-    let mut rig = Rig::at(
+    let mut harness = Harness::at(
         "127.0.0.1:6411",
         Config {
             role: Role::Leaf,
@@ -242,20 +242,20 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
         size: 35,
         sha1,
     };
-    rig.act(|servent, turn| {
+    harness.act(|servent, turn| {
         servent.set_library(turn, holdfast_gnutella::Library::new(vec![file.into()]))
     });
-    let link = rig.call("127.0.0.1:6421");
-    rig.take(link);
-    rig.give(link, &recording.step(2));
-    let (written, confirmation) = (rig.take(link), recording.step(3));
+    let link = harness.call("127.0.0.1:6421");
+    harness.take(link);
+    harness.give(link, &recording.step(2));
+    let (written, confirmation) = (harness.take(link), recording.step(3));
     assert_eq!(written[..confirmation.len()], confirmation);
 
     let mut ultrapeer = Zlib::new(link);
     let said = ultrapeer.hear(&written[confirmation.len()..]);
     assert_recorded_table(&recording, &said, sha1);
 
-    let [(header, pong)] = &ultrapeer.say(&mut rig, &recording.step(4))[..] else {
+    let [(header, pong)] = &ultrapeer.say(&mut harness, &recording.step(4))[..] else {
         panic!("one pong")
     };
     let (recorded_header, recorded_pong) = recording.message(14);
@@ -269,7 +269,7 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
         Some(&b"GTKG\x83"[..])
     );
 
-    let [(header, hit)] = &ultrapeer.say(&mut rig, &recording.step(7))[..] else {
+    let [(header, hit)] = &ultrapeer.say(&mut harness, &recording.step(7))[..] else {
         panic!("one hit")
     };
     let (hit, theirs) = (QueryHit::read(hit).expect("a hit"), recorded.files[0]);
@@ -292,7 +292,7 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
     let Some(recording) = read("leaf-to-gtk-gnutella") else {
         return;
     };
-    let mut rig = Rig::at(
+    let mut harness = Harness::at(
         "127.0.0.1:6397",
         Config {
             role: Role::Leaf,
@@ -300,19 +300,19 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
             ..Config::default()
         },
     );
-    let link = rig.call("127.0.0.1:6411");
-    assert_same_head(&rig.take(link), &recording.step(1));
-    rig.give(link, &recording.step(2));
+    let link = harness.call("127.0.0.1:6411");
+    assert_same_head(&harness.take(link), &recording.step(1));
+    harness.give(link, &recording.step(2));
     let mut ultrapeer = Zlib::new(link);
     let said = ultrapeer.hear(
-        rig.take(link)
+        harness.take(link)
             .strip_prefix(&recording.step(3)[..])
             .expect("the confirmation"),
     );
     assert_eq!(said[0].1, recording.message(4).1, "the reset");
     assert_eq!(
         ultrapeer.say(
-            &mut rig,
+            &mut harness,
             &[7, 8, 9, 10].map(|step| recording.step(step)).concat()
         ),
         []
@@ -320,9 +320,9 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
 
     let mut ids = Vec::new();
     for (words, step) in [("sketch notes", 11), ("purple elephant", 12)] {
-        rig.act(|servent, turn| servent.search(turn, &Wanted::words(words)))
+        harness.act(|servent, turn| servent.search(turn, &Wanted::words(words)))
             .expect("it begins");
-        let [(header, query)] = &ultrapeer.say(&mut rig, &[])[..] else {
+        let [(header, query)] = &ultrapeer.say(&mut harness, &[])[..] else {
             panic!("one query")
         };
         assert_eq!(
@@ -332,16 +332,16 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
         );
         ids.push(header.id);
     }
-    ultrapeer.say(&mut rig, &[&ids[0].0, &recording.step(13)[16..]].concat());
-    rig.pass(30 * SECOND);
+    ultrapeer.say(&mut harness, &[&ids[0].0, &recording.step(13)[16..]].concat());
+    harness.pass(30 * SECOND);
     let [
         Event::Opened { .. },
         Event::Found { file, .. },
         Event::Ended { .. },
         Event::Ended { .. },
-    ] = &rig.events[..]
+    ] = &harness.events[..]
     else {
-        panic!("{:?}", rig.events);
+        panic!("{:?}", harness.events);
     };
     assert_eq!(
         (file.name.as_str(), file.size, file.index, file.sha1),

@@ -1,6 +1,6 @@
 //! Queries, hits and pushes at an ultrapeer.
 
-use crate::rig::{Rig, address, query, table};
+use crate::harness::{Harness, address, query, table};
 use holdfast_gnutella::{
     Event, Guid, Refused, Role, SECOND, Sha1, Wanted,
     wire::{Bye, Extensions, Header, HitFile, Push, QueryHit, Vendor, kind},
@@ -30,8 +30,8 @@ fn hit(id: u8, from: &str, files: u32) -> Vec<u8> {
     .message(&hit.to_bytes())
 }
 
-fn lives(rig: &mut Rig, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)> {
-    rig.sent(link, kind::QUERY)
+fn lives(harness: &mut Harness, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)> {
+    harness.sent(link, kind::QUERY)
         .iter()
         .map(|(header, _)| (header.ttl, header.hops))
         .collect()
@@ -39,21 +39,21 @@ fn lives(rig: &mut Rig, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)> {
 
 #[test]
 fn a_ttl_is_trimmed_and_an_absurd_one_is_dropped() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
     for (id, (ttl, hops)) in (0..).zip([(15, 0), (4, 5), (16, 0), (1, 0), (3, 200)]) {
-        rig.give(from, &query(id, ttl, hops, "river"));
+        harness.give(from, &query(id, ttl, hops, "river"));
     }
-    assert_eq!(lives(&mut rig, to), [(3, 1), (1, 6)]);
-    assert_eq!(lives(&mut rig, from), []);
+    assert_eq!(lives(&mut harness, to), [(3, 1), (1, 6)]);
+    assert_eq!(lives(&mut harness, from), []);
 }
 
 #[test]
 fn tables_decide_about_leaves_and_the_last_hop() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
-    rig.give(to, &table(&["purple"]));
-    let leaf = rig.leaf("7.7.7.3:1", &["quiet", "river"]);
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
+    harness.give(to, &table(&["purple"]));
+    let leaf = harness.leaf("7.7.7.3:1", &["quiet", "river"]);
     let cases = [
         ("Quiet RIVER", 2, 1, 0),
         ("quiet sea", 3, 0, 1),
@@ -62,9 +62,9 @@ fn tables_decide_about_leaves_and_the_last_hop() {
         ("a river", 1, 1, 0),
     ];
     for (id, (text, ttl, at_leaf, at_ultrapeer)) in (0..).zip(cases) {
-        rig.give(from, &query(id, ttl, 0, text));
+        harness.give(from, &query(id, ttl, 0, text));
         assert_eq!(
-            (lives(&mut rig, leaf).len(), lives(&mut rig, to).len()),
+            (lives(&mut harness, leaf).len(), lives(&mut harness, to).len()),
             (at_leaf, at_ultrapeer),
             "{text}"
         );
@@ -73,24 +73,24 @@ fn tables_decide_about_leaves_and_the_last_hop() {
 
 #[test]
 fn a_deeper_copy_goes_on_but_is_not_answered_again() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    rig.share(&["river.txt"]);
-    let [one, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
+    let mut harness = Harness::new(Role::Ultrapeer);
+    harness.share(&["river.txt"]);
+    let [one, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| harness.ultrapeer(host));
     [1, 3, 3, 2]
         .into_iter()
-        .for_each(|ttl| rig.give(one, &query(1, ttl, 0, "river")));
+        .for_each(|ttl| harness.give(one, &query(1, ttl, 0, "river")));
     assert_eq!(
-        (rig.sent(one, kind::HIT).len(), lives(&mut rig, other)),
+        (harness.sent(one, kind::HIT).len(), lives(&mut harness, other)),
         (1, vec![(2, 1)])
     );
 }
 
 #[test]
 fn four_blanks_list_the_files_of_a_neighbour() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    rig.share(&["a.txt", "b.txt"]);
-    let link = rig.ultrapeer("7.7.7.1:1");
-    rig.give(
+    let mut harness = Harness::new(Role::Ultrapeer);
+    harness.share(&["a.txt", "b.txt"]);
+    let link = harness.ultrapeer("7.7.7.1:1");
+    harness.give(
         link,
         &[
             query(1, 1, 0, "    "),
@@ -99,7 +99,7 @@ fn four_blanks_list_the_files_of_a_neighbour() {
         ]
         .concat(),
     );
-    let [(_, hit)] = &rig.sent(link, kind::HIT)[..] else {
+    let [(_, hit)] = &harness.sent(link, kind::HIT)[..] else {
         panic!("one hit")
     };
     assert_eq!(QueryHit::read(hit).map(|hit| hit.files.len()), Ok(2));
@@ -107,13 +107,13 @@ fn four_blanks_list_the_files_of_a_neighbour() {
 
 #[test]
 fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let (asker, leaf) = (
-        rig.ultrapeer("7.7.7.1:1"),
-        rig.leaf("7.7.7.3:1", &["river"]),
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let (requester, leaf) = (
+        harness.ultrapeer("7.7.7.1:1"),
+        harness.leaf("7.7.7.3:1", &["river"]),
     );
-    rig.give(asker, &query(1, 1, 0, "river"));
-    rig.give(
+    harness.give(requester, &query(1, 1, 0, "river"));
+    harness.give(
         leaf,
         &[
             hit(2, "7.7.7.3:1", 1),
@@ -122,7 +122,7 @@ fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
         ]
         .concat(),
     );
-    assert_eq!(rig.sent(asker, kind::HIT).len(), 1);
+    assert_eq!(harness.sent(requester, kind::HIT).len(), 1);
     let push = |servent, to| {
         Header {
             id: Guid([9; 16]),
@@ -139,7 +139,7 @@ fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
             .to_bytes(),
         )
     };
-    let (known, own) = (Guid([7; 16]), rig.servent.id());
+    let (known, own) = (Guid([7; 16]), harness.servent.id());
     for (servent, to) in [
         (known, "5.5.5.5:5"),
         (known, "10.0.0.1:22"),
@@ -147,10 +147,10 @@ fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
         (own, "127.0.0.1:22"),
         (own, "5.5.5.5:5"),
     ] {
-        rig.give(asker, &push(servent, to));
+        harness.give(requester, &push(servent, to));
     }
-    assert_eq!(rig.sent(leaf, kind::PUSH).len(), 1);
-    let pushed: Vec<_> = rig
+    assert_eq!(harness.sent(leaf, kind::PUSH).len(), 1);
+    let pushed: Vec<_> = harness
         .events
         .iter()
         .filter(|event| matches!(event, Event::Pushed { .. }))
@@ -181,67 +181,67 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
         (of_five, &[], false),
         (Vec::new(), &stop, false),
     ] {
-        let mut rig = Rig::new(Role::Ultrapeer);
-        let (neighbour, leaf) = (rig.ultrapeer("7.7.7.1:1"), rig.leaf("7.7.7.3:1", &[]));
-        rig.give(leaf, &query(1, 3, 0, "river"));
-        rig.pass(SECOND);
-        assert_eq!(lives(&mut rig, neighbour), [(1, 1)], "the probe");
-        rig.give(neighbour, &hits);
-        rig.give(leaf, word);
-        rig.pass(30 * SECOND);
-        assert_eq!(!lives(&mut rig, neighbour).is_empty(), goes_on);
+        let mut harness = Harness::new(Role::Ultrapeer);
+        let (neighbour, leaf) = (harness.ultrapeer("7.7.7.1:1"), harness.leaf("7.7.7.3:1", &[]));
+        harness.give(leaf, &query(1, 3, 0, "river"));
+        harness.pass(SECOND);
+        assert_eq!(lives(&mut harness, neighbour), [(1, 1)], "the probe");
+        harness.give(neighbour, &hits);
+        harness.give(leaf, word);
+        harness.pass(30 * SECOND);
+        assert_eq!(!lives(&mut harness, neighbour).is_empty(), goes_on);
     }
 }
 
 #[test]
 fn a_leaf_that_floods_is_closed_and_refused_for_a_while() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let leaf = rig.leaf("7.7.7.3:1", &[]);
-    (0..=255).for_each(|id| rig.give(leaf, &query(id, 3, 0, "river")));
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let leaf = harness.leaf("7.7.7.3:1", &[]);
+    (0..=255).for_each(|id| harness.give(leaf, &query(id, 3, 0, "river")));
     assert_eq!(
-        Bye::read(&rig.sent(leaf, kind::BYE)[0].1).map(|bye| bye.code),
+        Bye::read(&harness.sent(leaf, kind::BYE)[0].1).map(|bye| bye.code),
         Ok(429)
     );
     assert_eq!(
-        rig.act(|servent, turn| servent.accepted(turn, address("7.7.7.3:2"))),
+        harness.act(|servent, turn| servent.accepted(turn, address("7.7.7.3:2"))),
         None
     );
-    rig.pass(600 * SECOND);
-    rig.accept("7.7.7.3:2");
+    harness.pass(600 * SECOND);
+    harness.accept("7.7.7.3:2");
 }
 
 #[test]
 fn a_search_that_cannot_work_is_refused() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let search = |rig: &mut Rig, wanted: Wanted| {
-        rig.act(|servent, turn| servent.search(turn, &wanted)).err()
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let search = |harness: &mut Harness, wanted: Wanted| {
+        harness.act(|servent, turn| servent.search(turn, &wanted)).err()
     };
     assert_eq!(
-        search(&mut rig, Wanted::words("river")),
+        search(&mut harness, Wanted::words("river")),
         Some(Refused::NoPeers)
     );
-    rig.ultrapeer("7.7.7.1:1");
+    harness.ultrapeer("7.7.7.1:1");
     assert_eq!(
-        search(&mut rig, Wanted::words("* a")),
+        search(&mut harness, Wanted::words("* a")),
         Some(Refused::TooShort)
     );
     assert_eq!(
-        search(&mut rig, Wanted::words("river ".repeat(50))),
+        search(&mut harness, Wanted::words("river ".repeat(50))),
         Some(Refused::TooLong)
     );
-    let refusals: Vec<_> = (0..20)
-        .filter_map(|_| search(&mut rig, Wanted::file(Sha1([1; 20]))))
+    let rejections: Vec<_> = (0..20)
+        .filter_map(|_| search(&mut harness, Wanted::file(Sha1([1; 20]))))
         .collect();
-    assert_eq!(refusals, [Refused::TooMany; 4]);
+    assert_eq!(rejections, [Refused::TooMany; 4]);
 }
 
 #[test]
-fn a_strangers_private_address_does_not_reach_a_leaf_on_our_site() {
-    let mut rig = Rig::new(Role::Ultrapeer);
-    let (stranger, leaf) = (rig.ultrapeer("7.7.7.1:1"), rig.leaf("10.0.0.2:1", &[]));
-    rig.give(leaf, &query(1, 3, 0, "river"));
-    rig.give(stranger, &hit(1, "10.0.0.3:22", 1));
-    let passed = rig.sent(leaf, kind::HIT);
+fn a_remote_peers_private_address_does_not_reach_a_leaf_on_our_site() {
+    let mut harness = Harness::new(Role::Ultrapeer);
+    let (outsider, leaf) = (harness.ultrapeer("7.7.7.1:1"), harness.leaf("10.0.0.2:1", &[]));
+    harness.give(leaf, &query(1, 3, 0, "river"));
+    harness.give(outsider, &hit(1, "10.0.0.3:22", 1));
+    let passed = harness.sent(leaf, kind::HIT);
     assert_eq!(
         QueryHit::read(&passed[0].1).map(|hit| hit.address),
         Ok(address("0.0.0.0:22"))

@@ -2,15 +2,15 @@
 
 use crate::{
     bytes::seeded,
-    rig::{Rig, library, messages, query},
+    harness::{Harness, library, messages, query},
 };
 use holdfast_gnutella::{Config, Keywords, Role, Sha1, wire::kind};
 use proptest::{collection::vec, prelude::*};
 
 /// Whether a query gets through an ultrapeer to a leaf with this file, and is answered.
 fn is_found(name: &str, text: &str) -> bool {
-    let mut ultrapeer = Rig::new(Role::Ultrapeer);
-    let mut leaf = Rig::at(
+    let mut ultrapeer = Harness::new(Role::Ultrapeer);
+    let mut leaf = Harness::at(
         "7.7.7.77:7",
         Config {
             role: Role::Leaf,
@@ -20,7 +20,7 @@ fn is_found(name: &str, text: &str) -> bool {
         },
     );
     leaf.share(&[name]);
-    let (up, down, asker) = (
+    let (up, down, requester) = (
         leaf.call("9.9.9.9:6346"),
         ultrapeer.accept("7.7.7.77:1"),
         ultrapeer.ultrapeer("8.8.8.8:1"),
@@ -28,11 +28,11 @@ fn is_found(name: &str, text: &str) -> bool {
     for round in 0..4 {
         ultrapeer.give(down, &leaf.take(up));
         if round == 2 {
-            ultrapeer.give(asker, &query(1, 1, 0, text));
+            ultrapeer.give(requester, &query(1, 1, 0, text));
         }
         leaf.give(up, &ultrapeer.take(down));
     }
-    messages(&ultrapeer.take(asker))
+    messages(&ultrapeer.take(requester))
         .iter()
         .any(|(header, _)| header.kind == kind::HIT)
 }

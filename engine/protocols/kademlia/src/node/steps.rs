@@ -129,7 +129,7 @@ impl<A: Endpoint> Node<A> {
         &mut self,
         now: Nanos,
         id: LookupId,
-        refusal: Option<i64>,
+        rejection: Option<i64>,
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
@@ -137,7 +137,7 @@ impl<A: Endpoint> Node<A> {
             return;
         };
         lookup.awaited = lookup.awaited.saturating_sub(1);
-        match refusal {
+        match rejection {
             None => lookup.stored += 1,
             Some(number) => lookup.refused(number),
         }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 /// Where the queries came from that libtorrent answered.
-const ASKER: &str = "127.0.200.1:30000";
+const REQUESTER: &str = "127.0.200.1:30000";
 /// The torrent that they were about.
 const TORRENT: Id = Id::new(*b"mnopqrstuvwxyz123456");
 
@@ -64,7 +64,7 @@ fn every_datagram_is_read_and_names_the_client() {
             Body::Reply(_) | Body::Error(_) => {
                 let from: SocketAddr = match name.ends_with("ipv6") {
                     true => "[::1]:30001".parse().expect("an address"),
-                    false => ASKER.parse().expect("an address"),
+                    false => REQUESTER.parse().expect("an address"),
                 };
                 assert_eq!(message.requester, Some(from), "{name}");
                 assert_eq!(message.transaction, b"aa", "{name}");
@@ -107,10 +107,10 @@ fn nodes_and_peers_are_where_they_listen() {
             .collect();
         assert_eq!(nodes.len(), 8, "{name}");
         for node in nodes {
-            // Node `n` of that network listens on 127.0.n.1:20000+n-1; the asker is a node too.
+            // Node `n` of that network listens on 127.0.n.1:20000+n-1; the requester is a node too.
             let number = node.address.ip().octets()[2];
-            let is_asker = node.address.to_string() == ASKER;
-            assert!(is_asker || node.address.port() == 19_999 + u16::from(number));
+            let is_requester = node.address.to_string() == REQUESTER;
+            assert!(is_requester || node.address.port() == 19_999 + u16::from(number));
         }
     }
     let both = heard.reply("find_node-reply-both-families");

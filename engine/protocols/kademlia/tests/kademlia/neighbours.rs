@@ -1,4 +1,4 @@
-//! Tests how a node talks to other implementations: full answers to strangers, and queries that others accept.
+//! Tests how a node talks to other implementations: full responses to unknown nodes, and queries that others accept.
 
 use holdfast_kademlia::{
     Config, Event, Id, Nanos, Node, Outbox, PutRequest, Request, Sibling, SignedPut,
@@ -18,7 +18,7 @@ use std::{
 };
 
 const SECOND: Nanos = 1_000_000_000;
-const STRANGER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 9), 6_881);
+const OUTSIDER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 9), 6_881);
 
 /// A node with some contacts, driven by hand.
 struct World {
@@ -91,7 +91,7 @@ fn the_example_of_the_bep_is_answered_with_the_closest_nodes() {
         let asked = format!(
             "d1:ad2:id20:abcdefghij01234567896:target20:mnopqrstuvwxyz123456e1:q9:find_node{ro}1:t2:aa1:y1:qe"
         );
-        let answers = world.receive(STRANGER, asked.as_bytes());
+        let answers = world.receive(OUTSIDER, asked.as_bytes());
         // Who says that he answers nobody is not asked anything.
         assert_eq!(answers.len(), sent, "{answers:?}");
         let message = Message::decode(&answers[0].1).expect("it is well-formed");
@@ -164,7 +164,7 @@ fn whatever_is_asked_for_an_answer_fits_into_a_datagram() {
         let sibling = Sibling::V6(&other);
         world
             .node
-            .receive(world.now, STRANGER, &datagram, sibling, rng, out);
+            .receive(world.now, OUTSIDER, &datagram, sibling, rng, out);
         let answers = world.sent();
         let answer = &answers.first().expect("an answer").1;
         assert!(
@@ -203,18 +203,18 @@ fn play(
         let n = to.ip().octets()[2];
         let (transaction, asked) = query(&datagram);
         let mut reply = Reply::new(neighbour(n).id);
-        let mut refusal = None;
+        let mut rejection = None;
         match asked.call {
             Call::AnnouncePeer { .. } | Call::Put(_) => {
                 asked_to_store.push((n, datagram.clone()));
-                refusal = stores(n);
+                rejection = stores(n);
             }
             _ => {
                 reply.token = gives(n).then_some(&b"token"[..]);
                 reply.item.sequence = has(n);
             }
         }
-        let answer = match refusal {
+        let answer = match rejection {
             Some(code) => Message::error(transaction, code.into()),
             None => Message::reply(transaction, reply),
         };
@@ -307,7 +307,7 @@ fn the_own_version_counts_among_those_that_others_have_missed() {
     let ask = |world: &mut World, call| {
         let mut datagram = Vec::new();
         Message::query(b"aa", Query::new(Id::MAX, call)).encode(&mut datagram);
-        world.receive(STRANGER, &datagram).swap_remove(0).1
+        world.receive(OUTSIDER, &datagram).swap_remove(0).1
     };
     let get = Call::Get {
         target: mutable_target(key.public(), b""),

@@ -78,10 +78,10 @@ impl Raft {
         let is_behind = matches!(message.body, Body::Vote { last_index, last_term, .. }
             if !self.log.is_up_to_date(last_index, last_term));
         let kept =
-            (is_behind && self.role != Role::Leader).then_some((self.contact, self.patience));
+            (is_behind && self.role != Role::Leader).then_some((self.contact, self.randomized_timeout));
         self.become_follower(now, message.term, None);
         if let Some(clock) = kept {
-            (self.contact, self.patience) = clock;
+            (self.contact, self.randomized_timeout) = clock;
         }
     }
 
@@ -132,14 +132,14 @@ impl Raft {
     pub(super) fn wins_tie(
         &self,
         now: Nanos,
-        rival: NodeId,
+        competitor: NodeId,
         last_index: Index,
         last_term: Term,
     ) -> bool {
         self.role == Role::PreCandidate
             && now < self.contact.saturating_add(self.config.heartbeat_interval)
             && (last_index, last_term) == (self.log.last_index(), self.log.last_term())
-            && self.config.id > rival
+            && self.config.id > competitor
     }
 
     /// Returns whether a leader may be relying on this node not to vote.

@@ -104,16 +104,16 @@ impl Raft {
 
     /// Returns whether this replica is the only voter and `other` is not a member. `other` may belong to this replica's
     /// former group, which must not regain control of it.
-    pub(super) fn is_stranger_to(&self, other: NodeId) -> bool {
+    pub(super) fn is_alone_without(&self, other: NodeId) -> bool {
         let group = &self.configuration;
-        let is_founded = self.newcomer.is_none();
+        let is_founded = self.joining.is_none();
         is_founded && group.is_alone(self.config.id) && !group.learners.contains(&other)
     }
 
     /// Returns whether this replica knows that it is no longer a member of the group.
     pub fn is_outside(&self) -> bool {
         let is_member = self.configuration.members().contains(&self.config.id);
-        self.leader.is_none() && self.newcomer.is_none() && (self.is_dismissed || !is_member)
+        self.leader.is_none() && self.joining.is_none() && (self.is_dismissed || !is_member)
     }
 
     /// Records that this replica has been removed from the group.

@@ -33,7 +33,7 @@ pub(super) const DISMISSED: u64 = 0;
 
 /// The state of a joining replica, including the responses that it has received.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Newcomer {
+pub(super) struct Joining {
     next_ask: Nanos,
     /// Replicas to query in addition to the known members.
     others: Vec<NodeId>,
@@ -77,7 +77,7 @@ impl Raft {
         let is_alone = self.configuration.is_alone(self.config.id) && !has_begun;
         if self.log.last_index() == 0 && !is_alone && !planted!(self.config.mutant, EmptyDiskVotes)
         {
-            self.newcomer = Some(Newcomer {
+            self.joining = Some(Joining {
                 next_ask: now,
                 others,
                 has_begun,
@@ -89,12 +89,12 @@ impl Raft {
 
     /// Returns why the replica is not yet participating, or `None` if it is.
     pub fn waiting(&self) -> Option<Waiting> {
-        let newcomer = self.newcomer.as_ref()?;
+        let joining = self.joining.as_ref()?;
         let mut silent = self.configuration.members();
         silent.retain(|id| {
-            *id != self.config.id && !newcomer.answers.iter().any(|answer| answer.from == *id)
+            *id != self.config.id && !joining.answers.iter().any(|answer| answer.from == *id)
         });
-        let with_log = newcomer.answers.iter().filter(|answer| answer.has_log);
+        let with_log = joining.answers.iter().filter(|answer| answer.has_log);
         Some(Waiting {
             silent,
             has_log: with_log.clone().count() > 0,
@@ -105,23 +105,23 @@ impl Raft {
 
     /// Returns whether the replica has neither a log nor a stored term.
     pub(super) fn is_blank(&self) -> bool {
-        self.newcomer.is_some() && self.term == 0
+        self.joining.is_some() && self.term == 0
     }
 
     pub(super) fn next_ask(&self) -> Option<Nanos> {
-        self.newcomer.as_ref().map(|newcomer| newcomer.next_ask)
+        self.joining.as_ref().map(|joining| joining.next_ask)
     }
 
     pub(super) fn ask(&mut self, now: Nanos) {
         let pause = self.config.heartbeat_interval;
-        let Some(newcomer) = self.newcomer.as_mut().filter(|n| n.next_ask <= now) else {
+        let Some(joining) = self.joining.as_mut().filter(|n| n.next_ask <= now) else {
             return;
         };
-        newcomer.next_ask = now.saturating_add(pause);
+        joining.next_ask = now.saturating_add(pause);
         // The membership may have changed, so also query any leader that the known members report.
         let mut others = self.configuration.members();
-        others.extend(newcomer.answers.iter().filter_map(|answer| answer.leader));
-        others.extend(&newcomer.others);
+        others.extend(joining.answers.iter().filter_map(|answer| answer.leader));
+        others.extend(&joining.others);
         others.sort_unstable();
         others.dedup();
         let incarnation = self.incarnation;
@@ -133,7 +133,7 @@ impl Raft {
     }
 
     /// Responds to a query from a replica with an empty log.
-    pub(super) fn answer_newcomer(
+    pub(super) fn answer_joining_member(
         &mut self,
         now: Nanos,
         from: NodeId,
@@ -191,13 +191,13 @@ impl Raft {
     }
 
     pub(super) fn hear_answer(&mut self, now: Nanos, answer: Answer) {
-        let Some(newcomer) = &mut self.newcomer else {
+        let Some(joining) = &mut self.joining else {
             return;
         };
-        newcomer.answers.retain(|known| known.from != answer.from);
-        newcomer.answers.push(answer);
-        let answers = &newcomer.answers;
-        if newcomer.has_begun || answers.iter().any(|answer| answer.has_log) {
+        joining.answers.retain(|known| known.from != answer.from);
+        joining.answers.push(answer);
+        let answers = &joining.answers;
+        if joining.has_begun || answers.iter().any(|answer| answer.has_log) {
             return;
         }
         let is_empty = |id: &NodeId| answers.iter().any(|a| a.from == *id);
@@ -216,14 +216,14 @@ impl Raft {
             self.term = highest;
             self.vote = Some(self.config.id);
         }
-        self.newcomer = None;
+        self.joining = None;
         self.reset_election_clock(now);
     }
 
     /// Handles this replica's admission by the leader of `term`.
     pub(super) fn be_admitted(&mut self, now: Nanos, leader: NodeId, term: Term, until: Index) {
         if self.is_blank() && term > 0 {
-            self.newcomer.as_mut().expect("it is blank").until = until;
+            self.joining.as_mut().expect("it is blank").until = until;
             self.become_follower(now, term, Some(leader));
             self.vote = Some(leader);
         }
@@ -231,9 +231,9 @@ impl Raft {
 
     /// Ends the joining state once the replica has caught up.
     pub(super) fn settle_in(&mut self, now: Nanos) {
-        let has_caught_up = |newcomer: &Newcomer| self.log.commit >= newcomer.until;
-        if self.log.last_index() > 0 && self.newcomer.as_ref().is_some_and(has_caught_up) {
-            self.newcomer = None;
+        let has_caught_up = |joining: &Joining| self.log.commit >= joining.until;
+        if self.log.last_index() > 0 && self.joining.as_ref().is_some_and(has_caught_up) {
+            self.joining = None;
             self.reset_election_clock(now);
         }
     }

@@ -1,6 +1,6 @@
 //! Small groups: what the protocol promises, one promise a test.
 
-use crate::world::{ELECTION_TICKS, Platter, TICK, World, config, text, voters};
+use crate::world::{ELECTION_TICKS, DurableState, TICK, World, config, text, voters};
 use bytes::Bytes;
 use holdfast_raft::{
     Body, Entry, Event, HardState, Message, Mode, Mutant, NodeId, Proposal, ProposeError, Role,
@@ -51,7 +51,7 @@ fn a_majority_elects_and_entries_get_everywhere() {
         assert_eq!(world.node(id).payloads(), ["a", "b"]);
         assert_eq!(world.raft(id).leader(), Some(1));
         assert_eq!(world.raft(id).commit(), 3);
-        assert_eq!(world.node(id).platter.entries.len(), 3);
+        assert_eq!(world.node(id).durable.entries.len(), 3);
     }
 }
 
@@ -213,8 +213,8 @@ fn entries_that_conflict_are_replaced() {
         .to_vec();
     for id in 1..=3 {
         assert_eq!(log(&world, id), expected);
-        let on_platter = world.node(id).platter.entries.len();
-        assert_eq!(on_platter, expected.len());
+        let durable_count = world.node(id).durable.entries.len();
+        assert_eq!(durable_count, expected.len());
         assert_eq!(world.node(id).payloads(), ["everywhere", "kept", "at last"]);
     }
     assert!(world.node(1).has(&Event::Conflict { index: 3 }));
@@ -286,7 +286,7 @@ fn a_follower_behind_the_compaction_gets_a_snapshot() {
     let needed = Event::SnapshotNeeded { to: 3, index: 11 };
     assert!(world.node(1).has(&needed), "{:?}", world.node(1).events);
     assert_eq!(world.raft(3).commit(), 11);
-    assert_eq!(world.node(3).platter.snapshot.index, 11);
+    assert_eq!(world.node(3).durable.snapshot.index, 11);
     world.propose(1, "after");
     world.stabilize();
     assert_eq!(world.node(3).payloads(), ["after"]);
@@ -420,7 +420,7 @@ fn a_follower_behind_the_next_compaction_gets_the_next_snapshot() {
     }
     live(&mut world, 2);
     assert_eq!(world.raft(3).commit(), 4);
-    assert_eq!(world.node(3).platter.snapshot.index, 4);
+    assert_eq!(world.node(3).durable.snapshot.index, 4);
 }
 
 // ---- Storage that takes its time ----
@@ -454,15 +454,15 @@ fn a_promise_leaves_when_it_is_durable() {
     assert_eq!(world.raft(2).vote(), Some(1));
     assert!(world.network.iter().all(|m| m.from != 2), "not durable yet");
     assert_eq!(world.write(2).len(), 1);
-    assert_eq!(world.node(2).platter.hard_state.vote, Some(1));
+    assert_eq!(world.node(2).durable.hard_state.vote, Some(1));
     // The same question again: what is durable is promised at once.
     world.acknowledge(2);
     world.campaign(3);
     world.act(3);
     assert_eq!(world.deliver(2).len(), 1);
     world.act(2);
-    let refusals = world.network.iter().filter(|m| m.from == 2 && m.to == 3);
-    assert_eq!(refusals.count(), 1);
+    let rejections = world.network.iter().filter(|m| m.from == 2 && m.to == 3);
+    assert_eq!(rejections.count(), 1);
 }
 
 #[test]
@@ -507,14 +507,14 @@ fn an_acknowledgement_of_entries_that_were_replaced_says_nothing() {
     world.write(2);
     world.acknowledge(2);
     assert_eq!(
-        world.node(2).platter.entries[1].term,
+        world.node(2).durable.entries[1].term,
         1,
         "the old entry is there"
     );
     assert_eq!(world.raft(2).stable(), 1, "and is nothing to go by");
     world.stabilize();
     assert_eq!(world.raft(2).stable(), 2);
-    assert_eq!(world.node(2).platter.entries[1].term, 2);
+    assert_eq!(world.node(2).durable.entries[1].term, 2);
 }
 
 // ---- Handing over ----
@@ -629,7 +629,7 @@ fn a_proposal_that_the_leader_refuses_is_told_and_never_taken() {
     assert_eq!(world.node(1).payloads(), ["large"]);
 }
 
-/// What is written with the term may reach the platter before the entries do.
+/// What is written with the term may become durable before the entries do.
 #[test]
 fn the_commit_index_on_disk_is_of_entries_on_disk() {
     let mut world = World::new(3, |_| {});
@@ -654,8 +654,8 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
     assert_eq!((world.raft(3).commit(), world.raft(3).stable()), (3, 0));
     world.act(3);
     world.write(3);
-    assert_eq!(world.node(3).platter.hard_state.term, 1);
-    assert_eq!(world.node(3).platter.hard_state.commit, 0);
+    assert_eq!(world.node(3).durable.hard_state.term, 1);
+    assert_eq!(world.node(3).durable.hard_state.commit, 0);
     // In the next term those entries are durable.
     world.acknowledge(3);
     world.hand_over(Message {
@@ -669,7 +669,7 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
     });
     world.act(3);
     world.write(3);
-    assert_eq!(world.node(3).platter.hard_state.commit, 3);
+    assert_eq!(world.node(3).durable.hard_state.commit, 3);
 }
 
 /// An entry is replaced and comes back: that its first copy is durable says nothing of the second, behind which another
@@ -715,7 +715,7 @@ fn an_acknowledgement_from_before_a_detour_says_nothing() {
 fn a_term_known_from_the_log_alone_has_no_vote_yet() {
     let mut world = World::new(3, |_| {});
     let config = config(1, voters(&[1, 2, 3]));
-    let platter = Platter {
+    let durable = DurableState {
         hard_state: HardState {
             term: 1,
             vote: Some(3),
@@ -726,15 +726,15 @@ fn a_term_known_from_the_log_alone_has_no_vote_yet() {
             index: 1,
             payload: "a".into(),
         }],
-        ..Platter::default()
+        ..DurableState::default()
     };
-    world.add(config, platter);
+    world.add(config, durable);
     let state = world.raft(1).hard_state();
     assert_eq!((state.term, state.vote), (4, None));
     world.call(1, |_, _| {});
     world.act(1);
     assert_eq!(
-        world.node(1).platter.hard_state.term,
+        world.node(1).durable.hard_state.term,
         4,
         "it is written at once"
     );

@@ -5,7 +5,7 @@ use crate::{
     facts::configuration,
     interaction::change,
     script::folder,
-    world::{Platter, TICK, World, config, voters},
+    world::{DurableState, TICK, World, config, voters},
 };
 use bytes::Bytes;
 use holdfast_raft::{
@@ -81,7 +81,7 @@ fn join(world: &mut World, id: NodeId) {
     let mut config = config(id, Membership::default());
     config.pre_vote = true;
     config.check_quorum = true;
-    world.add(config, Platter::default());
+    world.add(config, DurableState::default());
 }
 
 fn strong(count: u64) -> World {
@@ -99,7 +99,7 @@ fn a_learner_that_voted_for_a_lost_candidate_hears_its_leader_again() {
     let mut world = World::new(3, |_| ());
     world.has_snapshots = true;
     world.elect(1);
-    world.add(config(4, Membership::default()), Platter::default());
+    world.add(config(4, Membership::default()), DurableState::default());
     change_group(&mut world, 1, &[Change::Learner(4)]);
     live(&mut world, 1);
     world.isolate(&[3]);
@@ -153,7 +153,7 @@ fn a_dead_member_is_replaced_and_the_new_one_counts() {
     assert_eq!(world.raft(4).configuration(), &group, "it is on its disk");
     // Even without that the end of a change in its log says that what began it is committed: it goes by both majorities.
     let node = world.nodes.get_mut(&4).expect("there is such a node");
-    node.platter.hard_state.commit = 0;
+    node.durable.hard_state.commit = 0;
     world.restart(4);
     world.call(4, |_, _| ());
     world.act(4);
@@ -220,7 +220,7 @@ fn commits_with_new_voters_alone(mutant: Option<Mutant>) -> bool {
     world.has_snapshots = true;
     world.elect(1);
     for id in [4, 5] {
-        world.add(config(id, Membership::default()), Platter::default());
+        world.add(config(id, Membership::default()), DurableState::default());
     }
     let changes = [
         Change::Voter(4),
@@ -253,7 +253,7 @@ fn both_majorities_decide_while_a_change_is_half_done() {
 fn a_new_member_is_sent_a_snapshot_even_when_the_whole_log_is_there() {
     let mut world = World::new(1, |_| {});
     world.elect(1);
-    world.add(config(2, voters(&[2, 7])), Platter::default());
+    world.add(config(2, voters(&[2, 7])), DurableState::default());
     change_group(&mut world, 1, &[Change::Learner(2)]);
     assert!(world.node(1).has(&Event::SnapshotWanted));
     assert_eq!(world.raft(2).last_index(), 0);

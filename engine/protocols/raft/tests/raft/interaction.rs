@@ -7,7 +7,7 @@ use crate::{
         status,
     },
     script::{Command, folder},
-    world::{Done, ELECTION_TICKS, Platter, World, config},
+    world::{Done, ELECTION_TICKS, DurableState, World, config},
 };
 use bytes::Bytes;
 use holdfast_raft::{Change, Membership, Message, Mutant, NodeId, SnapshotMeta, Transition};
@@ -154,11 +154,11 @@ impl Runner {
                 membership: Arc::new(membership.clone()),
                 joint: None,
             };
-            let platter = Platter {
+            let durable = DurableState {
                 snapshot,
-                ..Platter::default()
+                ..DurableState::default()
             };
-            self.world.add(config, platter);
+            self.world.add(config, durable);
         }
     }
 
@@ -208,7 +208,7 @@ impl Runner {
         self.compare(command, facts);
     }
 
-    /// The core's patience is its own affair, so the node's ticks are made as long as it takes.
+    /// The core randomizes its election timeout, so the node's ticks are made as long as necessary.
     fn set_timeout(&mut self, command: &Command) {
         let ticks: u64 = command.value("timeout").unwrap().parse().unwrap();
         let id = node(&command.words[0]);
@@ -294,13 +294,13 @@ impl Runner {
             self.differs(command, &format!("role of {id}"), &state, &found);
         }
         for (id, index) in states.installed {
-            let found = self.world.node(id).platter.snapshot.index;
+            let found = self.world.node(id).durable.snapshot.index;
             self.differs(command, "installed", &index.to_string(), &found.to_string());
         }
     }
 
     fn compare_log(&mut self, command: &Command, id: NodeId) {
-        let entries = self.world.node(id).platter.entries.iter();
+        let entries = self.world.node(id).durable.entries.iter();
         let found = entries.map(|entry| self.spelling.entry(entry)).collect();
         self.compare_lines(command, found);
     }

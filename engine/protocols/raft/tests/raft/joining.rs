@@ -2,7 +2,7 @@
 
 use crate::{
     cluster::live,
-    world::{ELECTION_TICKS, Platter, TICK, World},
+    world::{ELECTION_TICKS, DurableState, TICK, World},
 };
 use holdfast_raft::{Event, Membership, Mutant, NodeId, Role, Waiting};
 
@@ -22,7 +22,7 @@ fn careful(count: u64, mutant: Option<Mutant>) -> World {
 /// The disk is gone: the node starts with an empty one.
 fn lose_disk(world: &mut World, id: NodeId) {
     let node = world.nodes.get_mut(&id).expect("there is such a node");
-    node.platter = Platter::default();
+    node.durable = DurableState::default();
     world.restart(id);
     world.call(id, |raft, now| raft.ask_first(now));
 }
@@ -142,11 +142,11 @@ fn an_older_copy_of_a_disk_is_brought_up_to_date() {
     world.elect(1);
     world.propose(1, "a");
     world.stabilize();
-    let copy = world.node(3).platter.clone();
+    let copy = world.node(3).durable.clone();
     world.propose(1, "b");
     world.stabilize();
     let node = world.nodes.get_mut(&3).expect("there is such a node");
-    node.platter = copy;
+    node.durable = copy;
     world.restart(3);
     world.propose(1, "c");
     live(&mut world, 6);

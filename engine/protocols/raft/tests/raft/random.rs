@@ -1,7 +1,7 @@
 //! Random lives of a group: messages are late, lost and repeated, disks slow, nodes restart. What Raft promises
 //! (figure 3 of the paper) is checked after every step.
 
-use crate::world::{Platter, TICK, World, config, voters};
+use crate::world::{DurableState, TICK, World, config, voters};
 use bytes::Bytes;
 use holdfast_raft::{Config, Entry, Index, Mode, Mutant, NodeId, Role, SnapshotStatus, Term};
 use rand::{Rng, seq::SliceRandom};
@@ -43,7 +43,7 @@ impl Life {
             config.max_inflight_messages = 4;
             config.max_append_bytes = 10;
             change(&mut config);
-            world.add(config, Platter::default());
+            world.add(config, DurableState::default());
         }
         Life {
             rng,

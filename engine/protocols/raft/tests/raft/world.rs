@@ -39,15 +39,15 @@ pub fn voters(ids: &[NodeId]) -> Membership {
     }
 }
 
-/// What is on a node's platter.
+/// A node's durable state.
 #[derive(Clone, Debug, Default)]
-pub struct Platter {
+pub struct DurableState {
     pub hard_state: HardState,
     pub snapshot: SnapshotMeta,
     pub entries: Vec<Entry>,
 }
 
-impl Platter {
+impl DurableState {
     fn write(&mut self, persist: &Persist) {
         if let Some(hard_state) = persist.hard_state {
             self.hard_state = hard_state;
@@ -84,7 +84,7 @@ pub struct Node {
     pub now: Nanos,
     /// How long a tick of this node is.
     pub tick: Nanos,
-    pub platter: Platter,
+    pub durable: DurableState,
     pub applied: Vec<Entry>,
     pub reads: Vec<(u64, Index)>,
     pub refused: Refused,
@@ -92,19 +92,19 @@ pub struct Node {
     config: Config,
     starts: u64,
     outputs: VecDeque<Output>,
-    /// Batches on the way to the platter.
+    /// Batches that are not yet durable.
     writing: VecDeque<Vec<Persist>>,
     /// Numbers of persists that are durable, which the core was not told yet.
     written: VecDeque<Vec<u64>>,
 }
 
 impl Node {
-    fn new(config: Config, platter: Platter, starts: u64, now: Nanos) -> Self {
+    fn new(config: Config, durable: DurableState, starts: u64, now: Nanos) -> Self {
         let recovered = Recovered {
-            hard_state: platter.hard_state,
-            snapshot: platter.snapshot.clone(),
-            entries: platter.entries.clone(),
-            applied: platter.snapshot.index,
+            hard_state: durable.hard_state,
+            snapshot: durable.snapshot.clone(),
+            entries: durable.entries.clone(),
+            applied: durable.snapshot.index,
         };
         let rng = ChaCha8Rng::seed_from_u64(config.id << 32 | starts);
         let raft =
@@ -113,7 +113,7 @@ impl Node {
             raft,
             now,
             tick: TICK,
-            platter,
+            durable,
             applied: Vec::new(),
             reads: Vec::new(),
             refused: Refused::default(),
@@ -192,14 +192,14 @@ impl World {
         for id in &ids {
             let mut config = config(*id, voters(&ids));
             change(&mut config);
-            world.add(config, Platter::default());
+            world.add(config, DurableState::default());
         }
         world
     }
 
-    pub fn add(&mut self, config: Config, platter: Platter) {
+    pub fn add(&mut self, config: Config, durable: DurableState) {
         let id = config.id;
-        self.nodes.insert(id, Node::new(config, platter, 0, 0));
+        self.nodes.insert(id, Node::new(config, durable, 0, 0));
     }
 
     pub fn node(&self, id: NodeId) -> &Node {
@@ -253,10 +253,10 @@ impl World {
         }
     }
 
-    /// The node is gone and comes back with what its platter has.
+    /// Crashes the node and restarts it from its durable state.
     pub fn restart(&mut self, id: NodeId) {
         let old = self.nodes.remove(&id).expect("there is such a node");
-        let new = Node::new(old.config, old.platter, old.starts + 1, old.now);
+        let new = Node::new(old.config, old.durable, old.starts + 1, old.now);
         self.nodes.insert(id, new);
     }
 
@@ -319,24 +319,24 @@ impl World {
         self.network.extend(done.sent.iter().cloned());
         if !self.is_async && self.node(id).is_writing() {
             // What was promised has been sent above.
-            self.put_on_platter(id);
+            self.make_durable(id);
             self.acknowledge(id);
         }
         done
     }
 
-    /// The oldest batch gets onto the platter; what it promises is sent. The core hears of it later.
+    /// Makes the oldest batch durable and sends the messages that waited for it. The core is notified later.
     pub fn write(&mut self, id: NodeId) -> Vec<Message> {
-        let sent = self.put_on_platter(id);
+        let sent = self.make_durable(id);
         self.network.extend(sent.iter().cloned());
         sent
     }
 
-    fn put_on_platter(&mut self, id: NodeId) -> Vec<Message> {
+    fn make_durable(&mut self, id: NodeId) -> Vec<Message> {
         let node = self.nodes.get_mut(&id).expect("there is such a node");
         let batch = node.writing.pop_front().expect("something is written");
         for persist in &batch {
-            node.platter.write(persist);
+            node.durable.write(persist);
         }
         let numbers = batch.iter().map(|persist| persist.id).collect();
         node.written.push_back(numbers);
@@ -346,7 +346,7 @@ impl World {
             .collect()
     }
 
-    /// Tells the core of every batch that is on the platter.
+    /// Notifies the core of every durable batch.
     pub fn acknowledge(&mut self, id: NodeId) {
         let node = self.nodes.get_mut(&id).expect("there is such a node");
         for number in std::mem::take(&mut node.written).into_iter().flatten() {
@@ -375,8 +375,8 @@ impl World {
             raft.compact(index);
         });
         let node = self.nodes.get_mut(&id).expect("there is such a node");
-        node.platter.entries.retain(|entry| entry.index > index);
-        node.platter.snapshot = meta;
+        node.durable.entries.retain(|entry| entry.index > index);
+        node.durable.snapshot = meta;
     }
 
     // ---- The network ----

@@ -29,7 +29,7 @@ impl<S: StateMachine> Replica<S> {
         self.met.insert(peer);
     }
 
-    /// Proposes a membership change. The result is a postcard-encoded `Result<(), GroupRefusal>`. An accepted change is
+    /// Proposes a membership change. The result is a postcard-encoded `Result<(), MembershipError>`. An accepted change is
     /// then performed in steps.
     pub fn change_group(
         &mut self,
@@ -147,8 +147,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// Proposes a member's directory id, at most once per election timeout. Zero removes the id.
     fn tell_folder(&mut self, now: Nanos, node: NodeId, folder: u64) {
-        let patience = self.settings.raft.election_timeout;
-        let is_due = |at: &Nanos| now >= at.saturating_add(patience);
+        let timeout = self.settings.raft.election_timeout;
+        let is_due = |at: &Nanos| now >= at.saturating_add(timeout);
         if self.told_folders.get(&(node, folder)).is_none_or(is_due) {
             self.told_folders.insert((node, folder), now);
             let _ = self.propose_change(now, 0, &GroupCommand::Know { node, folder });
@@ -173,12 +173,12 @@ impl<S: StateMachine> Replica<S> {
     fn mark_data(&mut self, now: Nanos) {
         let members = self.state.members();
         // Additional groups use the first group's cluster id.
-        let is_known = members.birth() != 0 || members.followed() != 0;
+        let is_known = members.cluster_id() != 0 || members.followed() != 0;
         let is_done = is_known || self.marked == self.raft.term();
         if !is_done {
             self.marked = self.raft.term();
-            let birth = self.origin.max(1);
-            let _ = self.propose_change(now, 0, &GroupCommand::Mark { birth });
+            let cluster_id = self.origin.max(1);
+            let _ = self.propose_change(now, 0, &GroupCommand::Mark { birth: cluster_id });
         }
     }
 

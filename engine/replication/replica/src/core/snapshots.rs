@@ -135,9 +135,9 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns when to next check whether the full snapshot is still needed.
     pub(super) fn lent_until(&self) -> Option<Nanos> {
-        let patience = 2 * self.settings.raft.election_timeout;
+        let timeout = 2 * self.settings.raft.election_timeout;
         let lent = self.lent.as_ref();
-        lent.map(|lent| lent.needed_at.saturating_add(patience))
+        lent.map(|lent| lent.needed_at.saturating_add(timeout))
     }
 
     pub(super) fn take_back_if_unused(&mut self, now: Nanos) {

@@ -1,7 +1,7 @@
 //! The cluster state in the first group, which the other groups follow: every group has the same members as the first.
 
 use super::Driver;
-use crate::{Founding, GroupCommand, Members, StateMachine, transport::Arrival};
+use crate::{GroupRecord, GroupCommand, Members, StateMachine, transport::Arrival};
 use holdfast_host::{Host, Moment};
 use holdfast_raft::{Configuration, Index, NodeId, Role};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -15,7 +15,7 @@ pub struct Cluster {
     /// The voters that are not leaving, with their peer addresses.
     pub members: BTreeMap<NodeId, String>,
     /// The additional groups, by name.
-    pub groups: BTreeMap<String, Founding>,
+    pub groups: BTreeMap<String, GroupRecord>,
 }
 
 /// An additional group's view of the cluster state.
@@ -103,8 +103,8 @@ impl<S: StateMachine> Driver<S> {
         if self.replica.raft().role() != Role::Leader || now < followed.again_at {
             return;
         }
-        let patience = Duration::from_nanos(self.replica.settings().raft.election_timeout);
-        followed.again_at = now.saturating_add(patience);
+        let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
+        followed.again_at = now.saturating_add(timeout);
         let command = GroupCommand::Follow {
             since: cluster.since,
             members: cluster.members.clone(),

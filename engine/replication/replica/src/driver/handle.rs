@@ -2,7 +2,7 @@
 
 use super::{ReplicaHandle, Request, try_send};
 use crate::{
-    Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, GroupRefusal,
+    Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, MembershipError,
     Outcome, RequestError, Session, State, StateMachine, Status, disk_task::CallWork,
 };
 use bytes::Bytes;
@@ -117,7 +117,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     pub async fn change_group(
         &self,
         command: GroupCommand,
-    ) -> Result<Result<(), GroupRefusal>, RequestError> {
+    ) -> Result<Result<(), MembershipError>, RequestError> {
         let (reply, outcome) = oneshot::channel();
         self.request(Request::Group { command, reply })?;
         match outcome.await.unwrap_or(Err(RequestError::Stopped))? {

@@ -1,7 +1,7 @@
 //! Leadership transfer, shutdown and fatal errors.
 
 use super::Driver;
-use crate::{Mutant, StateMachine, StoreError, disk_task::Work, refusal, storage::Stored};
+use crate::{Mutant, StateMachine, StoreError, disk_task::Work, exclusion, storage::Stored};
 use holdfast_host::Moment;
 use holdfast_planted::planted;
 use holdfast_raft::{Index, Role};
@@ -25,8 +25,8 @@ impl<S: StateMachine> Driver<S> {
         if raft.role() == Role::Leader
             && let Some(successor) = raft.best_successor()
         {
-            let patience = Duration::from_nanos(self.replica.settings().raft.election_timeout);
-            deadline = deadline.saturating_add(patience);
+            let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
+            deadline = deadline.saturating_add(timeout);
             self.replica.transfer_leader(now, successor);
         }
         self.stopping = Some(Stopping {
@@ -81,7 +81,7 @@ impl<S: StateMachine> Driver<S> {
             let (why, directory) = (why.clone(), self.directory.clone());
             let marked = self
                 .host
-                .blocking(move |disk| refusal::refuse(disk, &directory, &why));
+                .blocking(move |disk| exclusion::refuse(disk, &directory, &why));
             if let Err(error) = marked.await {
                 tracing::error!(%error, "failed to mark the data as unusable");
             }

@@ -29,8 +29,8 @@ impl<S: StateMachine> Driver<S> {
                 for (peer, address) in members.addresses() {
                     self.outboxes.note(peer, address);
                 }
-                if members.birth() != 0 {
-                    self.birth.store(members.birth(), Ordering::Relaxed);
+                if members.cluster_id() != 0 {
+                    self.cluster_id.store(members.cluster_id(), Ordering::Relaxed);
                 }
                 if self.followed.is_none() {
                     self.port.set_folders(members.folders());
@@ -175,7 +175,7 @@ impl<S: StateMachine> Driver<S> {
             is_upgraded: self.replica.state().members().is_able()
                 || raft.configuration().is_alone(raft.id()),
             is_alone: raft.configuration().is_alone(raft.id()),
-            birth: self.birth.load(Ordering::Relaxed),
+            birth: self.cluster_id.load(Ordering::Relaxed),
         }
     }
 
@@ -228,8 +228,8 @@ impl<S: StateMachine> Driver<S> {
         let raft = self.replica.raft();
         let has_group = raft.waiting().is_none_or(|waiting| waiting.has_log);
         // If addresses are misconfigured, a restart does not help, so avoid a tight restart loop.
-        let patience = Duration::from_nanos(self.replica.settings().raft.election_timeout);
-        let is_early = self.host.now() < self.started_at.saturating_add(patience * RESTING);
+        let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
+        let is_early = self.host.now() < self.started_at.saturating_add(timeout * RESTING);
         if raft.last_index() > 0 || has_group || is_early {
             return Ok(());
         }
@@ -268,10 +268,10 @@ impl<S: StateMachine> Driver<S> {
         }
         let now = self.host.now();
         // Delay the first warning, because the condition is usually brief.
-        let patience = Duration::from_nanos(10 * self.replica.settings().raft.election_timeout);
+        let timeout = Duration::from_nanos(10 * self.replica.settings().raft.election_timeout);
         let due = *self
             .tell_waiting_at
-            .get_or_insert(now.saturating_add(patience));
+            .get_or_insert(now.saturating_add(timeout));
         if now < due {
             return;
         }

@@ -17,7 +17,7 @@ const MAX_REQUEST_BYTES: usize = 512;
 /// The chunk size for reading and writing.
 const PIECE_BYTES: u64 = 256 << 10;
 /// The timeout for receiving one chunk.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request for a file.
 #[derive(Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub(super) async fn give(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -
     let request = read_frame(stream, body, MAX_REQUEST_BYTES);
     let wanted: Wanted = link
         .host
-        .timeout(link.patience, request)
+        .timeout(link.ack_timeout, request)
         .await
         .map_err(|_| io::ErrorKind::TimedOut)??;
     let files = link.files.as_ref();
@@ -92,7 +92,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     pub async fn fetch_file(&self, group: &str, name: &str, target: &Path) -> Fetched {
         let cluster = self.cluster().borrow().clone();
         let own = self.port.link().id;
-        let (Some(founding), true) = (
+        let (Some(record), true) = (
             cluster.groups.get(group),
             cluster.members.contains_key(&own),
         ) else {
@@ -101,7 +101,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let mut answer = Fetched::Nowhere;
         for (peer, address) in cluster.members.iter().filter(|(peer, _)| **peer != own) {
             let hello = Hello {
-                group: founding.number,
+                group: record.number,
                 ..self.port.link().hello(FETCHING, *peer)
             };
             let address = self.hints.get(*peer).unwrap_or_else(|| address.clone());
@@ -127,7 +127,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     ) -> io::Result<bool> {
         let host = &self.host;
         let (mut stream, length) = host
-            .timeout(PATIENCE, async {
+            .timeout(TIMEOUT, async {
                 let mut stream = call(host, address, hello).await?;
                 let wanted = Wanted {
                     cluster: self.port.link().cluster,
@@ -152,7 +152,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let mut at = 0;
         while at < length {
             let mut piece = vec![0; (length - at).min(PIECE_BYTES) as usize];
-            let read = host.timeout(PATIENCE, stream.read_exact(&mut piece)).await;
+            let read = host.timeout(TIMEOUT, stream.read_exact(&mut piece)).await;
             read.map_err(|_| io::ErrorKind::TimedOut)??;
             let (path, place) = (target.to_owned(), at);
             at += piece.len() as u64;

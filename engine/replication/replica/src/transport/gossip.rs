@@ -125,12 +125,12 @@ impl Gossip {
         let address = hint.as_deref().unwrap_or(address);
         let connected = link
             .host
-            .timeout(link.patience, call(&link.host, address, hello));
+            .timeout(link.ack_timeout, call(&link.host, address, hello));
         let mut stream = connected.await.map_err(late)??;
         let mut batch = Vec::new();
         loop {
             // The peer sends one byte to accept the connection, and one to acknowledge each batch.
-            let answer = link.host.timeout(link.patience, stream.read_u8());
+            let answer = link.host.timeout(link.ack_timeout, stream.read_u8());
             if answer.await.map_err(late)?? != ACKNOWLEDGED {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
@@ -154,7 +154,7 @@ impl Gossip {
     pub(super) fn is_for(&self, hello: &Hello, callable: &Callable) -> bool {
         let link = &self.0.link;
         hello.cluster == link.cluster ^ GOSSIP
-            && !link.is_foreign(hello.birth)
+            && !link.is_foreign(hello.cluster_id)
             && link.is_meant(hello)
             && !link.is_replaced(hello)
             && callable.has(hello.from)

@@ -1,7 +1,7 @@
 //! Connections from peers.
 
 use super::{
-    ACKNOWLEDGED, Arrival, Door, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES, files,
+    ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES, files,
     meeting,
 };
 use crate::{
@@ -28,19 +28,19 @@ pub(super) async fn receive(
     let first = port.link();
     let hello = first
         .host
-        .timeout(first.patience, read_hello(&mut stream, &mut body));
+        .timeout(first.ack_timeout, read_hello(&mut stream, &mut body));
     let hello = hello
         .await
         .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
-    let Some(door) = port.door_for(&hello) else {
+    let Some(endpoint) = port.endpoint_for(&hello) else {
         return Ok(());
     };
-    let Door {
+    let GroupEndpoint {
         link,
         callable,
         gossip,
         callers,
-    } = &door;
+    } = &endpoint;
     if hello.cluster == meeting::ASKING && hello.to == link.id {
         return link.write(&mut stream, &link.described().encode()).await;
     }
@@ -50,7 +50,7 @@ pub(super) async fn receive(
     if gossip.is_for(&hello, callable) {
         return gossip.hear(stream).await;
     }
-    let is_other = hello.cluster != link.cluster || link.is_foreign(hello.birth);
+    let is_other = hello.cluster != link.cluster || link.is_foreign(hello.cluster_id);
     let mut first = None;
     if !is_other && link.is_meant(&hello) && link.is_replaced(&hello) {
         first = first_message(link, &mut stream, &mut body).await;
@@ -74,7 +74,7 @@ pub(super) async fn receive(
             if let Some(Message::Raft(message)) = first
                 && message.term > 0
             {
-                let _ = link.arrivals.send(Arrival::Stranger(hello.from)).await;
+                let _ = link.arrivals.send(Arrival::NonMember(hello.from)).await;
             }
         }
         if is_other && hello.cluster != meeting::ASKING {
@@ -109,7 +109,7 @@ pub(super) async fn receive(
         )),
         First::One(Ok(())) => {
             is_over.notify_one();
-            let rest = link.host.timeout(link.patience, messages).await;
+            let rest = link.host.timeout(link.ack_timeout, messages).await;
             rest.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
         }
     }
@@ -118,13 +118,13 @@ pub(super) async fn receive(
 /// Reads the caller's first message, or returns `None` on a timeout or error.
 async fn first_message(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -> Option<Message> {
     let first = read_frame(stream, body, wire::MAX_BODY_BYTES);
-    link.host.timeout(link.patience, first).await.ok()?.ok()
+    link.host.timeout(link.ack_timeout, first).await.ok()?.ok()
 }
 
 impl Link {
     /// Returns true if this node is its cluster's only initial member and has started recently.
     fn may_be_claimed(&self) -> bool {
-        *self.founders == [self.id] && self.host.now() < self.settled_at
+        *self.initial_members == [self.id] && self.host.now() < self.settled_at
     }
 
     /// Returns true if a message shows that its sender is ahead of this replica, either as leader or with a more
@@ -154,7 +154,7 @@ fn tell_turned_away(link: &Link, from: SocketAddr, hello: &Hello) {
         () if link.is_replaced(hello) => {
             "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
         }
-        () if link.is_foreign(hello.birth) => {
+        () if link.is_foreign(hello.cluster_id) => {
             "the caller has the data of another cluster with the same name and initial members"
         }
         () if hello.cluster == link.cluster => {
@@ -167,7 +167,7 @@ fn tell_turned_away(link: &Link, from: SocketAddr, hello: &Hello) {
             "the caller belongs to another cluster, or was configured with different initial members"
         }
     };
-    tracing::warn!(%from, caller, called, founders = ?link.founders, "rejected a peer connection: {why}");
+    tracing::warn!(%from, caller, called, "founders" = ?link.initial_members, "rejected a peer connection: {why}");
 }
 
 /// Forwards a peer's messages until the connection closes or the replica stops. When `is_over` is signaled, the write

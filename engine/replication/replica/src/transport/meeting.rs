@@ -51,7 +51,7 @@ pub struct Met {
     /// The term and index of the last log entry. While the replica is waiting, this is the last entry before the
     /// recovery.
     pub last: (Term, Index),
-    /// The replica's [cluster id](crate::Members::birth), or zero if it is unknown.
+    /// The replica's [cluster id](crate::Members::cluster_id), or zero if it is unknown.
     pub birth: u64,
     /// The replica's [data version](DATA_VERSION), or 0 for versions before 4, which do not report it.
     pub version: u32,
@@ -82,27 +82,27 @@ impl Met {
     /// Reads the fields after [`OTHER_GROUP`].
     pub(super) async fn read(stream: &mut (impl AsyncReadExt + Unpin)) -> io::Result<Met> {
         let group = stream.read_u64_le().await?;
-        let mut founders = Vec::new();
+        let mut initial_members = Vec::new();
         for _ in 0..stream.read_u8().await? {
-            founders.push(stream.read_u64_le().await?);
+            initial_members.push(stream.read_u64_le().await?);
         }
         // Earlier versions end here.
         let recovery = RecoveryId(stream.read_u64_le().await.unwrap_or(0));
         let state = stream.read_u8().await.unwrap_or(0);
         let term = stream.read_u64_le().await.unwrap_or(0);
         let index = stream.read_u64_le().await.unwrap_or(0);
-        let birth = stream.read_u64_le().await.unwrap_or(0);
+        let cluster_id = stream.read_u64_le().await.unwrap_or(0);
         let version = stream.read_u8().await.unwrap_or(0).into();
         Ok(Met {
             group,
-            founders,
+            founders: initial_members,
             recovery,
             has_leader: state & HAS_LEADER != 0,
             is_settled: state & IS_SETTLED != 0,
             is_waiting: state & IS_WAITING != 0,
             is_alone: state & IS_ALONE != 0,
             last: (term, index),
-            birth,
+            birth: cluster_id,
             version,
         })
     }
@@ -117,7 +117,7 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
         cluster: ASKING,
         from,
         to,
-        birth: 0,
+        cluster_id: 0,
         group: 0,
         folder: 0,
         expected: 0,
@@ -130,16 +130,16 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
 }
 
 /// Returns the lowest [data version](DATA_VERSION) among `members`. Node `from` queries each of the others. A member
-/// that does not respond within the timeout `patience` counts as version 0.
+/// that does not respond within `timeout` counts as version 0.
 pub async fn lowest_version(
     host: &Host,
     from: NodeId,
     members: &BTreeMap<NodeId, String>,
-    patience: Duration,
+    timeout: Duration,
 ) -> u32 {
     let mut lowest = DATA_VERSION;
     for (peer, address) in members.iter().filter(|(peer, _)| **peer != from) {
-        let met = host.timeout(patience, meet(host, from, *peer, address));
+        let met = host.timeout(timeout, meet(host, from, *peer, address));
         let version = met.await.map_or(0, |met| met.map_or(0, |met| met.version));
         lowest = lowest.min(version);
     }
@@ -148,7 +148,7 @@ pub async fn lowest_version(
 
 /// Listens on `address` for members that still have a leader, before node `id` participates after a recovery or
 /// bootstraps a cluster alone. Members keep connecting to this node as long as it belongs to their group. Returns the
-/// id of the first such member, or `None` after the timeout `patience`. `own` describes this node. If it has never been
+/// id of the first such member, or `None` after `timeout`. `own` describes this node. If it has never been
 /// recovered, any caller that has belonged to a group counts.
 ///
 /// # Errors
@@ -158,7 +158,7 @@ pub async fn await_members(
     address: SocketAddr,
     id: NodeId,
     own: &Met,
-    patience: Duration,
+    timeout: Duration,
 ) -> io::Result<Option<NodeId>> {
     let mut listener = host.network.listen(address).await?;
     let own = Arc::new(Met {
@@ -167,7 +167,7 @@ pub async fn await_members(
     });
     let open = Arc::new(AtomicUsize::new(0));
     let (send, mut heard) = mpsc::channel(1);
-    let until = host.now().saturating_add(patience);
+    let until = host.now().saturating_add(timeout);
     while let Some(left) = left(host, until) {
         let mut accepting = pin!(listener.accept());
         let next = poll_fn(|cx| {

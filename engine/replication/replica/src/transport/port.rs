@@ -24,15 +24,15 @@ pub(crate) struct PeerPort(Arc<Shared>);
 struct Shared {
     address: SocketAddr,
     /// The endpoint of the first group, which also responds on behalf of the node.
-    first: Door,
+    first: GroupEndpoint,
     /// The endpoints of the additional groups, by group number.
-    doors: Mutex<BTreeMap<u64, Door>>,
+    endpoints: Mutex<BTreeMap<u64, GroupEndpoint>>,
     mutant: Option<Mutant>,
 }
 
 /// The endpoint that accepts connections for one group.
 #[derive(Clone)]
-pub(crate) struct Door {
+pub(crate) struct GroupEndpoint {
     pub link: Link,
     pub callable: Callable,
     pub gossip: Gossip,
@@ -84,11 +84,11 @@ impl Callers {
 
 impl PeerPort {
     /// Creates the port at `address`, with the first group's endpoint.
-    pub fn new(address: SocketAddr, first: Door, mutant: Option<Mutant>) -> PeerPort {
+    pub fn new(address: SocketAddr, first: GroupEndpoint, mutant: Option<Mutant>) -> PeerPort {
         PeerPort(Arc::new(Shared {
             address,
             first,
-            doors: Mutex::default(),
+            endpoints: Mutex::default(),
             mutant,
         }))
     }
@@ -106,9 +106,9 @@ impl PeerPort {
 
     /// Returns the links of all running groups.
     pub fn links(&self) -> Vec<Link> {
-        let doors = self.doors();
-        let all = std::iter::once(&self.0.first).chain(doors.values());
-        all.map(|door| door.link.clone()).collect()
+        let endpoints = self.endpoints();
+        let all = std::iter::once(&self.0.first).chain(endpoints.values());
+        all.map(|endpoint| endpoint.link.clone()).collect()
     }
 
     /// Returns the node's gossip handle, which all groups share.
@@ -138,25 +138,25 @@ impl PeerPort {
     }
 
     /// Registers the endpoint of an additional group.
-    pub fn open(&self, door: Door) {
-        self.doors().insert(door.link.group, door);
+    pub fn open(&self, endpoint: GroupEndpoint) {
+        self.endpoints().insert(endpoint.link.group, endpoint);
     }
 
     /// Removes the endpoint of a group that is stopping.
     pub fn close(&self, group: u64) {
-        self.doors().remove(&group);
+        self.endpoints().remove(&group);
     }
 
-    fn doors(&self) -> MutexGuard<'_, BTreeMap<u64, Door>> {
-        self.0.doors.lock().expect("no panic under this lock")
+    fn endpoints(&self) -> MutexGuard<'_, BTreeMap<u64, GroupEndpoint>> {
+        self.0.endpoints.lock().expect("no panic under this lock")
     }
 
     /// Returns the endpoint that a caller requests, or `None` if that group is not running on this node.
-    pub fn door_for(&self, hello: &Hello) -> Option<Door> {
+    pub fn endpoint_for(&self, hello: &Hello) -> Option<GroupEndpoint> {
         match hello.group {
             0 => Some(self.0.first.clone()),
-            _ if planted!(self.0.mutant, GroupUnnamed) => self.doors().values().next().cloned(),
-            group => self.doors().get(&group).cloned(),
+            _ if planted!(self.0.mutant, GroupUnnamed) => self.endpoints().values().next().cloned(),
+            group => self.endpoints().get(&group).cloned(),
         }
     }
 
@@ -173,7 +173,7 @@ impl PeerPort {
                     continue;
                 }
             };
-            if open.load(Ordering::Relaxed) >= MAX_INBOUND * (1 + self.doors().len()) {
+            if open.load(Ordering::Relaxed) >= MAX_INBOUND * (1 + self.endpoints().len()) {
                 tracing::warn!(%from, "too many connections from peers");
                 continue;
             }

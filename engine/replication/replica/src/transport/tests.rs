@@ -8,24 +8,24 @@ use tokio::runtime::Runtime;
 const LONG: Duration = Duration::from_secs(60);
 
 /// Replica 1 of three, on this operating system.
-fn link(runtime: &Runtime, patience: Duration) -> (Link, mpsc::Receiver<Arrival>) {
+fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<Arrival>) {
     let (arrivals, arrived) = mpsc::channel(16);
     let link = Link {
         host: tokio_host::host(PathBuf::from("."), runtime.handle().clone()),
         cluster: 7,
         group: 0,
         id: 1,
-        founders: Arc::new(vec![1, 2, 3]),
+        initial_members: Arc::new(vec![1, 2, 3]),
         recovery: RecoveryId::default(),
-        birth: Arc::default(),
+        cluster_id: Arc::default(),
         folder: 0,
         folders: Folders::default(),
         standing: watch::channel(Standing::default()).1,
-        kin: None,
+        same_cluster_check: None,
         files: None,
         settled_at: Moment::from_nanos(0),
         last: Arc::default(),
-        patience,
+        ack_timeout: timeout,
         idle: None,
         arrivals,
     };
@@ -33,13 +33,13 @@ fn link(runtime: &Runtime, patience: Duration) -> (Link, mpsc::Receiver<Arrival>
 }
 
 fn port(link: &Link, callable: Callable, gossip: Gossip) -> PeerPort {
-    let door = Door {
+    let endpoint = GroupEndpoint {
         link: link.clone(),
         callable,
         gossip,
         callers: Callers::default(),
     };
-    PeerPort::new(SocketAddr::from(([127, 0, 0, 1], 0)), door, None)
+    PeerPort::new(SocketAddr::from(([127, 0, 0, 1], 0)), endpoint, None)
 }
 
 /// Its port for peers, open.
@@ -88,7 +88,7 @@ fn message(from: NodeId, bytes: usize) -> Message {
     }
 }
 
-/// Whether the far end has ended a connection, within a time that is short beside the link's patience.
+/// Whether the far end has ended a connection, within a time that is much shorter than the link's timeout.
 async fn has_ended(link: &Link, stream: &mut Stream) -> bool {
     let mut rest = Vec::new();
     let read = stream.read_to_end(&mut rest);
@@ -233,16 +233,16 @@ fn who_joins_later_is_told_who_founded_the_group() {
 }
 
 #[test]
-fn no_room_is_made_for_what_a_stranger_announces() {
+fn nothing_is_allocated_for_what_an_unknown_peer_announces() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, _arrived) = link(&runtime, LONG);
     runtime.block_on(async {
         let address = open(&link).await;
-        let mut stranger = link.host.network.connect(address).await.expect("connects");
+        let mut outsider = link.host.network.connect(address).await.expect("connects");
         let mut header = [wire::VERSION; wire::HEADER_BYTES];
         header[1..5].copy_from_slice(&(wire::MAX_HELLO_BYTES as u32 + 1).to_le_bytes());
-        stranger.write_all(&header).await.expect("sent");
-        assert!(has_ended(&link, &mut stranger).await);
+        outsider.write_all(&header).await.expect("sent");
+        assert!(has_ended(&link, &mut outsider).await);
     });
 }
 
@@ -266,21 +266,21 @@ fn what_waits_for_a_peer_is_bounded_by_its_bytes() {
 
 #[test]
 fn a_write_is_given_up_when_nothing_is_taken_and_not_when_it_is_slow() {
-    let patience = Duration::from_millis(400);
+    let timeout = Duration::from_millis(400);
     let runtime = Runtime::new().expect("a runtime");
-    let (link, _arrived) = link(&runtime, patience);
+    let (link, _arrived) = link(&runtime, timeout);
     runtime.block_on(async {
         let (mut near, mut far) = tokio::io::duplex(1);
         let host = link.host.clone();
         let reader = link.host.spawn("slow", async move {
             for _ in 0..20 {
-                host.sleep(patience / 10).await;
+                host.sleep(timeout / 10).await;
                 far.read_u8().await.expect("a byte");
             }
             // Deaf from here on, but not gone.
             host.sleep(LONG).await;
         });
-        // Twice the patience in all.
+        // Twice the timeout in total.
         link.write(&mut near, &[0; 20]).await.expect("taken");
         let stuck = link.write(&mut near, &[0; 20]).await.expect_err("deaf");
         assert_eq!(stuck.kind(), io::ErrorKind::TimedOut);
@@ -332,27 +332,27 @@ fn a_cluster_of_another_name_is_no_recovery_of_this_one() {
 }
 
 #[test]
-fn data_of_another_birth_are_turned_away() {
+fn data_with_another_cluster_id_are_rejected() {
     let runtime = Runtime::new().expect("a runtime");
     let (own, _arrived) = link(&runtime, LONG);
-    let born = |birth| Link {
-        birth: Arc::new(AtomicU64::new(birth)),
+    let born = |cluster_id| Link {
+        cluster_id: Arc::new(AtomicU64::new(cluster_id)),
         ..own.clone()
     };
     runtime.block_on(async {
-        for (birth, caller, expected) in [
+        for (cluster_id, caller, expected) in [
             (8, 9, OTHER_GROUP),
             (8, 8, ACKNOWLEDGED),
             (8, 0, ACKNOWLEDGED),
             (0, 9, ACKNOWLEDGED),
         ] {
-            let address = open(&born(birth)).await;
+            let address = open(&born(cluster_id)).await;
             let mut stream = call(&born(caller), address, 2).await;
             let answer = stream.read_u8().await.expect("an answer");
-            assert_eq!(answer, expected, "{caller} calls {birth}");
+            assert_eq!(answer, expected, "{caller} calls {cluster_id}");
             if answer == OTHER_GROUP {
                 let met = Met::read(&mut stream).await.expect("a group");
-                assert_eq!(met.birth, birth);
+                assert_eq!(met.birth, cluster_id);
                 assert!(!born(caller).is_related(&met));
             }
         }
@@ -402,7 +402,7 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);
     let link = Link {
-        birth: Arc::new(AtomicU64::new(9)),
+        cluster_id: Arc::new(AtomicU64::new(9)),
         ..link
     };
     link.folders.set(&BTreeMap::from([(2, 50)]));
@@ -431,7 +431,7 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
             send(&mut stream, &says(body)).await;
             assert!(has_ended(&link, &mut stream).await);
             let told = arrived.recv().await;
-            assert!(matches!(told, Some(Arrival::Stranger(2))));
+            assert!(matches!(told, Some(Arrival::NonMember(2))));
         }
         let heartbeat = Body::Heartbeat {
             commit: 0,

@@ -15,7 +15,7 @@ use std::{
 
 const MS: u64 = 1_000_000;
 /// Far longer than anything takes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A machine whose digest takes until it is let go.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ impl StateMachine for Large {
         let begun = self.begun.lock().expect("no panic");
         begun.send(()).expect("the test waits for it");
         let go_on = self.go_on.lock().expect("no panic");
-        go_on.recv_timeout(PATIENCE).map_or(0, |()| 7)
+        go_on.recv_timeout(TIMEOUT).map_or(0, |()| 7)
     }
 
     fn write_snapshot(&self, _sink: &mut dyn Write) -> io::Result<()> {
@@ -113,9 +113,9 @@ fn commands_go_on_while_the_state_is_digested() {
             let status = asked.status_with_digest().await.expect("it runs");
             send.send(status.digest).expect("the test waits for it");
         });
-        host.blocking(move |_| has_begun.recv_timeout(PATIENCE).expect("it is asked for"))
+        host.blocking(move |_| has_begun.recv_timeout(TIMEOUT).expect("it is asked for"))
             .await;
-        let proposed = host.timeout(PATIENCE / 3, replica.propose(None, "a".into()));
+        let proposed = host.timeout(TIMEOUT / 3, replica.propose(None, "a".into()));
         let (_, outcome) = proposed.await.expect("in time").expect("carried out");
         assert_eq!(outcome, Outcome::Applied("a".into()));
         let_go.send(()).expect("it waits");

@@ -59,14 +59,14 @@ impl Contender {
         };
         if planted!(settings.mutant, LeaseByWallClock) {
             let elapsed = now.1.as_nanos().saturating_sub(wall.as_nanos());
-            return lease.holder == 0 || elapsed >= patience(settings).as_nanos() as u64;
+            return lease.holder == 0 || elapsed >= expiry_timeout(settings).as_nanos() as u64;
         }
-        lease.holder == 0 || now.0 >= since.saturating_add(patience(settings))
+        lease.holder == 0 || now.0 >= since.saturating_add(expiry_timeout(settings))
     }
 
     /// Returns the delay before the next check.
     pub fn pause(&self, now: Moment, settings: &PoolSettings) -> Duration {
-        let whole = patience(settings);
+        let whole = expiry_timeout(settings);
         self.seen.map_or(whole, |(_, since, _)| {
             let left = since.saturating_add(whole).since(now);
             if left.is_zero() { whole } else { left }
@@ -74,7 +74,7 @@ impl Contender {
     }
 }
 
-fn patience(settings: &PoolSettings) -> Duration {
+fn expiry_timeout(settings: &PoolSettings) -> Duration {
     settings.lease + settings.lease / 4
 }
 

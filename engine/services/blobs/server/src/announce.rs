@@ -56,7 +56,7 @@ impl NodeBlobs {
         } = parts;
         let this = NodeBlobs {
             host: host.clone(),
-            blobs: Blobs::open_rigged(host, directory, limits, store_mutant).await?,
+            blobs: Blobs::open_with_mutant(host, directory, limits, store_mutant).await?,
             dht,
             port: NonZeroU16::new(port),
             mutant,

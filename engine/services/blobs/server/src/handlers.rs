@@ -57,23 +57,23 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     Query::parse(call.head.uri.query())?.finish()?;
     let node = blobs(&call)?;
     let limit = node.blobs().limits().blob_bytes;
-    let mut upload = node.blobs().begin().await.map_err(refusal)?;
-    let (began, patience) = (call.backend.host.now(), call.backend.limits.body_timeout);
+    let mut upload = node.blobs().begin().await.map_err(to_problem)?;
+    let (began, timeout) = (call.backend.host.now(), call.backend.limits.body_timeout);
     let mut waiting = BytesMut::new();
     let mut received = 0;
     let too_large = |problem: Problem| match problem.kind {
-        ProblemKind::TooLarge => refusal(StoreError::TooLarge(limit)),
+        ProblemKind::TooLarge => to_problem(StoreError::TooLarge(limit)),
         _ => problem,
     };
     while let Some(piece) = call
         .body
-        .piece(&call.backend.host, limit, patience)
+        .piece(&call.backend.host, limit, timeout)
         .await
         .map_err(too_large)?
     {
         received += piece.len() as u64;
         // Who sends a byte now and then would hold a place for as long as he likes.
-        let allowed = patience.saturating_mul(1 + (received / PACE_BYTES) as u32);
+        let allowed = timeout.saturating_mul(1 + (received / PACE_BYTES) as u32);
         if call.backend.host.now().since(began) > allowed {
             let detail = "the request body is arriving too slowly";
             return Err(Problem::new(ProblemKind::RequestTimeout, detail));
@@ -81,11 +81,11 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
         waiting.extend_from_slice(&piece);
         if waiting.len() >= PIECE_BYTES {
             let bytes = waiting.split().freeze();
-            upload = upload.write(bytes).await.map_err(refusal)?;
+            upload = upload.write(bytes).await.map_err(to_problem)?;
         }
     }
-    upload = upload.write(waiting.freeze()).await.map_err(refusal)?;
-    let (info, _) = upload.finish().await.map_err(refusal)?;
+    upload = upload.write(waiting.freeze()).await.map_err(to_problem)?;
+    let (info, _) = upload.finish().await.map_err(to_problem)?;
     node.announce(info.id);
     Ok(json_reply(&BlobReply::from(info)))
 }
@@ -95,7 +95,7 @@ pub(crate) async fn get_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     Query::parse(call.head.uri.query())?.finish()?;
     let conditions = Conditions::of(&call.head.headers)?;
     let node = blobs(&call)?;
-    let info = node.find(id).await.map_err(refusal)?;
+    let info = node.find(id).await.map_err(to_problem)?;
     let tag = EntityTag {
         is_weak: false,
         opaque: id.to_string().into_bytes(),
@@ -170,7 +170,7 @@ fn send_blob(
     pieces: mpsc::Sender<Result<Bytes, BrokenOff>>,
     listener: Listener,
 ) {
-    let (host, patience) = (backend.host.clone(), backend.limits.write_timeout);
+    let (host, timeout) = (backend.host.clone(), backend.limits.write_timeout);
     drop(backend.host.spawn("blob-send", async move {
         let _listener = listener;
         let mut at = start;
@@ -182,7 +182,7 @@ fn send_blob(
                 BrokenOff
             });
             let is_broken = piece.is_err();
-            let sent = host.timeout(patience, pieces.send(piece)).await;
+            let sent = host.timeout(timeout, pieces.send(piece)).await;
             if is_broken || !matches!(sent, Ok(Ok(()))) {
                 return;
             }
@@ -195,8 +195,8 @@ pub(crate) async fn delete_blob(call: Call<'_>) -> Result<Response<ReplyBody>, P
     let id = blob_id(&call)?;
     Query::parse(call.head.uri.query())?.finish()?;
     let node = blobs(&call)?;
-    if !node.remove(id).await.map_err(refusal)? {
-        return Err(refusal(StoreError::NotFound(id)));
+    if !node.remove(id).await.map_err(to_problem)? {
+        return Err(to_problem(StoreError::NotFound(id)));
     }
     let mut response = Response::new(ReplyBody::Full(None));
     *response.status_mut() = StatusCode::NO_CONTENT;
@@ -214,7 +214,7 @@ fn blob_id(call: &Call<'_>) -> Result<BlobId, Problem> {
     parsed.map_err(|error: MalformedBlobId| Problem::bad_request(error.to_string()))
 }
 
-fn refusal(error: StoreError) -> Problem {
+fn to_problem(error: StoreError) -> Problem {
     let kind = match &error {
         StoreError::NotFound(_) | StoreError::Damaged(_) => ProblemKind::NotFound,
         StoreError::TooLarge(_) => ProblemKind::TooLarge,

@@ -232,14 +232,14 @@ fn a_lie_is_found_whoever_told_it_and_never_has_the_name() {
     let world = World::new();
     let blob = blob(5 * PIECE);
     let id = BlobId::of(&blob);
-    let liar = provider(&blob, Manner::Lies);
-    let Err(FetchError::Nobody(failed)) = world.fetch(id, &[&liar]) else {
+    let dishonest = provider(&blob, Manner::Lies);
+    let Err(FetchError::Nobody(failed)) = world.fetch(id, &[&dishonest]) else {
         panic!("a lie was taken");
     };
     assert!(matches!(failed[..], [(_, ProviderError::Lie(found))] if found != id));
     assert_eq!(world.names(), Vec::<String>::new());
 
-    // The honest one goes on after a liar that died; all of it is wrong, and it is asked for all of it.
+    // The honest one goes on after a dishonest provider that died; all of it is wrong, and it is asked for all of it.
     let second = provider(&blob, Manner::Honest);
     let mixed = provider(&blob, Manner::Dies(2));
     let lies = {
@@ -248,7 +248,7 @@ fn a_lie_is_found_whoever_told_it_and_never_has_the_name() {
         provider(&wrong, Manner::Dies(3))
     };
     let fetched = world
-        .fetch(id, &[&liar, &lies, &mixed, &second])
+        .fetch(id, &[&dishonest, &lies, &mixed, &second])
         .expect("fetched");
     assert_eq!(fetched.failed.len(), 3, "{:?}", fetched.failed);
     assert_eq!(std::fs::read(world.target()).expect("there"), blob);

@@ -1,6 +1,6 @@
 //! `engine columns import`.
 
-use super::{Connection, Failure, PATIENCE, change, decoded, rows};
+use super::{Connection, Failure, TIMEOUT, change, decoded, rows};
 use clap::Args;
 use holdfast_api::{
     client::{ClientError, Content, FileContent},
@@ -109,7 +109,7 @@ impl Import {
             Some(self.types.join(";")).filter(|types| !types.is_empty()),
             (self.replace && is_first).then(|| "true".to_owned()),
         );
-        let wishes = [
+        let parameters = [
             ("on_error", &self.on_error),
             ("order_by", &self.order_by),
             ("header", &self.header),
@@ -118,7 +118,7 @@ impl Import {
             ("replace", &replace),
         ];
         let shared = self.options.values();
-        let query: Vec<String> = wishes
+        let query: Vec<String> = parameters
             .into_iter()
             .chain(shared.iter().map(|(name, value)| (*name, value)))
             .filter_map(|(name, value)| {
@@ -137,7 +137,7 @@ impl Import {
 
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let (client, mut tables) = (
-            connection.client_for(host, Some(PATIENCE)).await?,
+            connection.client_for(host, Some(TIMEOUT)).await?,
             Vec::new(),
         );
         for (number, file) in self.files.iter().enumerate() {

@@ -20,7 +20,7 @@ use rand_chacha::rand_core::RngCore;
 use std::{io::Write, process::ExitCode, time::Duration};
 
 /// The time that a node may take for a statement.
-const PATIENCE: Duration = Duration::from_secs(24 * 3600);
+const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug, Subcommand)]
 pub enum Columns {
@@ -67,7 +67,7 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
     let mut opened = match client.open(call).await {
         Err(error)
             if error
-                .refusal()
+                .problem_kind()
                 .is_none_or(|kind| kind.status().as_u16() == 503) =>
         {
             // This waits for a node as all commands do, and leaves the client with it.

@@ -1,6 +1,6 @@
 //! `engine columns publish`.
 
-use super::{Connection, Failure, PATIENCE, decoded, query, random, rows, stream};
+use super::{Connection, Failure, TIMEOUT, decoded, query, random, rows, stream};
 use clap::Args;
 use holdfast_cli::os::files::{create_durably, create_folder, has_files, link_new, read_input};
 use holdfast_columns::{
@@ -54,7 +54,7 @@ impl Publish {
         let at_folder =
             |fault: String| Failure::Incomplete(format!("{}: {fault}", self.folder.display()));
         let (client, published) = (
-            connection.client_for(host, Some(PATIENCE)).await?,
+            connection.client_for(host, Some(TIMEOUT)).await?,
             read_log(&self.folder).map_err(at_folder)?,
         );
         let table = client

@@ -1,6 +1,6 @@
 //! `engine sql`.
 
-use super::{Connection, Failure, PATIENCE, change, decoded, finish, query, rows, stream};
+use super::{Connection, Failure, TIMEOUT, change, decoded, finish, query, rows, stream};
 use clap::Args;
 use holdfast_cli::os::files::{create_output, read_input};
 use holdfast_columns::{
@@ -89,7 +89,7 @@ impl Sql {
         let statements =
             parse(&text, Dialect::Postgres).map_err(|error| Failure::Incomplete(error.message))?;
         let (client, read) = (
-            connection.client_for(host, Some(PATIENCE)).await?,
+            connection.client_for(host, Some(TIMEOUT)).await?,
             query(&text, format),
         );
         let mut out = Lazy {

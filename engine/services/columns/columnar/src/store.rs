@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The note of a manifest, which names the format of its last segment.
 const FORMAT: &[u8] = b"HFCOLUM1";
 /// An upload ends when it has got nothing for so long.
-const UPLOAD_PATIENCE: i64 = 6 * HOUR;
+const UPLOAD_TIMEOUT: i64 = 6 * HOUR;
 
 type Result<T> = std::result::Result<T, SegmentsError>;
 
@@ -235,7 +235,7 @@ impl Store {
             .chain(
                 self.uploads
                     .values()
-                    .map(|upload| upload.time + UPLOAD_PATIENCE),
+                    .map(|upload| upload.time + UPLOAD_TIMEOUT),
             )
             .min()
     }
@@ -264,7 +264,7 @@ impl Store {
             .any(|(name, file)| file.strong_count() > 0 && !own.contains(name))
     }
 
-    /// Carries out the command with this index and time. The outer error is one of the disk, and the inner one a refusal.
+    /// Carries out the command with this index and time. The outer error is one of the disk, and the inner one a rejection.
     pub fn apply(
         &mut self,
         disk: &mut dyn Disk,
@@ -280,7 +280,7 @@ impl Store {
         })?;
         (self.applied, self.is_saved) = (index, false);
         self.uploads
-            .retain(|_, upload| upload.time + UPLOAD_PATIENCE > now);
+            .retain(|_, upload| upload.time + UPLOAD_TIMEOUT > now);
         let lost = || ErrorKind::Conflict.because("the upload expired; try again");
         let done = match command {
             Command::Commit(transaction) => self.commit(&transaction, payload.len(), now),

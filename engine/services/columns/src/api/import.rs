@@ -132,7 +132,7 @@ fn choice<T: Copy>(
         .transpose()
 }
 
-fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
+fn import_options(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
     let typed = |pair: &str| {
         let (name, ty) = pair.rsplit_once('=').ok_or_else(|| {
             Problem::bad_request(format!("invalid column type `{pair}`: expected name=type"))
@@ -182,7 +182,7 @@ fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
 
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let ((options, import), mut session) = (
-        wishes(Query::parse(call.head.uri.query())?)?,
+        import_options(Query::parse(call.head.uri.query())?)?,
         session(&mut call)?,
     );
     let target = Target {

@@ -2,7 +2,7 @@
 
 use super::{OF_READS, columns, problem, table_name};
 use crate::{catalog::user_tables, handle::READS};
-use holdfast_api::{Asked, Consistency, HandlerResult, operations, table::Operation};
+use holdfast_api::{RequestContext, Consistency, HandlerResult, operations, table::Operation};
 use holdfast_columnar::{
     Table,
     sql::{Field, Name},
@@ -95,7 +95,7 @@ operations! {
         show: show_show;
 }
 
-async fn list(asked: Asked<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
     let catalog = columns(asked.parts)?
         .snapshot(Consistency::Linearizable)
         .await
@@ -135,7 +135,7 @@ pub struct TableReply {
     pub order_by: Vec<String>,
 }
 
-async fn handle_show(asked: Asked<'_>, request: TableRequest) -> HandlerResult<TableReply> {
+async fn handle_show(asked: RequestContext<'_>, request: TableRequest) -> HandlerResult<TableReply> {
     let catalog = columns(asked.parts)?
         .snapshot(Consistency::Linearizable)
         .await

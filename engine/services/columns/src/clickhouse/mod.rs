@@ -8,7 +8,7 @@ use crate::{
     Columns,
     handle::{READS, error_of},
     input::{Input, unpacked},
-    job::Patience,
+    job::Cancellation,
     output::encoder,
     session::{Reply, Request as Asked, Session},
     spool::Spool,
@@ -26,6 +26,8 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use settings::RequestSettings;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+
+pub use crate::compat::clickhouse_aliases::*;
 
 /// The most bytes of SQL in a body. The data of an insert come after them.
 const MAX_SQL_BYTES: usize = 16 << 20;
@@ -52,7 +54,7 @@ const PING: Operation = operation(Method::GET, "clickhousePing", Access::Probe, 
     Box::pin(async { Ok(Response::new(ReplyBody::full("Ok.\n"))) })
 });
 const ANSWER: table::Run =
-    |call| Box::pin(async { Ok(answer(call).await.unwrap_or_else(refusal)) });
+    |call| Box::pin(async { Ok(answer(call).await.unwrap_or_else(error_response)) });
 const GET: Operation = operation(Method::GET, "clickhouseRead", Access::Scope(READS), ANSWER);
 const POST: Operation = operation(
     Method::POST,
@@ -82,13 +84,13 @@ pub static SERVICE: Service = Service {
 };
 
 /// Answers on the port, with a dispatcher for [`SERVICE`].
-pub struct Door(pub Dispatcher);
+pub struct ClickHouseServer(pub Dispatcher);
 
 /// The address of a request's client.
 #[derive(Clone, Copy)]
 struct Remote(SocketAddr);
 
-impl Handler for Door {
+impl Handler for ClickHouseServer {
     fn handle(
         &self,
         mut request: Request<Incoming>,
@@ -134,7 +136,7 @@ pub(crate) fn type_name(field: &Field) -> String {
     }
 }
 
-fn refusal(error: Error) -> Response<ReplyBody> {
+fn error_response(error: Error) -> Response<ReplyBody> {
     use ErrorKind::*;
     let (code, name, status) = match error.kind {
         Syntax => (62, "SYNTAX_ERROR", 400),
@@ -181,7 +183,7 @@ async fn read(
             .cloned(),
     );
     columns
-        .job(Patience::default(), move |job| {
+        .job(Cancellation::default(), move |job| {
             let body = match encoding.filter(|_| body.len() > 0) {
                 Some(encoding) => unpacked(job, &body, &Default::default())?.ok_or_else(|| {
                     Error::unsupported(format!(

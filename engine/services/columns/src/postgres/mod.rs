@@ -31,6 +31,8 @@ use std::{
 use tokio::sync::{Semaphore, watch};
 use wire::{Fields, Wire};
 
+pub use crate::compat::postgres_aliases::*;
+
 /// The numbers that stand in place of a version in the first message.
 const CANCEL: i32 = 80_877_102;
 const TLS: i32 = 80_877_103;
@@ -43,7 +45,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 const SPARE: usize = 16;
 
 /// The port for PostgreSQL's clients.
-pub struct Door {
+pub struct PostgresServer {
     /// The column store.
     pub columns: Columns,
     /// The node's TLS. If it has one, clients must use it.
@@ -53,13 +55,13 @@ pub struct Door {
 }
 
 struct Open {
-    door: Door,
+    server: PostgresServer,
     sessions: Semaphore,
     /// The flags that cancel statements, by the secrets of their sessions.
     cancels: Mutex<BTreeMap<u64, Weak<AtomicBool>>>,
 }
 
-impl Door {
+impl PostgresServer {
     /// Serves clients. Their connections end when this is dropped.
     pub fn serve(self, mut listener: Listener) -> BoxFuture<'static, ()> {
         let (host, slots, (serving, _)) = (
@@ -69,7 +71,7 @@ impl Door {
         );
         let open = Arc::new(Open {
             sessions: Semaphore::new(self.connections),
-            door: self,
+            server: self,
             cancels: Mutex::default(),
         });
         Box::pin(async move {
@@ -92,7 +94,7 @@ impl Door {
 
 impl Open {
     async fn talk(&self, stream: Stream, peer: SocketAddr) -> io::Result<()> {
-        let host = self.door.columns.host();
+        let host = self.server.columns.host();
         let Ok(Some((mut wire, greeted))) = host
             .timeout(GREETING, self.greet(stream))
             .await
@@ -120,7 +122,7 @@ impl Open {
                         "53300",
                         &format!(
                             "too many connections: the limit is {} (limits.connections)",
-                            self.door.connections
+                            self.server.connections
                         ),
                     )
                     .await;
@@ -128,7 +130,7 @@ impl Open {
             (Ok(greeted), _) => greeted,
         };
         session.audited = Some(peer);
-        let secret = self.door.columns.draw() as u64 & !(1 << 63);
+        let secret = self.server.columns.draw() as u64 & !(1 << 63);
         {
             let mut cancels = self.cancels.lock().expect("no panic under this lock");
             cancels.retain(|_, flag| flag.strong_count() > 0);
@@ -151,7 +153,7 @@ impl Open {
         &self,
         stream: Stream,
     ) -> io::Result<Option<(Wire, Result<(Session, HeaderMap)>)>> {
-        let (mut wire, mut acceptor) = (Wire::new(stream), self.door.acceptor.as_ref());
+        let (mut wire, mut acceptor) = (Wire::new(stream), self.server.acceptor.as_ref());
         for _ in 0..3 {
             let first = wire.first_message().await?;
             let mut fields = Fields(&first);
@@ -217,7 +219,7 @@ impl Open {
             });
         }
         let (authenticator, mut credentials) =
-            (&self.door.columns.backend.authenticator, HeaderMap::new());
+            (&self.server.columns.backend.authenticator, HeaderMap::new());
         let identity = match authenticator.identify(&credentials).await {
             Ok(anybody) => anybody,
             Err(_) => {
@@ -238,7 +240,7 @@ impl Open {
                     .map_err(|problem| error_of(problem).at("the password must be an API key"))?
             }
         };
-        let mut session = Session::new(&self.door.columns, identity, Dialect::Postgres);
+        let mut session = Session::new(&self.server.columns, identity, Dialect::Postgres);
         startup::apply(&mut session, &settings)?;
         Ok((session, credentials))
     }

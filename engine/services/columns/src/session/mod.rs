@@ -15,8 +15,8 @@ use crate::{
     clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
-    job::{Job, Patience},
-    spool::Chore,
+    job::{Job, Cancellation},
+    spool::BackgroundTask,
 };
 use holdfast_api::{
     Consistency,
@@ -105,8 +105,8 @@ impl Drop for Uploads {
         if !self.1.is_empty() {
             let _ = self
                 .0
-                .chores
-                .send(Chore::Abandon(std::mem::take(&mut self.1)));
+                .background_tasks
+                .send(BackgroundTask::Abandon(std::mem::take(&mut self.1)));
         }
     }
 }
@@ -205,7 +205,7 @@ impl Session {
         let dialect = self.dialect;
         let database = self.settings.get("database").to_owned();
         self.columns
-            .job(Patience::default(), move |_| {
+            .job(Cancellation::default(), move |_| {
                 holdfast_columnar::sql::parse_in(&text, dialect, Some(&database))
             })
             .await
@@ -362,12 +362,12 @@ impl Session {
         Ok(())
     }
 
-    fn patience(&self) -> Patience {
+    fn cancellation(&self) -> Cancellation {
         let settings = self
             .transaction
             .as_ref()
             .map_or(&self.settings, |transaction| &transaction.settings);
-        Patience {
+        Cancellation {
             is_cancelled: self.is_cancelled.clone(),
             deadline: settings
                 .timeout()
@@ -400,17 +400,17 @@ impl Session {
             settings: settings.all(),
             parameters,
         };
-        let (mut scene, mut memory, patience) = (
+        let (mut scene, mut memory, cancellation) = (
             Scene::new(&self.columns, catalog, environment, search_path),
             Reservation::new("loading data from another service"),
-            self.patience(),
+            self.cancellation(),
         );
         loop {
             let request = request.clone();
             let done;
             (done, scene) = self
                 .columns
-                .job(patience.clone(), move |job| {
+                .job(cancellation.clone(), move |job| {
                     Ok((work(job, &scene, &request), scene))
                 })
                 .await?;
@@ -506,7 +506,7 @@ impl Session {
                     .await?;
                 Ok(Reply::Rows(Box::new(Answer::new(
                     &self.columns,
-                    self.patience(),
+                    self.cancellation(),
                     fields,
                     cursor,
                     memory,

@@ -248,7 +248,7 @@ impl Local {
             .await?
             .outcome;
         Ok(done
-            .map_err(|refusal| Stopped::Failed(refusal.to_string()))?
+            .map_err(|rejection| Stopped::Failed(rejection.to_string()))?
             .job()
             .unwrap_or_default()
             .id)

@@ -2,11 +2,11 @@
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES};
 use crate::{
-    Command, CrawlHandle, CrawlJob, CrawledPage, Options, Refusal, Size, Span, find_job,
+    Command, CrawlHandle, CrawlJob, CrawledPage, Options, CrawlError, Size, Span, find_job,
     newest_jobs, pages_after,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, Scope,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, Scope,
     call::cut,
     list_request, operations,
     page::{ListRequest, PageRequest, Position},
@@ -44,7 +44,7 @@ pub struct JobRequest {
     pub job: String,
 }
 
-async fn change(asked: &Asked<'_>, command: Command) -> Result<Answer<CrawlJob>, Problem> {
+async fn change(asked: &RequestContext<'_>, command: Command) -> Result<Answer<CrawlJob>, Problem> {
     let proposed = CrawlHandle::of(asked.parts)?
         .propose(asked.caller(), &command)
         .await?;
@@ -52,12 +52,12 @@ async fn change(asked: &Asked<'_>, command: Command) -> Result<Answer<CrawlJob>,
 }
 
 /// Checks that a job exists, so that a mistyped id does not found the group.
-async fn existing(asked: &Asked<'_>, id: &str) -> Result<CrawlJob, Problem> {
+async fn existing(asked: &RequestContext<'_>, id: &str) -> Result<CrawlJob, Problem> {
     let named = id.to_owned();
     let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
         find_job(reader, &named)
     });
-    Ok(found.await?.ok_or_else(|| Refusal::NoJob(id.to_owned()))?)
+    Ok(found.await?.ok_or_else(|| CrawlError::NoJob(id.to_owned()))?)
 }
 
 fn describe(job: &CrawlJob) -> String {
@@ -167,7 +167,7 @@ operations! {
         show: show_pages;
 }
 
-async fn start(asked: Asked<'_>, request: Options) -> HandlerResult<CrawlJob> {
+async fn start(asked: RequestContext<'_>, request: Options) -> HandlerResult<CrawlJob> {
     let options = request.checked().map_err(Problem::bad_request)?;
     if options.index.is_some() {
         if !CrawlHandle::of(asked.parts)?.has_search {
@@ -184,11 +184,11 @@ async fn start(asked: Asked<'_>, request: Options) -> HandlerResult<CrawlJob> {
     .await
 }
 
-async fn handle_show(asked: Asked<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+async fn handle_show(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
     Ok(existing(&asked, &request.job).await?.into())
 }
 
-async fn pause(asked: Asked<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+async fn pause(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
     let job = existing(&asked, &request.job).await?.id;
     change(&asked, Command::Pause { job, reason: None }).await
 }
@@ -210,7 +210,7 @@ pub struct ResumeRequest {
     pub delay: Option<Span>,
 }
 
-async fn resume(asked: Asked<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
+async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
     let before = existing(&asked, &request.job).await?.options;
     let options = Options {
         max_pages: request.max_pages.or(before.max_pages),
@@ -231,11 +231,11 @@ async fn resume(asked: Asked<'_>, request: ResumeRequest) -> HandlerResult<Crawl
     .await
 }
 
-async fn delete(asked: Asked<'_>, request: JobRequest) -> HandlerResult<()> {
+async fn delete(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {
     let handle = CrawlHandle::of(asked.parts)?;
     // A repeated request finds no job, and must still get its first answer.
     if !handle.group.founder.is_founded().await? {
-        return Err(Refusal::NoJob(request.job).into());
+        return Err(CrawlError::NoJob(request.job).into());
     }
     let proposed = handle
         .propose(asked.caller(), &Command::Delete(request.job))
@@ -253,7 +253,7 @@ pub struct JobsReply {
     pub next: Option<String>,
 }
 
-async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<JobsReply> {
+async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<JobsReply> {
     let PageRequest { limit, from } = request.page::<JobsBefore>(JOBS)?;
     let before = from.map(|before| before.0);
     let handle = CrawlHandle::of(asked.parts)?;
@@ -300,7 +300,7 @@ pub struct PagesReply {
     pub next: Option<String>,
 }
 
-async fn pages(asked: Asked<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
+async fn pages(asked: RequestContext<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
     let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
     let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
     let read = CrawlHandle::of(asked.parts)?.read(request.consistency, move |reader| {
@@ -308,7 +308,7 @@ async fn pages(asked: Asked<'_>, request: PagesRequest) -> HandlerResult<PagesRe
             .map(|_| pages_after(reader, &id, after, limit + 1))
             .transpose()
     });
-    let mut pages = read.await?.ok_or(Refusal::NoJob(request.job))?;
+    let mut pages = read.await?.ok_or(CrawlError::NoJob(request.job))?;
     let next = cut(&mut pages, limit, |page| PagesAfter(page.number));
     Ok(Answer::from(PagesReply {
         pages,

@@ -1,9 +1,9 @@
 //! Serves the sitemaps of jobs.
 
 use super::{OF_READS, READS};
-use crate::{CrawlHandle, Refusal, job::Job, sitemap::Sitemap};
+use crate::{CrawlHandle, CrawlError, job::Job, sitemap::Sitemap};
 use holdfast_api::{
-    Asked, Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
+    RequestContext, Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
     Typed, operations,
     table::{Access, Answering, Call, Operation, Path, Reply},
 };
@@ -96,7 +96,7 @@ async fn sitemap(
                 "job not found, or it does not publish a sitemap",
             ));
         }
-        _ => return Err(Refusal::NoJob(id.to_owned()).into()),
+        _ => return Err(CrawlError::NoJob(id.to_owned()).into()),
     };
     handle.published.get(handle, &job, base.transpose()?).await
 }
@@ -113,7 +113,7 @@ operations! {
         .refusing(OF_READS);
 }
 
-async fn sitemaps(asked: Asked<'_>, request: SitemapRequest) -> HandlerResult<SitemapReply> {
+async fn sitemaps(asked: RequestContext<'_>, request: SitemapRequest) -> HandlerResult<SitemapReply> {
     let made = sitemap(
         asked.parts,
         &request.job,
@@ -169,7 +169,7 @@ impl Typed for SitemapFile {
         read.refusing(OF_READS).by(serve)
     };
 
-    fn carry_out(_: Asked<'_>, _: FileRequest) -> Carrying<'_, ()> {
+    fn carry_out(_: RequestContext<'_>, _: FileRequest) -> Carrying<'_, ()> {
         unreachable!("`serve` handles this operation")
     }
 }
@@ -179,7 +179,7 @@ fn serve(call: Call<'_>) -> Answering<'_> {
         let [job, name] =
             ["job", "name"].map(|part| String::from_utf8_lossy(&call.path.get(part)).into_owned());
         let (access, mut site) = (call.operation.access, None);
-        // Strangers get the one sitemap that is kept, whatever they add to its URL.
+        // Anonymous clients get the one sitemap that is kept, whatever they add to its URL.
         if access != Access::Open {
             let mut query = Query::parse(call.head.uri.query())?;
             site = query.text("site")?;

@@ -16,7 +16,7 @@ mod visit;
 pub use archive::Archives;
 
 use crate::{
-    Command, Crawls, Done, Mutant, Refusal,
+    Command, Crawls, Done, Mutant, CrawlError,
     command::RobotsCopy,
     decode,
     frontier::{self, Entry, NEW, Queue},
@@ -111,7 +111,7 @@ enum Ended {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] CrawlError),
     #[error("{0}")]
     Other(String),
 }

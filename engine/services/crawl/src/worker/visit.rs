@@ -93,7 +93,7 @@ pub(super) async fn run(session: &Session, batch: Batch) {
             .await;
     }
     let backoff = visit.backoff.load(Ordering::Relaxed) as i64;
-    // A host's result ends the job's wait for it. One that came in after the refusal must not, so the pause is reported again.
+    // A host's result ends the job's wait for it. One that came in after the rejection must not, so the pause is reported again.
     let slowed = (backoff > 0).then(|| Report::SlowDown {
         host: host_of(&queue.key).to_owned(),
         pause: backoff,

@@ -125,12 +125,12 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     assert_eq!(show(&third.address, &[])["writes"], false);
 
     // Nobody becomes a member by finding them.
-    let stranger = Node {
+    let outsider = Node {
         id: 4,
         discovery: &reads.replace("key =", "patience = \"2s\"\nkey ="),
         ..three
     };
-    let file = stranger.write(folder);
+    let file = outsider.write(folder);
     let text = std::fs::read_to_string(&file).expect("there");
     std::fs::write(&file, text.replacen("patience = \"20s\"\n", "", 1)).expect("written");
     let file = file.display().to_string();

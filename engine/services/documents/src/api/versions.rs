@@ -1,9 +1,9 @@
 //! The operations about versions of a document.
 
-use super::{READS, WRITES, in_one_line, refusal};
-use crate::{Command, Documents, Refusal, content, service, versions};
+use super::{READS, WRITES, in_one_line, to_problem};
+use crate::{Command, Documents, DocumentsError, content, service, versions};
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, ProblemKind as P,
+    Answer, RequestContext, Consistency, HandlerResult, ProblemKind as P,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -102,7 +102,7 @@ operations! {
 }
 
 async fn handle_versions(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: VersionsRequest,
 ) -> HandlerResult<VersionsReply> {
     let read = move |reader: Reader<'_>| {
@@ -110,7 +110,7 @@ async fn handle_versions(
         Ok(is_there.then_some(versions::list(reader, &request.name)?))
     };
     let found = asked.backend.read_tables(request.consistency, read).await?;
-    let found = found.ok_or_else(|| refusal(Refusal::NotFound))?;
+    let found = found.ok_or_else(|| to_problem(DocumentsError::NotFound))?;
     let info = |one: versions::Version| VersionInfo {
         version: one.version,
         kept_at: time::format(one.kept_at),
@@ -139,25 +139,25 @@ pub struct VersionRequest {
 }
 
 async fn keep(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
     carry_out(asked, &Command::Keep { name, version }).await
 }
 
 async fn forget(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
     carry_out(asked, &Command::Forget { name, version }).await
 }
 
 async fn carry_out(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     command: &Command,
 ) -> Result<Answer<()>, holdfast_api::Problem> {
     let carried = asked.propose::<Documents>(command).await?;
-    carried.outcome.map_err(refusal)?;
+    carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
@@ -208,7 +208,7 @@ pub struct Values {
     pub to: Value,
 }
 
-async fn handle_compare(asked: Asked<'_>, request: CompareRequest) -> HandlerResult<CompareReply> {
+async fn handle_compare(asked: RequestContext<'_>, request: CompareRequest) -> HandlerResult<CompareReply> {
     let CompareRequest {
         name,
         from,
@@ -224,7 +224,7 @@ async fn handle_compare(asked: Asked<'_>, request: CompareRequest) -> HandlerRes
     };
     match asked.backend.read_tables(consistency, read).await? {
         (Some(earlier), Some(later)) => Ok(compare(&earlier, &later).into()),
-        _ => Err(refusal(Refusal::NoVersion)),
+        _ => Err(to_problem(DocumentsError::NoVersion)),
     }
 }
 

@@ -29,7 +29,7 @@ use std::{
 };
 
 /// The longest time that a node may take for a report.
-const PATIENCE: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_secs(900);
 const MAX_PLAN_BYTES: u64 = 1 << 20;
 const SAMPLE: &str = r#"A plan, in JSON or YAML:
   {"id": "checkout", "variants": ["control", "treatment"], "window": "7d",
@@ -204,7 +204,7 @@ async fn report(
         "/v1/experiments/{}/report",
         percent_encode(id.as_bytes()).replace('/', "%2F")
     );
-    let client = connection.client_for(host, Some(PATIENCE)).await?;
+    let client = connection.client_for(host, Some(TIMEOUT)).await?;
     let reply = client
         .send(&Call::new(Method::GET, target, Effect::Read))
         .await?;

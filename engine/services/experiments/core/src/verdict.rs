@@ -29,9 +29,9 @@ impl Join {
             experiment: plan.id.clone(),
             hypothesis: plan.hypothesis.clone(),
             warnings: [
-                self.doubts_of_exposures(),
-                self.doubts_of_events(),
-                self.doubts_of_size(&metrics, &sizing),
+                self.exposure_warnings(),
+                self.event_warnings(),
+                self.size_warnings(&metrics, &sizing),
             ]
             .concat(),
             as_of: self.horizon.time().map(format_time),
@@ -122,7 +122,7 @@ impl Join {
         }
     }
 
-    fn doubts_of_exposures(&self) -> Vec<String> {
+    fn exposure_warnings(&self) -> Vec<String> {
         let tally = &self.tally;
         let has_many_mixed = tally.mixed_units as f64 > MANY_MIXED * self.units.len() as f64;
         let other = format!(
@@ -133,7 +133,7 @@ impl Join {
             "exposures predate the start ({}) and are excluded",
             moment(self.origin)
         );
-        let doubts = [
+        let warnings = [
             (
                 tally.mixed_units * u64::from(has_many_mixed),
                 "units appeared in more than one variant and are excluded. Excluding this many can bias the results",
@@ -149,13 +149,13 @@ impl Join {
                 "exposures have a different variant than the flag assigns to their unit",
             ),
         ];
-        let found = doubts.iter().filter(|(number, _)| *number > 0);
+        let found = warnings.iter().filter(|(number, _)| *number > 0);
         found
             .map(|(number, words)| format!("{} {words}.", count(*number)))
             .collect()
     }
 
-    fn doubts_of_size(&self, metrics: &[MetricResult], sizing: &Sizing) -> Vec<String> {
+    fn size_warnings(&self, metrics: &[MetricResult], sizing: &Sizing) -> Vec<String> {
         let has = self.units.len() as u64;
         let planned = sizing
             .units
@@ -166,33 +166,33 @@ impl Join {
         }))
     }
 
-    fn doubts_of_events(&self) -> Vec<String> {
-        let mut doubts = Vec::new();
+    fn event_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
         if self.units.is_empty() {
-            return doubts;
+            return warnings;
         }
         for (name, [rows, joined, without_value]) in
             self.design.events.iter().zip(&self.tally.events)
         {
             if *rows == 0 {
-                doubts.push(format!("No `{name}` events found. Check that the name matches the data, including case."));
+                warnings.push(format!("No `{name}` events found. Check that the name matches the data, including case."));
             } else if *joined == 0 {
-                doubts.push(format!("No `{name}` event belongs to an exposed unit. Check that exposures and events use the same unit IDs."));
+                warnings.push(format!("No `{name}` event belongs to an exposed unit. Check that exposures and events use the same unit IDs."));
             } else if *without_value > 0 {
-                doubts.push(format!(
+                warnings.push(format!(
                     "{} `{name}` events have no value and do not contribute to sums or quantiles.",
                     count(*without_value)
                 ));
             }
         }
-        doubts.extend(self.tally.miscased.iter().map(|name| {
+        warnings.extend(self.tally.miscased.iter().map(|name| {
             format!(
                 "`{name}` events are ignored: the name differs in case from the one in the plan."
             )
         }));
         for (name, [before, after]) in self.design.events.iter().zip(&self.tally.around) {
             if *before > 2 * after + 50 {
-                doubts.push(format!(
+                warnings.push(format!(
                     "Most `{name}` events near an exposure occur just before it and are not counted. Check that the \
                      files use the same time zone and include times of day."
                 ));
@@ -211,7 +211,7 @@ impl Join {
                 .filter(|unit| unit.time + longest > last)
                 .count();
             if cut * 20 > self.units.len() {
-                doubts.push(format!(
+                warnings.push(format!(
                     "The windows of {} units extend past the last event ({}). If the files end there, pass that time as --as-of.",
                     count(cut as u64),
                     moment(last)
@@ -227,14 +227,14 @@ impl Join {
                 (size.max(most), total + size, some + u64::from(size > 0.0))
             });
             if some >= 100 && most > 0.2 * total {
-                doubts.push(format!(
+                warnings.push(format!(
                     "One unit accounts for {} of all `{}`. Check its events, or set a `cap` if the metric is a mean.",
                     percent(most / total),
                     metric.name
                 ));
             }
         }
-        doubts
+        warnings
     }
 
     /// Returns the variant that is best by the first primary metric in which it wins, with the sentence that says so.

@@ -186,7 +186,7 @@ pub struct Layout {
     /// The fields whose columns the options name.
     pub chosen: Vec<Field>,
     /// The columns that fit a field less well than the one that was chosen.
-    pub rivals: Vec<(Field, usize)>,
+    pub alternatives: Vec<(Field, usize)>,
     /// Further columns with the very name of a field's column. Their cells must agree with its cells.
     pub twins: Vec<(Field, usize)>,
     pub zone: HeaderZone,
@@ -204,7 +204,7 @@ impl Layout {
             columns: [None; FIELDS],
             used: Vec::new(),
             chosen: Vec::new(),
-            rivals: Vec::new(),
+            alternatives: Vec::new(),
             twins: Vec::new(),
             zone: HeaderZone::None,
             currency: String::new(),
@@ -293,25 +293,25 @@ impl Layout {
             return;
         };
         self.columns[field as usize] = Some(best);
-        self.rivals
+        self.alternatives
             .extend(others.iter().map(|other| (field, *other)));
         let is_id = |column: usize| key(&self.names[column]) == "id";
-        let is_rival = |other: &&usize| !(field == Field::Unit && is_id(**other));
-        let rivals: Vec<String> = others
+        let is_competing = |other: &&usize| !(field == Field::Unit && is_id(**other));
+        let alternatives: Vec<String> = others
             .iter()
-            .filter(is_rival)
+            .filter(is_competing)
             .take(5)
             .map(|other| quote(&self.names[*other]))
             .collect();
         let (word, name) = (field.word(self.kind), quote(&self.names[best]));
-        if SETTABLE.contains(&word) && (is_id(best) || !rivals.is_empty()) {
-            let rivals = if rivals.is_empty() {
+        if SETTABLE.contains(&word) && (is_id(best) || !alternatives.is_empty()) {
+            let alternatives = if alternatives.is_empty() {
                 String::new()
             } else {
-                format!(", not from {}", rivals.join(" or "))
+                format!(", not from {}", alternatives.join(" or "))
             };
             self.notes.push(format!(
-                "The {word} is read from {name}{rivals}: set `columns.{word}` to use another column."
+                "The {word} is read from {name}{alternatives}: set `columns.{word}` to use another column."
             ));
         }
     }

@@ -211,19 +211,19 @@ impl<'a> Json<'a> {
         for field in &layout.chosen {
             self.is_chosen[*field as usize] = true;
         }
-        let rivals = layout
-            .rivals
+        let alternatives = layout
+            .alternatives
             .iter()
             .map(|(field, column)| (*field, layout.names()[*column].as_str()));
-        for (field, rival) in rivals.chain([(Field::Unit, "id")]) {
+        for (field, alternative) in alternatives.chain([(Field::Unit, "id")]) {
             let is_needed = matches!(field, Field::Unit | Field::Name);
-            let has_room = self.outranked.len() < 256 && rival.len() <= 128;
+            let has_room = self.outranked.len() < 256 && alternative.len() <= 128;
             if is_needed
                 && has_room
                 && let Some(best) = layout.name(field)
-                && key(&best) != key(rival)
+                && key(&best) != key(alternative)
             {
-                self.outranked.entry(rival.to_owned()).or_insert(best);
+                self.outranked.entry(alternative.to_owned()).or_insert(best);
             }
         }
     }

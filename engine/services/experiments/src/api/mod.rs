@@ -11,7 +11,7 @@ pub use plans::{
 pub use results::{Assign, AssignRequest, Assigned, GetReport};
 pub use uploads::{EVENTS_PATH, EXPOSURES_PATH, Taken};
 
-use crate::Lab;
+use crate::ExperimentsHandle;
 use holdfast_api::{
     Parts, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
@@ -59,6 +59,6 @@ const OF_CHANGES: &[&[P]] = &[
     COMMAND,
 ];
 
-fn lab(parts: &Parts) -> &Lab {
+fn experiments_handle(parts: &Parts) -> &ExperimentsHandle {
     parts.get().expect("the node brings it")
 }

@@ -1,13 +1,13 @@
 //! The life of an experiment: its plan, its start and its end.
 
-use super::{OF_CHANGES, OF_READS, READS, WRITES, lab};
+use super::{OF_CHANGES, OF_READS, READS, WRITES, experiments_handle};
 use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
     record::{Place, Record},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, Scope, Typed, operations,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show,
     table::{Operation, Reply},
@@ -106,7 +106,7 @@ fn text(one: &Experiment) -> String {
     }
 }
 
-async fn carry(asked: &Asked<'_>, id: String, order: Order) -> Result<Answer<Experiment>, Problem> {
+async fn carry(asked: &RequestContext<'_>, id: String, order: Order) -> Result<Answer<Experiment>, Problem> {
     let has_flags = matches!(
         order,
         Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
@@ -121,7 +121,7 @@ async fn carry(asked: &Asked<'_>, id: String, order: Order) -> Result<Answer<Exp
 
 /// Returns a change that gives out variants. It needs the right to change flags, and in a protected set that of an administrator.
 fn giving(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     design: &Design,
     what: &str,
     rules: Vec<FlagRule>,
@@ -138,7 +138,7 @@ fn giving(
     }))
 }
 
-async fn apply(asked: Asked<'_>, request: ApplyRequest) -> Result<Answer<Experiment>, Problem> {
+async fn apply(asked: RequestContext<'_>, request: ApplyRequest) -> Result<Answer<Experiment>, Problem> {
     let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
     if ["events", "exposures"].contains(&design.plan.id.as_str()) {
         return Err(Problem::bad_request(
@@ -164,10 +164,10 @@ async fn apply(asked: Asked<'_>, request: ApplyRequest) -> Result<Answer<Experim
     .await
 }
 
-async fn start(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
-    let (lab, record) = (lab(asked.parts), Record::get(asked.backend, &id).await?);
-    lab.store()?;
-    let design = record.design(lab.mutant)?;
+async fn start(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
+    let (handle, record) = (experiments_handle(asked.parts), Record::get(asked.backend, &id).await?);
+    handle.store()?;
+    let design = record.design(handle.mutant)?;
     let place = Place::among(
         &design,
         &asked
@@ -194,7 +194,7 @@ async fn start(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experimen
 }
 
 async fn stop(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     StopRequest { id, reason }: StopRequest,
 ) -> Result<Answer<Experiment>, Problem> {
     let (design, actor) = (
@@ -224,7 +224,7 @@ async fn stop(
 }
 
 async fn ship(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     ShipRequest { id, variant }: ShipRequest,
 ) -> Result<Answer<Experiment>, Problem> {
     let design = Record::get_started(asked.backend, &id)
@@ -245,7 +245,7 @@ async fn ship(
     carry(&asked, id, order).await
 }
 
-async fn delete(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
+async fn delete(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
     carry(&asked, id, Order::Delete).await
 }
 
@@ -301,7 +301,7 @@ operations! {
         show: show_list;
 }
 
-async fn get(asked: Asked<'_>, request: Named) -> HandlerResult<Experiment> {
+async fn get(asked: RequestContext<'_>, request: Named) -> HandlerResult<Experiment> {
     Ok(Record::get(asked.backend, &request.id)
         .await?
         .view()?
@@ -323,7 +323,7 @@ impl Position for After {
     const LIST: u8 = 27;
 }
 
-async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<Page<Experiment>> {
+async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<Page<Experiment>> {
     let read = |tables: holdfast_tables::Reader<'_>, after: Option<After>, limit| {
         Record::page(
             tables,

@@ -1,9 +1,9 @@
 //! Tells a unit's variant, and an experiment's results.
 
-use super::{Named, OF_READS, READS, lab};
+use super::{Named, OF_READS, READS, experiments_handle};
 use crate::record::Record;
 use holdfast_api::{
-    Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, operations,
+    RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, operations,
     table::{Call, Operation},
 };
 use holdfast_experiment::{Assignment, Report};
@@ -69,14 +69,14 @@ operations! {
             .refusing(OF_READS);
 }
 
-async fn assign(asked: Asked<'_>, request: AssignRequest) -> HandlerResult<Assigned> {
+async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerResult<Assigned> {
     let given =
         serde_json::from_str::<Map<String, Value>>(request.context.as_deref().unwrap_or("{}"));
     let mut context = given
         .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
         .into();
     let record = Record::get_started(asked.backend, &request.id).await?;
-    let design = record.design(lab(asked.parts).mutant)?;
+    let design = record.design(experiments_handle(asked.parts).mutant)?;
     set(&mut context, design.unit(), request.unit);
     if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
         set(&mut context, attribute, cluster);
@@ -106,18 +106,18 @@ fn show_assign(reply: &Assigned) -> String {
     }
 }
 
-async fn get_report(asked: Asked<'_>, request: Named) -> HandlerResult<Report> {
-    Ok(report(lab(asked.parts), &request.id).await?.into())
+async fn get_report(asked: RequestContext<'_>, request: Named) -> HandlerResult<Report> {
+    Ok(report(experiments_handle(asked.parts), &request.id).await?.into())
 }
 
-async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {
-    let record = Record::get_started(&lab.backend, id).await?;
+async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, Problem> {
+    let record = Record::get_started(&handle.backend, id).await?;
     // Exposures that cannot be stored now are tried again, and have their own alarm.
-    let _ = lab.flush().await;
-    let mut report = lab.analyse(&record).await?;
+    let _ = handle.flush().await;
+    let mut report = handle.analyse(&record).await?;
     if record.stopped.is_none() || record.shipped.is_some() {
-        let (design, flags) = (record.design(None)?, lab.flags);
-        let off = lab.backend.read_tables(Consistency::Stale, move |tables| {
+        let (design, flags) = (record.design(None)?, handle.flags);
+        let off = handle.backend.read_tables(Consistency::Stale, move |tables| {
             let mut off = Vec::new();
             for flag in design.flags() {
                 if flags.is_off(tables, design.set(), flag)? {
@@ -150,7 +150,7 @@ async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {
 pub(super) async fn page(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Query::parse(call.head.uri.query())?.finish()?;
     let id = String::from_utf8_lossy(&call.path.get("id")).into_owned();
-    let mut response = Response::new(ReplyBody::full(report(lab(call.parts), &id).await?.html()));
+    let mut response = Response::new(ReplyBody::full(report(experiments_handle(call.parts), &id).await?.html()));
     let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
     for (name, value) in [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),

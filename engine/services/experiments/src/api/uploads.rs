@@ -1,8 +1,8 @@
 //! The operations whose request or reply is a file.
 
-use super::{OF_CHANGES, OF_READS, READS, SENDS, lab, results};
+use super::{OF_CHANGES, OF_READS, READS, SENDS, experiments_handle, results};
 use crate::{
-    Lab, Table,
+    ExperimentsHandle, Table,
     intake::{self, FileOptions, Rows},
     record::Record,
 };
@@ -136,7 +136,7 @@ pub(super) const PATHS: &[Path] = &[
     },
 ];
 
-fn options(mut query: Query, lab: &Lab) -> Result<FileOptions, Problem> {
+fn options(mut query: Query, handle: &ExperimentsHandle) -> Result<FileOptions, Problem> {
     let mut given = Map::new();
     for name in ["time_zone", "on_error"] {
         given.extend(query.text(name)?.map(|text| (name.to_owned(), text.into())));
@@ -149,7 +149,7 @@ fn options(mut query: Query, lab: &Lab) -> Result<FileOptions, Problem> {
         .check()
         .map_err(Problem::bad_request)?;
 
-    let table = table.with_limit(lab.section.upload_bytes);
+    let table = table.with_limit(handle.section.upload_bytes);
     query.finish().map(|()| FileOptions { events, table })
 }
 
@@ -162,13 +162,13 @@ fn refused(fault: Fault) -> Problem {
 }
 
 async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send + use<>, Problem> {
-    let (lab, backend) = (lab(call.parts), call.backend);
-    lab.store()?;
+    let (handle, backend) = (experiments_handle(call.parts), call.backend);
+    handle.store()?;
     let read = call
         .body
         .read(
             &backend.host,
-            lab.section.upload_bytes as usize,
+            handle.section.upload_bytes as usize,
             backend.limits.body_timeout,
         )
         .await;
@@ -181,12 +181,12 @@ async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send
 }
 
 async fn keep(
-    lab: &Lab,
+    handle: &ExperimentsHandle,
     table: Table,
     (rows, summary): (Rows, Summary),
 ) -> Result<Response<ReplyBody>, Problem> {
     for (number, piece) in rows.0.into_iter().enumerate() {
-        lab.store()?
+        handle.store()?
             .append(table, &piece)
             .await
             .map_err(|problem| match number {
@@ -208,21 +208,21 @@ async fn keep(
 }
 
 async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let lab = lab(call.parts);
-    let options = options(Query::parse(call.head.uri.query())?, lab)?;
-    let (file, mutant) = (uploaded(&mut call).await?, lab.mutant);
-    let read = lab
+    let handle = experiments_handle(call.parts);
+    let options = options(Query::parse(call.head.uri.query())?, handle)?;
+    let (file, mutant) = (uploaded(&mut call).await?, handle.mutant);
+    let read = handle
         .backend
         .host
         .blocking(move |_| intake::of_events(file.as_ref(), &options, mutant));
-    keep(lab, Table::EVENTS, read.await.map_err(refused)?).await
+    keep(handle, Table::EVENTS, read.await.map_err(refused)?).await
 }
 
 async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
-    let lab = lab(call.parts);
-    let (only, options) = (query.text("experiment")?, options(query, lab)?);
-    let (file, host) = (uploaded(&mut call).await?, &lab.backend.host);
+    let handle = experiments_handle(call.parts);
+    let (only, options) = (query.text("experiment")?, options(query, handle)?);
+    let (file, host) = (uploaded(&mut call).await?, &handle.backend.host);
     let ids = match &only {
         Some(id) => [id.clone()].into(),
         None => {
@@ -234,7 +234,7 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     };
     let mut designs = BTreeMap::new();
     for id in ids {
-        let design = match Record::get_started(&lab.backend, &id).await {
+        let design = match Record::get_started(&handle.backend, &id).await {
             Err(problem)
                 if only.is_none() && matches!(problem.kind, P::NotFound | P::WrongStatus) =>
             {
@@ -247,5 +247,5 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let read = host.blocking(move |_| {
         intake::of_exposures(file.as_ref(), &options, only.as_deref(), &designs)
     });
-    keep(lab, Table::EXPOSURES, read.await.map_err(refused)?).await
+    keep(handle, Table::EXPOSURES, read.await.map_err(refused)?).await
 }

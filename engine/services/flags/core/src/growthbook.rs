@@ -47,7 +47,7 @@ pub(crate) fn read(
         let file: FeatureFile = source.typed(place, &field)?;
         let is_on = file.enabled;
         let feature = Feature::new(&key, file, &mut groups);
-        faults.extend(groups.take_doubts().into_iter().map(|reason| Fault {
+        faults.extend(groups.take_warnings().into_iter().map(|reason| Fault {
             is_doubt: true,
             ..source.fault(place, field.as_str(), reason)
         }));

@@ -1,9 +1,9 @@
 //! Changes of a flag set.
 
 use super::{WRITES, default_set, live, read::find};
-use crate::{Command, Flags, LiveSet, Refusal, drafts::is_protected};
+use crate::{Command, Flags, LiveSet, FlagsError, drafts::is_protected};
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Typed,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Typed,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -129,7 +129,7 @@ operations! {
         show: Apply::show;
 }
 
-async fn handle_apply(asked: Asked<'_>, request: ApplyRequest) -> HandlerResult<InForceReply> {
+async fn handle_apply(asked: RequestContext<'_>, request: ApplyRequest) -> HandlerResult<InForceReply> {
     let ApplyRequest {
         definition,
         set,
@@ -176,7 +176,7 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
 }
 
 /// Refuses changes of a protected set that nobody has approved.
-async fn check_unprotected(asked: &Asked<'_>, set: &str) -> Result<(), Problem> {
+async fn check_unprotected(asked: &RequestContext<'_>, set: &str) -> Result<(), Problem> {
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| is_protected(reader, &name);
     let is_protected = asked.backend.read_tables(Consistency::Linearizable, read);
@@ -212,17 +212,17 @@ fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem
     let (flags, mut faults) = FlagSet::read(&definition).map_err(|fault| refused(vec![fault]))?;
     faults.extend(flags.audit(&definition).into_iter().map(grade));
 
-    let (doubts, faults): (Vec<Fault>, Vec<Fault>) =
+    let (warnings, faults): (Vec<Fault>, Vec<Fault>) =
         faults.into_iter().partition(|fault| fault.is_doubt);
     if !faults.is_empty() {
         return Err(refused(faults));
     }
-    let doubts = doubts.into_iter().map(FaultReply::from).collect();
-    Ok((definition.into_owned(), flags, doubts))
+    let warnings = warnings.into_iter().map(FaultReply::from).collect();
+    Ok((definition.into_owned(), flags, warnings))
 }
 
 /// Checks that all nodes can read a flag set.
-pub(super) async fn check_nodes(asked: &Asked<'_>, flags: &FlagSet) -> Result<(), Problem> {
+pub(super) async fn check_nodes(asked: &RequestContext<'_>, flags: &FlagSet) -> Result<(), Problem> {
     if flags.is_plain() {
         return Ok(());
     }
@@ -230,7 +230,7 @@ pub(super) async fn check_nodes(asked: &Asked<'_>, flags: &FlagSet) -> Result<()
     known.map_err(|error| asked.backend.not_carried_out(error))
 }
 
-/// The refusal of a flag file. It tells all faults.
+/// The problem for a rejected flag file. It lists all errors.
 fn refused(faults: Vec<Fault>) -> Problem {
     let told: Vec<String> = faults.iter().take(20).map(Fault::to_string).collect();
     let more = match faults.len() - told.len() {
@@ -242,9 +242,9 @@ fn refused(faults: Vec<Fault>) -> Problem {
 }
 
 async fn apply(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     set: String,
-    (definition, flags, doubts): Checked,
+    (definition, flags, warnings): Checked,
     note: String,
     expected: Option<u64>,
 ) -> Result<Answer<InForceReply>, Problem> {
@@ -259,7 +259,7 @@ async fn apply(
         expected,
     };
     let carried = asked.propose::<Flags>(&command).await?;
-    let (version, is_new) = carried.outcome.map_err(refusal)?;
+    let (version, is_new) = carried.outcome.map_err(to_problem)?;
     // Whoever asks this node next finds the change. If it cannot be sure of that now, it will say so then.
     let _ = live(asked.parts).set(&set, Some(version)).await;
     let reply = InForceReply {
@@ -268,7 +268,7 @@ async fn apply(
         is_new,
         count: flags.flags().count() as u64,
         switched_on,
-        doubts,
+        doubts: warnings,
     };
     Ok(Answer::from(reply).replayed(carried.replayed))
 }
@@ -285,15 +285,15 @@ pub(super) fn switched_on(before: Option<&Arc<LiveSet>>, flags: &FlagSet) -> Vec
     on.map(|flag| flag.key().to_owned()).collect()
 }
 
-pub(super) fn refusal(refusal: Refusal) -> Problem {
-    match refusal {
-        Refusal::OtherVersion(version) => {
-            let detail = format!("{refusal}: review the changes and apply again");
+pub(super) fn to_problem(rejection: FlagsError) -> Problem {
+    match rejection {
+        FlagsError::OtherVersion(version) => {
+            let detail = format!("{rejection}: review the changes and apply again");
             Problem::new(P::PreconditionFailed, detail).with("version", version)
         }
-        Refusal::TooManySets => Problem::new(P::QuotaReached, refusal.to_string()),
-        Refusal::Held { .. } | Refusal::Ended { .. } => {
-            Problem::new(P::WrongStatus, refusal.to_string())
+        FlagsError::TooManySets => Problem::new(P::QuotaReached, rejection.to_string()),
+        FlagsError::Held { .. } | FlagsError::Ended { .. } => {
+            Problem::new(P::WrongStatus, rejection.to_string())
         }
     }
 }
@@ -309,7 +309,7 @@ pub struct RollbackRequest {
     pub set: String,
 }
 
-async fn rollback(asked: Asked<'_>, request: RollbackRequest) -> HandlerResult<InForceReply> {
+async fn rollback(asked: RequestContext<'_>, request: RollbackRequest) -> HandlerResult<InForceReply> {
     let RollbackRequest { version, set } = request;
     let found = find(&asked, &set, Some(version)).await?;
     check_unprotected(&asked, &set).await?;
@@ -329,7 +329,7 @@ pub struct SwitchRequest {
 }
 
 async fn switch_to(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: SwitchRequest,
     is_on: bool,
 ) -> Result<Answer<InForceReply>, Problem> {
@@ -361,7 +361,7 @@ async fn switch_to(
     }
 }
 
-pub(super) async fn newest(asked: &Asked<'_>, set: &str) -> Result<Arc<LiveSet>, Problem> {
+pub(super) async fn newest(asked: &RequestContext<'_>, set: &str) -> Result<Arc<LiveSet>, Problem> {
     let live = live(asked.parts);
     live.ask().await?;
     live.set(set, None).await

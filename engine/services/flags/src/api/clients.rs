@@ -2,7 +2,7 @@
 
 use super::{READS, live, read::ListFlagsRequest};
 use holdfast_api::{
-    Answer, Asked, HandlerResult, ProblemKind as P, backend::READ, operations, table::Operation,
+    Answer, RequestContext, HandlerResult, ProblemKind as P, backend::READ, operations, table::Operation,
 };
 use holdfast_flags::Library;
 use schemars::JsonSchema;
@@ -44,7 +44,7 @@ operations! {
         show: show_clients;
 }
 
-async fn clients(asked: Asked<'_>, request: ListFlagsRequest) -> HandlerResult<ClientsReply> {
+async fn clients(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<ClientsReply> {
     let set = live(asked.parts).set(&request.set, None).await?;
     let libraries = Library::ALL.iter().flat_map(|library| {
         let left_out = set.written(*library).left_out.iter();

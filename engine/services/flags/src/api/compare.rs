@@ -7,7 +7,7 @@ use super::{
 };
 use crate::holds;
 use holdfast_api::{
-    Answer, Asked, HandlerResult, Problem, ProblemKind as P,
+    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P,
     backend::READ,
     operations,
     table::{Operation, Reply},
@@ -90,7 +90,7 @@ operations! {
         show: show_compare;
 }
 
-async fn handle_compare(asked: Asked<'_>, request: CompareRequest) -> HandlerResult<ComparedReply> {
+async fn handle_compare(asked: RequestContext<'_>, request: CompareRequest) -> HandlerResult<ComparedReply> {
     let CompareRequest {
         definition,
         set,
@@ -127,7 +127,7 @@ fn show_compare(reply: &ComparedReply) -> String {
 
 /// Compares a flag file with the one in force, for these contexts or for users that are made up.
 pub(super) async fn compare(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     set: &str,
     definition: &str,
     contexts: Vec<Map<String, Value>>,

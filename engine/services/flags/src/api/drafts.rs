@@ -3,18 +3,18 @@
 use super::{
     ComparedReply, WRITES,
     apply::{
-        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, refusal,
+        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, to_problem,
         switched_on,
     },
     compare::{Compare, compare},
     default_set,
 };
 use crate::{
-    drafts::{self, Command, Draft, Drafts, Outcome, Refusal},
+    drafts::{self, Command, Draft, Drafts, Outcome, DraftError},
     service,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
     auth::Actor,
     backend::{COMMAND, READ},
     operations,
@@ -93,26 +93,26 @@ impl DraftReply {
     }
 }
 
-fn refused(refused: Refusal) -> Problem {
+fn refused(refused: DraftError) -> Problem {
     let kind = match refused {
-        Refusal::Set(service::Refusal::OtherVersion(version)) => {
+        DraftError::Set(service::FlagsError::OtherVersion(version)) => {
             let detail = format!(
                 "the flag set is now at version {version}: review the changes and propose again"
             );
             return Problem::new(P::PreconditionFailed, detail).with("version", version);
         }
-        Refusal::Set(inner) => return refusal(inner),
-        Refusal::Unknown(_) => P::NotFound,
-        Refusal::OwnDraft => P::WrongStatus,
-        Refusal::TooMany => P::QuotaReached,
+        DraftError::Set(inner) => return to_problem(inner),
+        DraftError::Unknown(_) => P::NotFound,
+        DraftError::OwnDraft => P::WrongStatus,
+        DraftError::TooMany => P::QuotaReached,
     };
     Problem::new(kind, refused.to_string())
 }
 
-async fn find(asked: &Asked<'_>, draft: u64) -> Result<Draft, Problem> {
+async fn find(asked: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> {
     let read = move |reader: holdfast_tables::Reader<'_>| drafts::find(reader, draft);
     let found = asked.backend.read_tables(Consistency::Linearizable, read);
-    found.await?.ok_or_else(|| refused(Refusal::Unknown(draft)))
+    found.await?.ok_or_else(|| refused(DraftError::Unknown(draft)))
 }
 
 operations! {
@@ -206,7 +206,7 @@ operations! {
         show: |()| "done\n".to_owned();
 }
 
-async fn propose(asked: Asked<'_>, request: ProposeRequest) -> HandlerResult<DraftReply> {
+async fn propose(asked: RequestContext<'_>, request: ProposeRequest) -> HandlerResult<DraftReply> {
     let ProposeRequest {
         definition,
         set,
@@ -248,7 +248,7 @@ pub struct DraftsReply {
     pub drafts: Vec<DraftReply>,
 }
 
-async fn list_drafts(asked: Asked<'_>, _: ListDraftsRequest) -> HandlerResult<DraftsReply> {
+async fn list_drafts(asked: RequestContext<'_>, _: ListDraftsRequest) -> HandlerResult<DraftsReply> {
     let all = asked
         .backend
         .read_tables(Consistency::Linearizable, drafts::drafts);
@@ -275,7 +275,7 @@ pub struct ReviewReply {
     pub difference: ComparedReply,
 }
 
-async fn review(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<ReviewReply> {
+async fn review(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<ReviewReply> {
     let found = find(&asked, request.draft).await?;
     let difference = compare(&asked, &found.set, &found.definition, Vec::new()).await?;
     Ok(Answer::from(ReviewReply {
@@ -285,7 +285,7 @@ async fn review(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<Review
     }))
 }
 
-async fn approve(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<InForceReply> {
+async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<InForceReply> {
     let before = super::live(asked.parts).sets().await?;
     let command = Command::Approve {
         draft: request.draft,
@@ -303,7 +303,7 @@ async fn approve(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<InFor
     // Whoever asks this node next finds the change.
     let _ = super::live(asked.parts).set(&set, Some(version)).await;
     let applied = super::read::find(&asked, &set, Some(version)).await?;
-    let (_, flags, doubts) = read_stored(&applied.definition)?;
+    let (_, flags, warnings) = read_stored(&applied.definition)?;
     let switched_on = switched_on(before.get(&set), &flags);
     let reply = InForceReply {
         set,
@@ -311,17 +311,17 @@ async fn approve(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<InFor
         is_new,
         count: flags.flags().count() as u64,
         switched_on,
-        doubts,
+        doubts: warnings,
     };
     Ok(Answer::from(reply).replayed(carried.replayed))
 }
 
-async fn withdraw(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<()> {
+async fn withdraw(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<()> {
     let DraftRequest { draft } = request;
     carry_out(asked, Command::Withdraw { draft }).await
 }
 
-async fn carry_out(asked: Asked<'_>, command: Command) -> Result<Answer<()>, Problem> {
+async fn carry_out(asked: RequestContext<'_>, command: Command) -> Result<Answer<()>, Problem> {
     let carried = asked.propose::<Drafts>(&command).await?;
     carried.outcome.map_err(refused)?;
     Ok(Answer::from(()).replayed(carried.replayed))
@@ -335,7 +335,7 @@ pub struct ProtectRequest {
     pub set: String,
 }
 
-async fn protect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()> {
+async fn protect(asked: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
     check_name(&request.set)?;
     if asked.identity.actor == Actor::Anonymous {
         let detail = "protection requires API keys to identify users, but authentication is disabled on this node";
@@ -348,7 +348,7 @@ async fn protect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()>
     carry_out(asked, command).await
 }
 
-async fn unprotect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()> {
+async fn unprotect(asked: RequestContext<'_>, request: ProtectRequest) -> HandlerResult<()> {
     let command = Command::Protect {
         set: request.set,
         is_protected: false,

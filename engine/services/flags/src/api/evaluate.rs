@@ -2,7 +2,7 @@
 
 use super::{READS, default_set, live};
 use holdfast_api::{
-    Answer, Asked, Problem, ProblemKind as P, Typed, backend::READ, operations, table::Operation,
+    Answer, RequestContext, Problem, ProblemKind as P, Typed, backend::READ, operations, table::Operation,
 };
 use holdfast_flags::{ErrorCode, Step};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -99,7 +99,7 @@ pub struct EvaluatedReply {
 }
 
 async fn evaluate(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: EvaluateRequest,
     with_steps: bool,
 ) -> Result<Answer<EvaluatedReply>, Problem> {

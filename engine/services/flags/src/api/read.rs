@@ -6,7 +6,7 @@ use crate::{
     service::{self, Applied, definition_of},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, backend::READ,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, backend::READ,
     list_request, operations, page::Position, table::Operation, time,
 };
 use holdfast_tables::Reader;
@@ -70,7 +70,7 @@ operations! {
         show: show_history;
 }
 
-async fn handle_show(asked: Asked<'_>, request: ShowRequest) -> HandlerResult<ShowReply> {
+async fn handle_show(asked: RequestContext<'_>, request: ShowRequest) -> HandlerResult<ShowReply> {
     let found = find(&asked, &request.set, request.version).await?;
     Ok(Answer::from(ShowReply {
         set: request.set,
@@ -81,7 +81,7 @@ async fn handle_show(asked: Asked<'_>, request: ShowRequest) -> HandlerResult<Sh
 
 /// Reads a version of a set, or the newest.
 pub(super) async fn find(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     set: &str,
     version: Option<u64>,
 ) -> Result<Applied, Problem> {
@@ -129,7 +129,7 @@ pub struct FlagReply {
     pub has_rules: bool,
 }
 
-async fn list(asked: Asked<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
+async fn list(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
     let set = live(asked.parts).set(&request.set, None).await?;
     let flags = set.flags.flags().map(|flag| FlagReply {
         flag: flag.key().to_owned(),
@@ -196,7 +196,7 @@ impl Position for VersionPosition {
     const LIST: u8 = 19;
 }
 
-async fn history(asked: Asked<'_>, request: HistoryRequest) -> HandlerResult<HistoryReply> {
+async fn history(asked: RequestContext<'_>, request: HistoryRequest) -> HandlerResult<HistoryReply> {
     let set = request.set.clone();
     let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
         service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)

@@ -22,7 +22,7 @@ use std::{
 };
 
 /// The longest time that one request may take. Some wait a second for news.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Subcommand)]
 pub enum Gnutella {
@@ -36,7 +36,7 @@ pub enum Gnutella {
 impl Gnutella {
     pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
         let run = async {
-            let client = connection.client_for(&host, Some(PATIENCE)).await?;
+            let client = connection.client_for(&host, Some(TIMEOUT)).await?;
             let node = Node { client, connection };
             match self {
                 Gnutella::Share(command) => command.run(&node).await,

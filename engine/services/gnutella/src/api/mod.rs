@@ -11,7 +11,7 @@ use crate::{
     Share, ShareStatus, SharedEntry,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Parts, Problem, ProblemKind as P, Scope, Typed,
+    Answer, RequestContext, Carrying, Parts, Problem, ProblemKind as P, Scope, Typed,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},
@@ -72,7 +72,7 @@ fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
 /// Turns a function of the Gnutella node into a handler.
 fn on_node<'a, Q: Send + 'a, R, T: Into<Answer<R>>, E: Into<Problem>, F>(
     run: impl FnOnce(&'a Gnutella, Q) -> F + Send + 'a,
-) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, R>
+) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, R>
 where
     F: Future<Output = Result<T, E>> + Send,
 {
@@ -116,7 +116,7 @@ operations! {
     Shares: Nothing => Page<ShareStatus>, at "/v1/gnutella/shares", by on_node(shares),
         get::<Self>("gnutellaShares", "List shares");
 
-    // It shows files of the server to strangers.
+    // It shows files of the server to untrusted peers.
     SharePath: PathRequest => ShareStatus, at "/v1/gnutella/shares", by on_node(share_path),
         post::<Self>("gnutellaSharePath", Scope::ADMIN, "Share or rescan a directory or file on the node");
 

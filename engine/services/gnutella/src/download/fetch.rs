@@ -79,8 +79,8 @@ impl Fetcher {
             let next = start + piece.len() as u64;
             let mut flow = match self.flow.take() {
                 Some(flow) if (flow.at..flow.end).contains(&next) => flow,
-                unfit => {
-                    self.connection.take_if(|_| unfit.is_some());
+                other => {
+                    self.connection.take_if(|_| other.is_some());
                     self.request(next, end, size).await?
                 }
             };

@@ -369,13 +369,13 @@ impl Plan {
             .filter(|piece| piece.size == aim.size)
             .map(|piece| piece.source);
         let first = givers.next().flatten();
-        let liar = aim
+        let dishonest = aim
             .only
             .or(first.filter(|_| givers.all(|other| other == first)));
-        match liar {
-            Some(liar) => {
-                self.pieces.retain(|_, piece| piece.source != Some(liar));
-                self.sources.get_mut(&liar).into_iter().for_each(convict);
+        match dishonest {
+            Some(dishonest) => {
+                self.pieces.retain(|_, piece| piece.source != Some(dishonest));
+                self.sources.get_mut(&dishonest).into_iter().for_each(convict);
             }
             None => self.is_wary = true,
         }

@@ -30,7 +30,7 @@ use tokio::sync::Notify;
 const MAX_ENDED: usize = 20;
 /// The least time between two repeated searches of all downloads. They take at most half of the searches that a node may make.
 const REPEAT_PAUSE: Nanos = 4 * SECOND;
-/// The least time between two log lines about strangers.
+/// The least time between two log lines about unknown peers.
 const LOG_PAUSE: Nanos = 60 * SECOND;
 /// A node with configured peers and no link raises an alarm after so long.
 const LONELY: Nanos = 60 * SECOND;
@@ -70,7 +70,7 @@ struct Core {
     has_left: bool,
     /// The last moment at which a link ended, or else that of the start.
     linked_at: Nanos,
-    /// The next moment at which the end of a stranger's link is logged.
+    /// The next moment at which the end of an unknown peer's link is logged.
     log_at: Nanos,
     search_again_at: Nanos,
 }
@@ -348,7 +348,7 @@ impl Overlay {
     }
 
     /// Describes a node that has been without a link for long, although it has peers to call.
-    pub fn trouble(&self, now: Nanos) -> Option<String> {
+    pub fn warning(&self, now: Nanos) -> Option<String> {
         let core = lock(&self.core);
         let is_lonely = !core.named.is_empty()
             && now >= core.linked_at + LONELY

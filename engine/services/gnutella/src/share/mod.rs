@@ -138,7 +138,7 @@ impl Shares {
     }
 
     /// Returns the faults of shares that need a person.
-    pub fn troubles(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<String> {
         let state = lock(&self.state);
         let unreadable = state.all.iter().filter_map(|(share, scanned)| {
             Some(format!(

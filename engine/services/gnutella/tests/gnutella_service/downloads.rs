@@ -12,7 +12,7 @@ use std::{
 
 const LENGTH: usize = 12 * PIECE + 100;
 
-fn liars(status: &DownloadStatus) -> usize {
+fn dishonest_sources(status: &DownloadStatus) -> usize {
     status
         .sources
         .iter()
@@ -40,7 +40,7 @@ fn pieces_come_from_several_sources() {
     let _sharers = ["one", "two"].map(|name| world.sharer(name, &hub, &file, |_| {}));
     world.find(&hub, 2);
     let status = world.fetch(&hub, &file);
-    assert_eq!((status.sources.len(), liars(&status)), (2, 0));
+    assert_eq!((status.sources.len(), dishonest_sources(&status)), (2, 0));
     assert!(
         status.sources.iter().all(|source| source.bytes > 0),
         "{status:?}"
@@ -48,7 +48,7 @@ fn pieces_come_from_several_sources() {
 }
 
 #[test]
-fn one_honest_source_among_liars_gives_the_file() {
+fn one_honest_source_among_dishonest_ones_gives_the_file() {
     let (world, file) = (World::new(), content(LENGTH));
     let hub = world.start("hub", |_| {});
     let lies = [
@@ -62,8 +62,8 @@ fn one_honest_source_among_liars_gives_the_file() {
             part(&lie, start.min(lie.len() - 1), end)
         })
     };
-    let _liars = Vec::from_iter(lies.into_iter().enumerate().map(front));
-    // The honest source is busy at first, so that the liars have their say.
+    let _dishonest = Vec::from_iter(lies.into_iter().enumerate().map(front));
+    // The honest source is busy at first, so that the dishonest sources are used.
     let (asked, own) = (AtomicUsize::new(0), file.clone());
     let _honest = world.front("honest", &hub, &file, move |start, end| {
         match asked.fetch_add(1, SeqCst) {
@@ -78,18 +78,18 @@ fn one_honest_source_among_liars_gives_the_file() {
         .iter()
         .filter(|source| source.state == SourceState::Ready);
     assert!(
-        liars(&status) >= 1 && ready.clone().any(|source| source.bytes >= LENGTH as u64),
+        dishonest_sources(&status) >= 1 && ready.clone().any(|source| source.bytes >= LENGTH as u64),
         "{status:?}"
     );
 }
 
 #[test]
-fn a_file_that_only_a_liar_has_is_never_named() {
+fn a_file_that_only_a_dishonest_source_has_is_never_named() {
     let (world, file) = (World::new(), content(LENGTH));
     let hub = world.start("hub", |section| {
         section.download_patience = Duration::from_millis(300)
     });
-    let _liar = world.front("liar", &hub, &file, |start, end| {
+    let _dishonest = world.front("liar", &hub, &file, |start, end| {
         part(&vec![1; LENGTH], start, end)
     });
     world.find(&hub, 1);
@@ -99,7 +99,7 @@ fn a_file_that_only_a_liar_has_is_never_named() {
     let status = world
         .run(hub.download_ended(hash(&file)))
         .expect("it is known");
-    assert_eq!((status.state, liars(&status)), (DownloadState::Failed, 1));
+    assert_eq!((status.state, dishonest_sources(&status)), (DownloadState::Failed, 1));
     assert_eq!(
         std::fs::read_dir(world.path("hub/downloads"))
             .expect("a folder")
@@ -201,7 +201,7 @@ fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
         .run(node.download_ended(hash(&file)))
         .expect("it is known");
     assert_eq!(
-        (status.sources[0].bytes, liars(&status)),
+        (status.sources[0].bytes, dishonest_sources(&status)),
         ((LENGTH - 4 * PIECE) as u64, 0)
     );
     assert_eq!(

@@ -127,16 +127,16 @@ fn a_name_that_is_not_utf8_costs_only_its_own_file() {
 }
 
 #[test]
-fn a_damaged_list_and_a_missing_folder_are_troubles_until_they_are_mended() {
+fn a_corrupt_list_and_a_missing_directory_are_reported_until_they_are_fixed() {
     let world = World::new();
     world.write("node/shares", b"damaged");
     let node = world.start("node", |section| {
         section.folders = vec![world.path("files")]
     });
-    assert_eq!(node.troubles().len(), 2, "{:?}", node.troubles());
+    assert_eq!(node.warnings().len(), 2, "{:?}", node.warnings());
     world.write("files/a.txt", b"one");
     world.share(&node, "files");
-    assert_eq!(node.troubles(), [""; 0]);
+    assert_eq!(node.warnings(), [""; 0]);
     world.run(node.shutdown());
-    assert_eq!(world.start("node", |_| {}).troubles(), [""; 0]);
+    assert_eq!(world.start("node", |_| {}).warnings(), [""; 0]);
 }

@@ -15,7 +15,7 @@ use std::{
 use tokio::runtime::Runtime;
 
 pub const PIECE: usize = 16 << 10;
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 pub struct World {
     pub host: Host,
@@ -42,7 +42,7 @@ impl World {
     #[track_caller]
     pub fn run<T>(&self, future: impl Future<Output = T>) -> T {
         self.runtime
-            .block_on(self.host.timeout(PATIENCE, future))
+            .block_on(self.host.timeout(TIMEOUT, future))
             .expect("it ends in time")
     }
 
@@ -160,7 +160,7 @@ impl World {
 pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(began.elapsed() < TIMEOUT, "waited in vain for {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -237,7 +237,7 @@ fn serve(answer: impl Fn(usize, usize) -> Vec<u8> + Send + Sync + 'static) -> So
 
 pub fn connect(node: &Gnutella) -> TcpStream {
     let stream = TcpStream::connect(node.address()).expect("it connects");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     stream
 }
 

@@ -28,7 +28,7 @@ use std::{
 /// The most bytes of a file that a command reads.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 /// The longest time that a node may take for a bank statement.
-const STATEMENT_PATIENCE: Duration = Duration::from_secs(120);
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Subcommand)]
 pub enum Invoices {
@@ -257,7 +257,7 @@ fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
 async fn import(file: &Path, host: &Host, connection: &Connection) -> Result<(), Failure> {
     let call = upload(Method::POST, ImportStatement::PATH, contents(file)?);
     let client = connection
-        .client_for(host, Some(STATEMENT_PATIENCE))
+        .client_for(host, Some(STATEMENT_TIMEOUT))
         .await?;
     let reply: StatementReply = decode(&client.once(call).await?)?;
     Ok(match connection.json {

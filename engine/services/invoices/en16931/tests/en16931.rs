@@ -32,7 +32,7 @@ fn report(xml: impl AsRef<[u8]>) -> Report {
     validate(xml.as_ref()).unwrap()
 }
 
-fn refusal(xml: impl AsRef<[u8]>) -> String {
+fn error_of(xml: impl AsRef<[u8]>) -> String {
     validate(xml.as_ref()).unwrap_err().to_string()
 }
 
@@ -410,12 +410,12 @@ fn other_input_is_refused_with_its_cause_and_line() {
             "line 1: the encoding \"EBCDIC\" is unknown",
         ),
     ] {
-        let message = refusal(input);
+        let message = error_of(input);
         assert!(message.starts_with(expected), "{message}");
     }
-    assert!(refusal(b"<a>\n\xd6</a>").starts_with("line 2: the text is not valid UTF-8"));
+    assert!(error_of(b"<a>\n\xd6</a>").starts_with("line 2: the text is not valid UTF-8"));
     assert_eq!(
-        refusal(vec![0; MAX_BYTES + 1]),
+        error_of(vec![0; MAX_BYTES + 1]),
         "line 1: the file is larger than 64 MiB"
     );
 }
@@ -461,7 +461,7 @@ fn malformed_xml_is_refused_with_its_cause_and_line() {
             "line 62: the XML is not well-formed: there is content",
         ),
     ] {
-        let message = refusal(input);
+        let message = error_of(input);
         assert!(message.starts_with(expected), "{message}");
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, Typed, operations,
+    Answer, RequestContext, Consistency, Problem, Typed, operations,
     page::ListRequest,
     show,
     table::{Operation, Reply},
@@ -26,7 +26,7 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
     store::record(tables, id)?.ok_or_else(|| not_found(format!("{} `{id}` not found", R::KIND)))
 }
 
-async fn set<R: Record>(asked: Asked<'_>, mut record: R) -> Result<Answer<R>, Problem> {
+async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answer<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
     let (id, mut random) = (record.id().to_owned(), [0; 32]);
     asked
@@ -47,7 +47,7 @@ async fn set<R: Record>(asked: Asked<'_>, mut record: R) -> Result<Answer<R>, Pr
 }
 
 async fn list<R: Record>(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<R>>, Problem> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
@@ -99,7 +99,7 @@ fn deleted((): &()) -> String {
     "deleted\n".to_owned()
 }
 
-async fn get<R: Record>(asked: Asked<'_>, request: ReadRequest) -> Result<Answer<R>, Problem> {
+async fn get<R: Record>(asked: RequestContext<'_>, request: ReadRequest) -> Result<Answer<R>, Problem> {
     read(asked.backend, request.consistency, move |tables| {
         found::<R>(tables, &request.id)
     })
@@ -107,7 +107,7 @@ async fn get<R: Record>(asked: Asked<'_>, request: ReadRequest) -> Result<Answer
     .map(Answer::from)
 }
 
-async fn delete<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
+async fn delete<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
     let (_, is_replayed) = propose(
         &asked,
         Order::Remove {

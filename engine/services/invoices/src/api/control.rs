@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, WRITES, propose};
 use crate::command::Order;
 use holdfast_api::{
-    Asked, HandlerResult, Typed, operations,
+    RequestContext, HandlerResult, Typed, operations,
     table::{Operation, Reply},
 };
 use http::Method;
@@ -20,7 +20,7 @@ const fn control<T: Typed>(id: &'static str, summary: &'static str) -> Operation
     Operation::change::<T>(Method::POST, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
-async fn order(asked: Asked<'_>, order: Order) -> HandlerResult<()> {
+async fn order(asked: RequestContext<'_>, order: Order) -> HandlerResult<()> {
     propose(&asked, order).await.map(|_| ().into())
 }
 

@@ -7,7 +7,7 @@ use crate::{
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, HandlerResult, Problem, Typed, operations,
+    Answer, RequestContext, Carrying, Consistency, HandlerResult, Problem, Typed, operations,
     table::{Operation, Reply},
 };
 use holdfast_tables::Reader;
@@ -27,7 +27,7 @@ fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoi
 }
 
 /// Proposes an order, and answers with the invoice that it has made or changed.
-async fn change(asked: &Asked<'_>, order: Order) -> Result<Answer<Invoice>, Problem> {
+async fn change(asked: &RequestContext<'_>, order: Order) -> Result<Answer<Invoice>, Problem> {
     let (outcome, is_replayed) = propose(asked, order).await?;
     let invoice = read_back(asked.backend, move |tables| {
         whole(
@@ -41,8 +41,8 @@ async fn change(asked: &Asked<'_>, order: Order) -> Result<Answer<Invoice>, Prob
 
 /// Makes a handler from a function that checks a request and returns its order.
 fn proposing<'a, Q: Send + 'a>(
-    order: fn(&Asked<'_>, Q) -> Result<Order, Problem>,
-) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, Invoice> {
+    order: fn(&RequestContext<'_>, Q) -> Result<Order, Problem>,
+) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, Invoice> {
     move |asked, request| Box::pin(async move { change(&asked, order(&asked, request)?).await })
 }
 
@@ -113,7 +113,7 @@ pub struct ReasonRequest {
     pub reason: Option<String>,
 }
 
-fn checked(asked: &Asked<'_>, mut draft: Draft) -> Result<Draft, Problem> {
+fn checked(asked: &RequestContext<'_>, mut draft: Draft) -> Result<Draft, Problem> {
     draft.tidy().map_err(Problem::bad_request)?;
     require(asked, &[(draft.send, Need::Mail)]).map(|()| draft)
 }
@@ -129,7 +129,7 @@ fn payment(request: PayRequest) -> Result<PayRequest, Problem> {
 }
 
 fn sending(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     SendRequest {
         invoice,
         to,
@@ -155,7 +155,7 @@ fn sending(
     }
 }
 
-fn crediting(asked: &Asked<'_>, request: CreditRequest) -> Result<Order, Problem> {
+fn crediting(asked: &RequestContext<'_>, request: CreditRequest) -> Result<Order, Problem> {
     request.check().map_err(Problem::bad_request)?;
     require(asked, &[(request.send, Need::Mail)]).map(|()| Order::Credit(request))
 }
@@ -246,7 +246,7 @@ operations! {
         show: |()| "deleted\n".to_owned();
 }
 
-async fn get_invoice(asked: Asked<'_>, request: InvoiceRequest) -> HandlerResult<Invoice> {
+async fn get_invoice(asked: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Invoice> {
     let found = move |tables: Reader<'_>| whole(tables, store::find(tables, &request.invoice)?);
     read(asked.backend, request.consistency, found)
         .await
@@ -261,7 +261,7 @@ fn show_get_invoice(reply: &Invoice) -> String {
     )
 }
 
-async fn delete(asked: Asked<'_>, InvoiceName { invoice }: InvoiceName) -> HandlerResult<()> {
+async fn delete(asked: RequestContext<'_>, InvoiceName { invoice }: InvoiceName) -> HandlerResult<()> {
     let (_, is_replayed) = propose(&asked, Order::Delete { invoice }).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }

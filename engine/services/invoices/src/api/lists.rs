@@ -7,7 +7,7 @@ use crate::{
     types::{Event, Status, Summary, Task, TaskState},
 };
 use holdfast_api::{
-    Asked, HandlerResult, list_request, operations, page::Position, table::Operation,
+    RequestContext, HandlerResult, list_request, operations, page::Position, table::Operation,
 };
 use holdfast_invoice::Date;
 use holdfast_tables::{Reader, params};
@@ -76,7 +76,7 @@ operations! {
         show: show_tasks;
 }
 
-async fn list(asked: Asked<'_>, request: ListInvoices) -> HandlerResult<Page<Summary>> {
+async fn list(asked: RequestContext<'_>, request: ListInvoices) -> HandlerResult<Page<Summary>> {
     let page = request.page::<AtRow>(PAGE)?;
     let ListInvoices {
         status,
@@ -129,7 +129,7 @@ pub struct ListedEvent {
     pub event: Event,
 }
 
-async fn events(asked: Asked<'_>, request: EventsRequest) -> HandlerResult<Page<ListedEvent>> {
+async fn events(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResult<Page<ListedEvent>> {
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
         let sql = "SELECT id, body FROM invoices_events WHERE id > ?1 ORDER BY id LIMIT ?2";
         let after = from.map_or(request.after.into(), |from| from.0);
@@ -180,7 +180,7 @@ impl Position for AtTask {
     const LIST: u8 = 24;
 }
 
-async fn tasks(asked: Asked<'_>, request: TasksRequest) -> HandlerResult<Page<OpenTask>> {
+async fn tasks(asked: RequestContext<'_>, request: TasksRequest) -> HandlerResult<Page<OpenTask>> {
     let wanted = request.state.as_ref().map(word);
     let read = move |tables: Reader<'_>, from: Option<AtTask>, limit| {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_left

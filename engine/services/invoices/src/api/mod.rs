@@ -35,7 +35,7 @@ use crate::{
     command::{Applied, Command, Order, Outcome, separated},
 };
 use holdfast_api::{
-    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
     backend::{COMMAND, Carried, READ},
     page::Position,
     table::{Path, Service, joined},
@@ -111,7 +111,7 @@ const PATH: Path = Path {
 
 const READS: Scope = Scope::new("invoices:read");
 const WRITES: Scope = Scope::new("invoices:write");
-/// Refusals of reads and of changes.
+/// Problem kinds of reads and of changes.
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
 /// The items of a page if the request names no limit, and the most.
@@ -170,7 +170,7 @@ fn outcome(carried: Carried<Invoices>) -> Result<(Outcome, bool), Problem> {
     Ok((outcome, carried.replayed || outcome.done == 0))
 }
 
-async fn propose(asked: &Asked<'_>, order: Order) -> Result<(Outcome, bool), Problem> {
+async fn propose(asked: &RequestContext<'_>, order: Order) -> Result<(Outcome, bool), Problem> {
     outcome(
         asked
             .propose::<Invoices>(&command(asked.backend, order))
@@ -200,7 +200,7 @@ async fn read_back<T: Send + 'static>(
 }
 
 /// Refuses work for which this node's configuration lacks a key.
-fn require(asked: &Asked<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
+fn require(asked: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
     let section = &outside(asked.parts).section;
     let mut wanted = needs.iter().filter(|(is_wanted, _)| *is_wanted);
     let lack = wanted.find_map(|(_, need)| match need {

@@ -8,7 +8,7 @@ use crate::{
     store,
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
-use holdfast_api::{Answer, Asked, HandlerResult, operations, table::Operation};
+use holdfast_api::{Answer, RequestContext, HandlerResult, operations, table::Operation};
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -183,7 +183,7 @@ operations! {
         fault: |proof| (!proof.faults.is_empty()).then(|| proof.faults.join("; "));
 }
 
-async fn prove(asked: Asked<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
+async fn prove(asked: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
     // The tables first: the ledger then has at least what they call done.
     let mut proof = read(asked.backend, request.consistency, move |tables| {
         Proof::read(tables, &request.invoice)

@@ -10,7 +10,7 @@ use crate::{
     types::{ChangeRequest, SubscribeRequest, Subscription},
 };
 use holdfast_api::{
-    Answer, Asked, HandlerResult, Problem, Typed, operations,
+    Answer, RequestContext, HandlerResult, Problem, Typed, operations,
     page::ListRequest,
     table::{Operation, Reply},
 };
@@ -32,7 +32,7 @@ const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static 
 }
 
 async fn change(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     id: String,
     order: Order,
 ) -> Result<Answer<Subscription>, Problem> {
@@ -103,7 +103,7 @@ operations! {
         show: |page| page.items.iter().map(show::subscription).collect();
 }
 
-async fn subscribe(asked: Asked<'_>, mut request: SubscribeRequest) -> HandlerResult<Subscription> {
+async fn subscribe(asked: RequestContext<'_>, mut request: SubscribeRequest) -> HandlerResult<Subscription> {
     request.tidy().map_err(Problem::bad_request)?;
     require(
         &asked,
@@ -116,7 +116,7 @@ async fn subscribe(asked: Asked<'_>, mut request: SubscribeRequest) -> HandlerRe
 }
 
 async fn handle_change(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     mut request: ChangeRequest,
 ) -> HandlerResult<Subscription> {
     request.tidy().map_err(Problem::bad_request)?;
@@ -137,14 +137,14 @@ pub struct CancelRequest {
 }
 
 async fn cancel(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     CancelRequest { id, from }: CancelRequest,
 ) -> HandlerResult<Subscription> {
     change(&asked, id.clone(), Order::Cancel { id, from }).await
 }
 
 async fn get_subscription(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     ReadRequest { id, consistency }: ReadRequest,
 ) -> HandlerResult<Subscription> {
     read(asked.backend, consistency, move |tables| {
@@ -155,7 +155,7 @@ async fn get_subscription(
 }
 
 async fn subscriptions(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<Page<Subscription>> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {

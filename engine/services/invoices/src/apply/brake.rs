@@ -1,6 +1,6 @@
 //! Keeps the [course](crate::course), and does what has come due unless billing is paused.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     command::{Applied, conflict},
     course::{COURSE, Course, Pause},
@@ -8,7 +8,7 @@ use crate::{
 };
 use holdfast_tables::SqlError;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// The course as it stands, or as it begins now.
     fn course(&self) -> Course {
         self.bearing.course.unwrap_or(Course {

@@ -1,6 +1,6 @@
 //! Changes of records.
 
-use super::{Desk, compose::is_blank};
+use super::{ApplyContext, compose::is_blank};
 use crate::{
     command::{Applied, conflict, invalid, not_found},
     store::{self, LOGO, json},
@@ -18,7 +18,7 @@ fn whole<R: Record>(members: &Map<String, Value>) -> Applied<R> {
     record.lack().map_or(Ok(record), |lack| Err(invalid(lack)))
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn put(
         &mut self,
         kind: &str,

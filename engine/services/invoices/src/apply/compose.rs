@@ -1,6 +1,6 @@
 //! Makes the document of a draft from the records. Nothing is written here.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     command::{Applied, invalid},
     store,
@@ -41,7 +41,7 @@ pub(super) fn said(text: &Option<String>) -> Option<String> {
         .map(str::to_owned)
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn customer(&self, id: &str) -> Applied<Customer> {
         let unknown = || {
             invalid(format!(

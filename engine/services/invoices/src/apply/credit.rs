@@ -1,7 +1,7 @@
 //! Credit notes.
 
 use super::{
-    Desk,
+    ApplyContext,
     compose::{PIECES, said},
     drafts::draft_summary,
     entries::Cause,
@@ -26,7 +26,7 @@ fn gross(rate: &TaxTotal) -> i64 {
     rate.taxable + rate.amount
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn credit(&mut self, request: &CreditRequest) -> Applied<Outcome> {
         if let Some(known) = self.repeated(request.id.as_deref(), fingerprint(request))? {
             return Ok(known);
@@ -42,7 +42,7 @@ impl Desk<'_, '_> {
         })
     }
 
-    /// Issues a credit note, for these lines if there are any. A refusal comes before anything is written.
+    /// Issues a credit note, for these lines if there are any. Any rejection happens before anything is written.
     pub(super) fn issue_credit(
         &mut self,
         request: &CreditRequest,

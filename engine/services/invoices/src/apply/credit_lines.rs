@@ -1,7 +1,7 @@
 //! The lines of a credit note, from those of its invoice.
 
 use super::{
-    Desk,
+    ApplyContext,
     compose::{PIECES, said},
 };
 use crate::{
@@ -85,7 +85,7 @@ fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Redu
         .collect()
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn credit_item(
         &self,
         original: &Document,

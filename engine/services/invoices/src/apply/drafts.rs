@@ -1,6 +1,6 @@
 //! Drafts, and the step that makes them final.
 
-use super::{Desk, conformity, entries::Cause, invariants};
+use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
@@ -53,7 +53,7 @@ pub(super) fn draft_summary(id: String, document: &Document) -> Summary {
     }
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Finds what the same request has made before under this id.
     pub(super) fn repeated(&self, id: Option<&str>, request: i64) -> Applied<Option<Outcome>> {
         let sql = "SELECT place, request FROM invoices JOIN invoices_documents USING (place) WHERE id = ?1";

@@ -1,6 +1,6 @@
 //! Sending, due dates and reminders.
 
-use super::{AT_ONCE, Desk};
+use super::{AT_ONCE, ApplyContext};
 use crate::{
     command::{Applied, conflict, invalid},
     store::{self, Placed, word},
@@ -9,7 +9,7 @@ use crate::{
 use holdfast_invoice::Date;
 use holdfast_tables::SqlError;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Mails an invoice, to its customer if no address is given. A draft is finalised first.
     pub(super) fn send(&mut self, invoice: &mut Placed, to: Vec<String>) -> Applied {
         self.finalize(invoice)?;

@@ -1,6 +1,6 @@
 //! The one way in which the state of an invoice changes.
 
-use super::{Desk, catalog::MAX_WEBHOOKS, entries::Cause, invariants, matching::key};
+use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants, matching::key};
 use crate::{
     Mutant,
     store::{self, Placed, json, word},
@@ -31,7 +31,7 @@ fn derive(it: &mut Summary, today: Date) {
     };
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Changes an invoice. Records the event, and writes the tasks for the ledger and for webhooks.
     pub(super) fn record(
         &mut self,

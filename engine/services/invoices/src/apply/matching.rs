@@ -1,7 +1,7 @@
 //! Matches the lines of bank statements to invoices. A line is matched only if there is no doubt.
 
 use super::{
-    Desk,
+    ApplyContext,
     payments::{only_standing, unsettled},
 };
 use crate::{
@@ -61,7 +61,7 @@ fn keys(text: &str) -> Vec<String> {
 /// The invoices that a line pays, or those that it may be for and the reason for the doubt.
 type Verdict = Result<Vec<Placed>, (Vec<Placed>, String)>;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Takes in lines that are new. Returns their number.
     pub(super) fn import(&mut self, lines: Vec<BankLine>) -> Applied<usize> {
         let mut new = 0;

@@ -20,7 +20,7 @@ pub(crate) use entries::{Account, account};
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Order, Outcome, Refusal, Report, invalid},
+    command::{Applied, Command, Order, Outcome, CommandError, Report, invalid},
     course::{Bearing, Pause},
     store::{self, Placed},
     types::Seller,
@@ -41,7 +41,7 @@ pub struct Invoices {
 impl Service for Invoices {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = Refusal;
+    type Refusal = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "invoices",
@@ -54,14 +54,14 @@ impl Service for Invoices {
     const SINCE: u32 = 9;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
-        let mut desk = Desk::new(change, command.now, self.mutant)?;
+        let mut context = ApplyContext::new(change, command.now, self.mutant)?;
         if command.order.is_dated() {
-            if desk.bearing.is_clock_in_doubt {
-                desk.check_brake()?;
+            if context.bearing.is_clock_in_doubt {
+                context.check_brake()?;
             }
-            desk.begin_course()?;
+            context.begin_course()?;
         }
-        desk.carry_out(command.order)
+        context.carry_out(command.order)
     }
 
     fn performed(
@@ -77,14 +77,14 @@ impl Service for Invoices {
             )
         };
         let (now, report) = serde_json::from_slice(result).unwrap_or_else(|_| unread());
-        Desk::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
-        let desk = Desk::new(change, 0, None)?;
-        desk.bearing
+        let context = ApplyContext::new(change, 0, None)?;
+        context.bearing
             .course
-            .map_or(Ok(()), |_| desk.pause(Pause::Restore))
+            .map_or(Ok(()), |_| context.pause(Pause::Restore))
     }
 
     fn buried(
@@ -94,12 +94,12 @@ impl Service for Invoices {
         reason: &str,
     ) -> Result<(), SqlError> {
         let (now, report) = (change.time().as_nanos(), Report::Later(reason.to_owned()));
-        Desk::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
     }
 }
 
 /// One command at work: the tables, its time, and the seller.
-struct Desk<'a, 'b> {
+struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
     now: u64,
     bearing: Bearing,
@@ -109,13 +109,13 @@ struct Desk<'a, 'b> {
     mutant: Option<Mutant>,
 }
 
-impl<'a, 'b> Desk<'a, 'b> {
+impl<'a, 'b> ApplyContext<'a, 'b> {
     fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
         let (seller, bearing) = (
             store::seller(**change)?,
             Bearing::read(**change, now, mutant)?,
         );
-        Ok(Desk {
+        Ok(ApplyContext {
             today: bearing.today,
             change,
             now,
@@ -176,23 +176,23 @@ impl<'a, 'b> Desk<'a, 'b> {
             Order::Logo(logo) => self.set_logo(logo).map(one),
             Order::Create(draft) => self.create(draft),
             Order::Replace { invoice, draft } => {
-                self.with(&invoice, |desk, it| desk.replace(it, draft))
+                self.with(&invoice, |context, it| context.replace(it, draft))
             }
             Order::Delete { invoice } => self.with(&invoice, Self::delete),
             Order::Finalize { invoice } => self.with(&invoice, Self::finalize),
-            Order::Send { invoice, to } => self.with(&invoice, |desk, it| desk.send(it, to)),
+            Order::Send { invoice, to } => self.with(&invoice, |context, it| context.send(it, to)),
             Order::MarkSent { invoice } => self.with(&invoice, Self::mark_sent),
             Order::Remind { invoice } => self.with(&invoice, Self::remind),
-            Order::Pay(request) => self.with(&request.invoice, |desk, it| desk.pay(it, &request)),
+            Order::Pay(request) => self.with(&request.invoice, |context, it| context.pay(it, &request)),
             Order::Refund(request) => {
-                self.with(&request.invoice, |desk, it| desk.refund(it, &request))
+                self.with(&request.invoice, |context, it| context.refund(it, &request))
             }
             Order::Credit(request) => self.credit(&request),
             Order::Void { invoice, reason } => {
-                self.with(&invoice, |desk, it| desk.void(it, reason))
+                self.with(&invoice, |context, it| context.void(it, reason))
             }
             Order::WriteOff { invoice, reason } => {
-                self.with(&invoice, |desk, it| desk.write_off(it, reason))
+                self.with(&invoice, |context, it| context.write_off(it, reason))
             }
             Order::Collect { invoice } => self.with(&invoice, Self::collect),
             Order::Collected {
@@ -200,8 +200,8 @@ impl<'a, 'b> Desk<'a, 'b> {
                 intent,
                 amount,
                 currency,
-            } => self.with(&invoice, |desk, it| {
-                desk.reported(it, &intent, amount, currency)
+            } => self.with(&invoice, |context, it| {
+                context.reported(it, &intent, amount, currency)
             }),
             Order::Subscribe(request) => self.subscribe(request).map(one),
             Order::Change(request) => self.change_lines(request).map(one),

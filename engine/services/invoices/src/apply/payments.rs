@@ -1,6 +1,6 @@
 //! Money that comes in or goes back, and invoices for which none will come.
 
-use super::{Desk, compose::said, entries::Cause};
+use super::{ApplyContext, compose::said, entries::Cause};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid},
@@ -35,7 +35,7 @@ pub(super) fn unsettled(it: &Summary) -> i64 {
     it.open + it.written_off
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn pay(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
         let it = &invoice.summary;
         let Some(payment) = self.asked_payment(invoice, request, unsettled(it), 1)? else {

@@ -1,7 +1,7 @@
 //! Subscriptions: an invoice for each period, and changes in the middle of one.
 
 use super::{
-    AT_ONCE, Desk,
+    AT_ONCE, ApplyContext,
     compose::PIECES,
     credit_lines::{as_given, whole_tax},
     drafts::draft_summary,
@@ -74,7 +74,7 @@ fn prorated(
     lines.iter().filter_map(part).collect()
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn subscribe(&mut self, mut terms: SubscribeRequest) -> Applied {
         self.change.concerns(format!("subscription {}", terms.id));
         let request = fingerprint(&terms);
@@ -249,7 +249,7 @@ impl Desk<'_, '_> {
         Ok(())
     }
 
-    /// Bills the next period, or ends a cancelled subscription with what is pending. A refusal comes before anything is written.
+    /// Bills the next period, or ends a cancelled subscription with what is pending. Any rejection happens before anything is written.
     fn bill(&mut self, it: &mut Subscription) -> Applied {
         let (is_last, period) = (it.status == Status::Ending, it.next_period());
         if is_last && it.pending.is_empty() {
@@ -369,7 +369,7 @@ impl Desk<'_, '_> {
             if it.next_period().start <= self.today {
                 it.fault = separated(self.bill(it))?
                     .err()
-                    .map(|refusal| refusal.words());
+                    .map(|rejection| rejection.words());
             }
             self.keep(it)?;
         }

@@ -2,7 +2,7 @@
 //!
 //! The outbox retries a task for some seconds. After that it waits here, since a row of the outbox keeps the leader busy with its lease.
 
-use super::{AT_ONCE, Desk, invariants};
+use super::{AT_ONCE, ApplyContext, invariants};
 use crate::{
     Mutant,
     command::{Applied, Report, conflict},
@@ -24,7 +24,7 @@ const BRAKED: Duration = Duration::from_secs(3_600);
 /// The number of lanes in the outbox for entries, so that many share a sync of the ledger's log.
 const LEDGER_LANES: i64 = 24;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Adds a task behind those of its invoice and lane.
     pub(super) fn add_task(&self, place: i64, id: String, work: Work) -> Result<(), SqlError> {
         let lane = match &work {

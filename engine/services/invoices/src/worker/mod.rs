@@ -41,7 +41,7 @@ const QUICK_RETRIES: [Duration; 3] = [
     Duration::from_secs(3),
 ];
 /// The longest time that a web server may take to answer.
-const HTTP_PATIENCE: Duration = Duration::from_secs(20);
+const HTTP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The ledger, as this service needs it.
 pub trait Books: Send + Sync + 'static {
@@ -110,10 +110,10 @@ impl Worker {
                 user_agent,
                 ..ClientConfig::default()
             };
-            config.timeouts.total = HTTP_PATIENCE;
+            config.timeouts.total = HTTP_TIMEOUT;
             Client::new(host, config, &outside.roots).map_err(|error| error.to_string())
         };
-        let hands = Hands {
+        let context = WorkerContext {
             host: host.clone(),
             tables: tables.clone(),
             books: outside.books.clone(),
@@ -136,7 +136,7 @@ impl Worker {
             _pool: Pool::start(
                 host,
                 tables,
-                Arc::new(Performing(Arc::new(hands))),
+                Arc::new(Performing(Arc::new(context))),
                 PoolSettings::default(),
             ),
             tasks,
@@ -151,7 +151,7 @@ impl Drop for Worker {
 }
 
 /// The means with which tasks are performed.
-struct Hands {
+struct WorkerContext {
     host: Host,
     tables: TablesHandle,
     books: Option<Arc<dyn Books>>,
@@ -164,7 +164,7 @@ struct Hands {
     check_mutant: Option<CheckMutant>,
 }
 
-struct Performing(Arc<Hands>);
+struct Performing(Arc<WorkerContext>);
 
 impl Performer for Performing {
     fn service(&self) -> &'static str {
@@ -172,23 +172,23 @@ impl Performer for Performing {
     }
 
     fn perform(&self, effect: Effect) -> BoxFuture<'static, End> {
-        let hands = self.0.clone();
+        let context = self.0.clone();
         Box::pin(async move {
-            let report = hands
+            let report = context
                 .perform(&effect)
                 .await
                 .unwrap_or_else(|error| Report::Later(error.to_string()));
             match (report, QUICK_RETRIES.get(effect.attempts as usize)) {
                 (Report::Later(reason), Some(&after)) => End::Retry { after, reason },
                 (report, _) => {
-                    End::Done(store::json(&(hands.host.unix_time().as_nanos(), report)).into())
+                    End::Done(store::json(&(context.host.unix_time().as_nanos(), report)).into())
                 }
             }
         })
     }
 }
 
-impl Hands {
+impl WorkerContext {
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
@@ -228,7 +228,7 @@ impl Hands {
             ) {
                 (Some(provider), Some(it)) => {
                     let charging = Charging {
-                        hands: self,
+                        context: self,
                         provider: &**provider,
                         key: &task.id,
                         place,

@@ -3,7 +3,7 @@
 //! A charge has two steps, and the log takes in the provider's id between them. So a repeated first step leaves an unused charge at
 //! worst, and a repeated second step asks about the same charge. Nothing depends on how long a provider remembers idempotency keys.
 
-use super::Hands;
+use super::WorkerContext;
 use crate::{
     CheckMutant, Mutant,
     command::Report,
@@ -95,7 +95,7 @@ fn check(
 
 /// One attempt at a charge.
 pub(super) struct Charging<'a> {
-    pub hands: &'a Hands,
+    pub context: &'a WorkerContext,
     pub provider: &'a dyn Provider,
     /// The task's id.
     pub key: &'a str,
@@ -107,7 +107,7 @@ pub(super) struct Charging<'a> {
 impl Charging<'_> {
     /// Takes the next step.
     pub async fn run(self) -> Report {
-        let is_planted = planted!(self.hands.mutant, SilenceIsDeclined);
+        let is_planted = planted!(self.context.mutant, SilenceIsDeclined);
         self.step().await.unwrap_or_else(|setback| match setback {
             Setback::Unknown(why) if !is_planted => Report::Later(why),
             Setback::Unknown(why) | Setback::Declined(why) => Report::Failed(why),
@@ -119,7 +119,7 @@ impl Charging<'_> {
         let prepare = || provider.prepare(self.key, self.invoice, self.charge);
         let intent = match &self.charge.intent {
             Some(intent) => intent.clone(),
-            None if planted!(self.hands.mutant, ChargedInOneStep) => prepare().await?,
+            None if planted!(self.context.mutant, ChargedInOneStep) => prepare().await?,
             None => return prepare().await.map(Report::Prepared),
         };
 
@@ -163,16 +163,16 @@ impl Charging<'_> {
 
     /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
     async fn check(&self) -> Result<Verdict, Setback> {
-        let hands = self.hands;
-        if planted!(hands.check_mutant, CheckMutant::Disabled) {
+        let context = self.context;
+        if planted!(context.check_mutant, CheckMutant::Disabled) {
             return Ok(Verdict::Passed);
         }
 
-        let now = hands.host.unix_time().as_nanos();
-        let mutant = hands.mutant;
+        let now = context.host.unix_time().as_nanos();
+        let mutant = context.mutant;
         let place = self.place;
         let charge = self.charge.clone();
-        let verdict = hands.tables.read(Consistency::Linearizable, move |tables| {
+        let verdict = context.tables.read(Consistency::Linearizable, move |tables| {
             check(tables, place, &charge, Bearing::read(tables, now, mutant)?)
         });
         verdict

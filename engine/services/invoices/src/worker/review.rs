@@ -14,7 +14,7 @@ use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskError, TaskResult},
 };
-use holdfast_tables::{Reader, TablesHandle, refusal::Refusal};
+use holdfast_tables::{Reader, TablesHandle, rejection::CommandError};
 use std::sync::Arc;
 
 /// The length of such a run. It is more than the entries that can be under way, which the ledger may confirm in another order than it
@@ -55,7 +55,7 @@ impl Task for Review {
                     order: Order::BookAgain { after },
                 };
                 let proposed = self.tables.propose::<Invoices>(None, &command).await?;
-                let entries = proposed.outcome.map_err(Refusal::words)?.done;
+                let entries = proposed.outcome.map_err(CommandError::words)?.done;
                 tracing::warn!(
                     entries,
                     "the ledger is missing invoice entries, possibly after a restore: rebooking the most recent ones"

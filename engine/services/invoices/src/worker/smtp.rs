@@ -13,9 +13,9 @@ use tokio_rustls::TlsConnector;
 use url::Url;
 
 /// The longest time for one mail, for a connection, and for the answer to the farewell.
-const PATIENCE: Duration = Duration::from_secs(60);
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
-const QUIT_PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The most bytes of a reply.
 const REPLY_BYTES: u64 = 16 << 10;
 
@@ -135,7 +135,7 @@ impl Mailer {
         let server = format!("the mail server {}:{}", self.name, self.port);
         match self
             .host
-            .timeout(PATIENCE, self.deliver(from, to, message))
+            .timeout(TIMEOUT, self.deliver(from, to, message))
             .await
         {
             Ok(Ok(())) => Report::Done,
@@ -157,7 +157,7 @@ impl Mailer {
         talk.ask(&format!("{message}."), '2').await?;
         let _ = self
             .host
-            .timeout(QUIT_PATIENCE, talk.ask("QUIT", '2'))
+            .timeout(QUIT_TIMEOUT, talk.ask("QUIT", '2'))
             .await;
         Ok(())
     }
@@ -167,7 +167,7 @@ impl Mailer {
         for address in self.host.network.resolve(&self.name, self.port).await? {
             match self
                 .host
-                .timeout(CONNECT_PATIENCE, self.host.network.connect(address))
+                .timeout(CONNECT_TIMEOUT, self.host.network.connect(address))
                 .await
             {
                 Ok(Ok(stream)) => return Ok(stream),
@@ -204,7 +204,7 @@ impl Mailer {
             )
         };
         self.host
-            .timeout(2 * CONNECT_PATIENCE, talk.reply('2'))
+            .timeout(2 * CONNECT_TIMEOUT, talk.reply('2'))
             .await
             .map_err(silent)??;
         let mut offers = talk.ask(&hello, '2').await?;

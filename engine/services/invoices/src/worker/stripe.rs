@@ -143,7 +143,7 @@ impl Stripe {
         }
     }
 
-    /// Reads a payment intent. A refusal says nothing about its money.
+    /// Reads a payment intent. An error response says nothing about its money.
     async fn intent(&self, intent: &str) -> Result<Value, Setback> {
         let read = self.ask(&["payment_intents", intent], None).await;
         read.map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))

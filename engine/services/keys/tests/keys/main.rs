@@ -3,7 +3,7 @@
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
 use holdfast_keys::{
     ApiKey, Command, KeyId, KeyRecord, Keys, MAX_ENDED, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES,
-    MAX_SCOPES, NewKey, Outcome, Refusal, query,
+    MAX_SCOPES, NewKey, Outcome, KeysError, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{
@@ -65,7 +65,7 @@ impl World<'_> {
         replies.iter().map(read).collect()
     }
 
-    fn propose(&mut self, command: Command) -> Result<KeyRecord, Refusal> {
+    fn propose(&mut self, command: Command) -> Result<KeyRecord, KeysError> {
         match self.propose_as(None, &[command]).remove(0) {
             Reply::Done(bytes) | Reply::Replayed(bytes) => Ok(record(&bytes)),
             Reply::Refused(bytes) => Err(postcard::from_bytes(&bytes).expect("a refusal")),
@@ -179,10 +179,10 @@ fn what_cannot_be_is_refused_and_nothing_happens() {
         let other = NewKey { id, ..new(2) };
         assert_eq!(
             world.propose(Command::Create(other)),
-            Err(Refusal::Taken(id))
+            Err(KeysError::Taken(id))
         );
         let unknown = key(9).id();
-        assert_eq!(world.propose(revoke(9)), Err(Refusal::NotFound(unknown)));
+        assert_eq!(world.propose(revoke(9)), Err(KeysError::NotFound(unknown)));
 
         let scopes = |scopes: &[&str]| scopes.iter().map(|scope| scope.to_string()).collect();
         let many: Vec<String> = (0..=MAX_SCOPES).map(|n| format!("area{n}:read")).collect();
@@ -213,7 +213,7 @@ fn what_cannot_be_is_refused_and_nothing_happens() {
             ("expires_at", bad(&|new| new.expires_at = Some(far))),
         ] {
             match world.propose(Command::Create(bad)) {
-                Err(Refusal::Invalid { field: told, .. }) => assert_eq!(told, field),
+                Err(KeysError::Invalid { field: told, .. }) => assert_eq!(told, field),
                 other => panic!("{field}: {other:?}"),
             }
         }
@@ -328,7 +328,7 @@ fn the_number_of_keys_is_bounded_and_ended_ones_make_room() {
         assert!(replies.iter().all(|reply| matches!(reply, Reply::Done(_))));
         assert_eq!(
             world.propose(create(MAX_KEYS, None)),
-            Err(Refusal::TooMany(MAX_KEYS))
+            Err(KeysError::TooMany(MAX_KEYS))
         );
         world.propose(revoke(3)).expect("revoked");
         world.propose(create(MAX_KEYS, None)).expect("one has room");

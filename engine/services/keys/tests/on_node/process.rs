@@ -167,8 +167,8 @@ fn keys_travel_by_tls_where_a_certificate_is_given() {
     assert_eq!(code, Some(0), "{stderr}");
     let (code, stderr) = run(&[&["status"], &there[..]].concat());
     assert_eq!(code, Some(0), "{stderr}");
-    let stranger = ["kv", "get", "a", "--endpoint", &endpoint, "--timeout", "1s"];
-    let (code, stderr) = run(&stranger);
+    let outsider = ["kv", "get", "a", "--endpoint", &endpoint, "--timeout", "1s"];
+    let (code, stderr) = run(&outsider);
     assert_eq!(code, Some(3), "{stderr}");
     assert!(stderr.contains("--ca-file"), "{stderr}");
     engine.stop();

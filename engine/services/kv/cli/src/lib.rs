@@ -270,7 +270,7 @@ async fn all_pages(
     let prefix = query.keys.prefix.clone().unwrap_or_default();
     loop {
         let page = match client.range(&query).await {
-            Err(error) if has_begun && error.refusal() == Some(ProblemKind::Compacted) => {
+            Err(error) if has_begun && error.problem_kind() == Some(ProblemKind::Compacted) => {
                 return Err(Failure::Incomplete(format!(
                     "the output is incomplete: {error}. Read it faster, use a narrower prefix, or raise \
                      kv.history_bytes and kv.history_versions. `engine backup` does not depend on history"

@@ -111,7 +111,7 @@ impl Import {
             match put(&client, batch).await {
                 Ok(at) => revision = Some(at),
                 // The node's limits are lower than the usual ones.
-                Err(error) if error.refusal() == Some(ProblemKind::TooLarge) && batch.len() > 1 => {
+                Err(error) if error.problem_kind() == Some(ProblemKind::TooLarge) && batch.len() > 1 => {
                     most_bytes = batch.iter().map(weight).sum::<usize>() / 2;
                     continue;
                 }
@@ -149,7 +149,7 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
             .put(key, value.clone(), Condition::ModRevision(u64::MAX))
             .await;
         if let Err(error) = tried
-            && error.refusal() != Some(ProblemKind::PreconditionFailed)
+            && error.problem_kind() != Some(ProblemKind::PreconditionFailed)
         {
             let key = holdfast_cli::readable(&key[..key.len().min(60)]);
             eprintln!("nothing was imported: cannot write key `{key}`");

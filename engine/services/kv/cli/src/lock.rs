@@ -69,7 +69,7 @@ impl Lock {
             First::Other(why) => return Err(lost(why)),
         };
         if let Ok(Err(error)) = host.timeout(ttl, renewer.ask::<Revoke>(&lease)).await
-            && error.refusal() != Some(ProblemKind::NotFound)
+            && error.problem_kind() != Some(ProblemKind::NotFound)
         {
             eprintln!("warning: the lock remains held until its lease expires: {error}");
         }
@@ -155,7 +155,7 @@ impl Lock {
             };
             match client.ask::<leases::Lock>(&request).await {
                 Err(error)
-                    if error.refusal() == Some(ProblemKind::WrongStatus)
+                    if error.problem_kind() == Some(ProblemKind::WrongStatus)
                         && left.is_none_or(|left| left > TURN) => {}
                 answer => return Ok(answer?),
             }
@@ -196,7 +196,7 @@ async fn keep_alive(
             .await
         {
             Ok(Ok(_)) => sent = now,
-            Ok(Err(error)) if error.refusal() == Some(ProblemKind::NotFound) => {
+            Ok(Err(error)) if error.problem_kind() == Some(ProblemKind::NotFound) => {
                 return "its lease was revoked or has expired";
             }
             Ok(Err(_)) if now.since(sent) < ttl => host.sleep(LOOK).await,

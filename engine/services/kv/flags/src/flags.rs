@@ -102,7 +102,7 @@ impl Flags {
                 flags
             }
         };
-        let refusals: Vec<String> = flags
+        let errors: Vec<String> = flags
             .given()
             .filter_map(|(flag, value)| match flag.class {
                 Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
@@ -111,9 +111,9 @@ impl Flags {
                 _ => None,
             })
             .collect();
-        match refusals.is_empty() {
+        match errors.is_empty() {
             true => Ok(flags),
-            false => Err(refusals.join("\n")),
+            false => Err(errors.join("\n")),
         }
     }
 

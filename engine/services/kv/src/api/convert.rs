@@ -73,7 +73,7 @@ pub(super) fn empty_key() -> Problem {
 }
 
 /// What a client is told when the store refuses.
-pub(super) fn refusal(error: KvError) -> Problem {
+pub(super) fn to_problem(error: KvError) -> Problem {
     let detail = error.to_string();
     match error {
         KvError::Malformed | KvError::EmptyKey | KvError::DuplicateKey(_) => {

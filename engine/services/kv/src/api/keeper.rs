@@ -116,8 +116,8 @@ impl Keeper {
         loop {
             let store = self.replica.read(Consistency::Stale).await?;
             let step = store.revision_freeing(u64::MAX, 0, STEP_CHANGES);
-            // With an annex, a compaction only raises the floor.
-            if store.annex.is_used || step >= revision || revision > store.revision() {
+            // Once the metadata is in use, a compaction only raises the floor.
+            if store.metadata.is_used || step >= revision || revision > store.revision() {
                 return Ok(());
             }
             drop(store);

@@ -32,7 +32,7 @@ impl KvApi {
         let store = self.read(consistency).await?;
         let found = match revision {
             None => store.get(&key),
-            Some(revision) => store.get_at(&key, revision).map_err(convert::refusal)?,
+            Some(revision) => store.get_at(&key, revision).map_err(convert::to_problem)?,
         };
         let revision = store.revision();
         let tag = found
@@ -171,7 +171,7 @@ impl KvApi {
         session: Option<Session>,
         command: &KvCommand,
     ) -> Result<KvOutcome, Problem> {
-        command.check().map_err(convert::refusal)?;
+        command.check().map_err(convert::to_problem)?;
         let bytes = command.encode();
         check_size("the command", bytes.len(), self.limits.command_bytes)?;
         if let Some(keeper) = &self.keeper {
@@ -179,7 +179,7 @@ impl KvApi {
         }
         let bytes = self.propose(session, bytes).await?;
         match KvOutcome::decode(&bytes) {
-            Some(KvOutcome::Refused { error, .. }) => Err(convert::refusal(error)),
+            Some(KvOutcome::Refused { error, .. }) => Err(convert::to_problem(error)),
             Some(outcome) => Ok(outcome),
             None => Err(unexpected(&"undecodable outcome")),
         }

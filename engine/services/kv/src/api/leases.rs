@@ -3,7 +3,7 @@
 use super::types::Key;
 use crate::etcd::{Etcd, serve::Caller};
 use holdfast_api::{
-    Answer, Asked, HandlerResult, Problem, ProblemKind as P, Scope, Typed,
+    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P, Scope, Typed,
     backend::{COMMAND, READ},
     call::cut,
     operations,
@@ -28,7 +28,7 @@ pub(super) const PATHS: &[Path] = typed_paths!("leases":
     Unlock;
 );
 
-/// The refusals of any operation here, beside those of the replica.
+/// The problem kinds of any operation here, in addition to those of the replica.
 const OWN: &[P] = &[P::NotFound, P::QuotaReached, P::OutcomeUnknown];
 
 /// Reads the id of a lease: up to 16 hexadecimal digits, as etcdctl writes it.
@@ -43,8 +43,8 @@ pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
     })
 }
 
-/// Turns one of etcd's errors into a refusal.
-pub(super) fn refusal(error: Error) -> Problem {
+/// Converts an etcd error into a problem.
+pub(super) fn to_problem(error: Error) -> Problem {
     let kind = match error.code {
         _ if error == Error::LEASE_NOT_FOUND || error == Error::SESSION_EXPIRED => {
             return Problem::new(P::NotFound, "lease not found; it may have expired");
@@ -63,7 +63,7 @@ pub(super) fn refusal(error: Error) -> Problem {
     Problem::new(kind, error.text.trim_start_matches("etcdserver: "))
 }
 
-fn parts<'a>(asked: &Asked<'a>) -> (&'a Etcd, Caller) {
+fn parts<'a>(asked: &RequestContext<'a>) -> (&'a Etcd, Caller) {
     let etcd = asked.parts.get().expect("the node brings it");
     (etcd, Caller::of_identity(asked.identity.clone()))
 }
@@ -239,19 +239,19 @@ operations! {
             .with_body::<Self>("The lock's key.");
 }
 
-async fn grant(asked: Asked<'_>, request: GrantRequest) -> HandlerResult<Lease> {
+async fn grant(asked: RequestContext<'_>, request: GrantRequest) -> HandlerResult<Lease> {
     let (etcd, caller) = parts(&asked);
     let seconds = request.ttl.read("ttl")?.as_millis().div_ceil(1000);
     let ttl = seconds.try_into().unwrap_or(i64::MAX);
     let granted = etcd.grant(&caller, etcd::LeaseGrantRequest { ttl, id: 0 });
-    let (_, granted) = granted.await.map_err(refusal)?;
+    let (_, granted) = granted.await.map_err(to_problem)?;
     Ok(Lease::new(granted.id, granted.ttl).into())
 }
 
-async fn leases(asked: Asked<'_>, request: ListRequest) -> HandlerResult<LeasesReply> {
+async fn leases(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<LeasesReply> {
     let PageRequest { limit, from } = request.page::<LeasePosition>(PAGE)?;
     let store: &super::KvApi = asked.parts.get().expect("the node brings it");
-    let all = store.read(request.consistency).await?.annex.leases;
+    let all = store.read(request.consistency).await?.metadata.leases;
     let after = from.map(|LeasePosition(id)| id);
     let ids = all
         .ids(after.unwrap_or(i64::MIN))
@@ -266,32 +266,32 @@ async fn leases(asked: Asked<'_>, request: ListRequest) -> HandlerResult<LeasesR
     Ok(Answer::from(reply).then(next))
 }
 
-async fn show(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
+async fn show(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
     let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
     let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
-    let (_, found) = found.await.map_err(refusal)?;
+    let (_, found) = found.await.map_err(to_problem)?;
     let details = LeaseDetails {
         lease: Lease::new(id, found.granted_ttl),
         left: found
             .ttl
             .try_into()
-            .map_err(|_| refusal(Error::LEASE_NOT_FOUND))?,
+            .map_err(|_| to_problem(Error::LEASE_NOT_FOUND))?,
         keys: found.keys.into_iter().map(Key).collect(),
     };
     Ok(details.into())
 }
 
-async fn revoke(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<RevisionReply> {
+async fn revoke(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<RevisionReply> {
     let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
-    let revision = etcd.revoke(&caller, id).await.map_err(refusal)?;
+    let revision = etcd.revoke(&caller, id).await.map_err(to_problem)?;
     Ok(RevisionReply { revision }.into())
 }
 
-async fn renew(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
+async fn renew(asked: RequestContext<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
     let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
-    match etcd.renew(&caller, vec![id]).await.map_err(refusal)?.1[..] {
+    match etcd.renew(&caller, vec![id]).await.map_err(to_problem)?.1[..] {
         [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
-        _ => Err(refusal(Error::LEASE_NOT_FOUND)),
+        _ => Err(to_problem(Error::LEASE_NOT_FOUND)),
     }
 }
 
@@ -318,7 +318,7 @@ pub struct LockReply {
     pub fence: u64,
 }
 
-async fn lock(asked: Asked<'_>, request: LockRequest) -> HandlerResult<LockReply> {
+async fn lock(asked: RequestContext<'_>, request: LockRequest) -> HandlerResult<LockReply> {
     let (etcd, caller) = parts(&asked);
     let wait = request.wait.map(|wait| wait.read("wait")).transpose()?;
     let campaign = etcd::CampaignRequest {
@@ -332,7 +332,7 @@ async fn lock(asked: Asked<'_>, request: LockRequest) -> HandlerResult<LockReply
             P::WrongStatus,
             "the lock is held: an older key starts with the lock name followed by `/`",
         ),
-        _ => refusal(error),
+        _ => to_problem(error),
     })?;
     let (key, fence) = (Key(won.key), won.rev as u64);
     Ok(LockReply { key, fence }.into())
@@ -346,11 +346,11 @@ pub struct UnlockRequest {
     pub key: Key,
 }
 
-async fn unlock(asked: Asked<'_>, request: UnlockRequest) -> HandlerResult<RevisionReply> {
+async fn unlock(asked: RequestContext<'_>, request: UnlockRequest) -> HandlerResult<RevisionReply> {
     let (etcd, caller) = parts(&asked);
     let revision = etcd
         .unlock(&caller, &request.key.0)
         .await
-        .map_err(refusal)?;
+        .map_err(to_problem)?;
     Ok(RevisionReply { revision }.into())
 }

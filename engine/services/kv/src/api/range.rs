@@ -90,7 +90,7 @@ impl KvApi {
             .host
             .blocking(move |_| store.range(&keys, revision, limits))
             .await
-            .map_err(convert::refusal)?;
+            .map_err(convert::to_problem)?;
         let mut reply = convert::range(found, now);
         if count_only {
             // No pairs were asked for; what can have been cut short is the counting.

@@ -152,7 +152,7 @@ const COMMAND: &[P] = &[
     P::SequenceReused,
     P::UnknownSession,
 ];
-/// The refusals of a put when the store is full.
+/// The problem kinds of a put when the store is full.
 const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
 /// What may be wrong with a revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];

@@ -104,7 +104,7 @@ impl KvApi {
         // Zero, like one, is before everything.
         let next = next.max(1);
         if next < store.compact_revision() {
-            return Err(convert::refusal(KvError::Compacted {
+            return Err(convert::to_problem(KvError::Compacted {
                 asked: next,
                 compact_revision: store.compact_revision(),
             }));
@@ -124,7 +124,7 @@ impl KvApi {
             state,
             closing: self.backend.listeners.closing(),
             progress: self.backend.limits.progress,
-            patience: self.backend.limits.write_timeout,
+            write_timeout: self.backend.limits.write_timeout,
             _listener: listener,
         };
         self.backend.host.spawn("watch", watcher.run(store));
@@ -203,7 +203,7 @@ struct Watcher {
     closing: watch::Receiver<bool>,
     progress: Duration,
     /// How long the client may take nothing.
-    patience: Duration,
+    write_timeout: Duration,
     _listener: Listener,
 }
 
@@ -379,7 +379,7 @@ impl Watcher {
         let mut piece = Bytes::from(piece);
         while !piece.is_empty() {
             let next = piece.split_to(piece.len().min(PIECE_BYTES));
-            let sent = self.host.timeout(self.patience, self.pieces.send(next));
+            let sent = self.host.timeout(self.write_timeout, self.pieces.send(next));
             sent.await.map_err(|_| End::Gone)??;
         }
         self.sent_at = self.host.now();

@@ -124,7 +124,7 @@ fn write(answer: &impl Message, out: &mut Vec<u8>) {
 impl Kv {
     /// Applies an order, and returns its encoded outcome.
     pub(crate) fn obey(&mut self, order: Order) -> Bytes {
-        self.annex.is_used = true;
+        self.metadata.is_used = true;
         let mut outcome = vec![0; 9];
         match self.act(order, &mut outcome) {
             Ok(()) => outcome[1..9].copy_from_slice(&self.revision().to_le_bytes()),
@@ -158,18 +158,18 @@ impl Kv {
             }
             Action::Sweep { changes } => self.sweep(changes as usize),
             Action::Users(change) => {
-                self.annex.users.check_root(who)?;
-                Arc::make_mut(&mut self.annex.users).apply(change)?;
+                self.metadata.users.check_root(who)?;
+                Arc::make_mut(&mut self.metadata.users).apply(change)?;
             }
             Action::Card { node, card } => {
-                Arc::make_mut(&mut self.annex.cards).insert(node, card);
+                Arc::make_mut(&mut self.metadata.cards).insert(node, card);
             }
             Action::Alarm {
                 node,
                 kind,
                 is_raised,
             } => {
-                self.annex.users.check_root(who)?;
+                self.metadata.users.check_root(who)?;
                 write(&self.set_alarm((node, kind), is_raised), out);
             }
             action => self.act_on_leases(who, action, out)?,
@@ -178,11 +178,11 @@ impl Kv {
     }
 
     fn act_on_leases(&mut self, who: &Who, action: Action, out: &mut Vec<u8>) -> Result<(), Error> {
-        self.annex.users.check_known(who)?;
+        self.metadata.users.check_known(who)?;
         match action {
             Action::Grant { id, ttl } => {
                 self.check_space()?;
-                self.annex.leases.grant(id, ttl)?;
+                self.metadata.leases.grant(id, ttl)?;
             }
             Action::Revoke { id } => {
                 self.allow(who, Need::Lease(id))?;
@@ -190,7 +190,7 @@ impl Kv {
             }
             Action::Renew(ids) => {
                 for id in ids {
-                    out.put_u64_le(self.annex.leases.renew(id));
+                    out.put_u64_le(self.metadata.leases.renew(id));
                 }
             }
             Action::Expire(due) => due
@@ -198,7 +198,7 @@ impl Kv {
                 .for_each(|(id, stamp)| self.expire(id, stamp)),
             Action::Checkpoint(all) => {
                 for (id, stamp, left) in all {
-                    self.annex.leases.checkpoint(id, stamp, left);
+                    self.metadata.leases.checkpoint(id, stamp, left);
                 }
             }
             other => unreachable!("{other:?} is not a lease action"),
@@ -207,7 +207,7 @@ impl Kv {
     }
 
     fn set_alarm(&mut self, alarm: (u64, i32), is_raised: bool) -> AlarmResponse {
-        let alarms = Arc::make_mut(&mut self.annex.alarms);
+        let alarms = Arc::make_mut(&mut self.metadata.alarms);
         let is_told = match is_raised {
             true => alarms.insert(alarm) | true,
             false => alarms.remove(&alarm),
@@ -223,7 +223,7 @@ impl Kv {
     }
 
     fn has_alarm(&self, kind: AlarmType) -> bool {
-        self.annex.alarms.iter().any(|alarm| alarm.1 == kind.0)
+        self.metadata.alarms.iter().any(|alarm| alarm.1 == kind.0)
     }
 
     fn check_space(&self) -> Result<(), Error> {
@@ -248,13 +248,13 @@ impl Kv {
 
     /// Refuses a user who lacks a right that a request needs.
     pub(crate) fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
-        self.annex.users.check_known(who)?;
+        self.metadata.users.check_known(who)?;
         op.needs(&mut |need| self.allow(who, need))
     }
 
     /// Refuses a user who lacks a right.
     pub(crate) fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
-        let Some(rights) = self.annex.users.rights(who)? else {
+        let Some(rights) = self.metadata.users.rights(who)? else {
             return Ok(());
         };
         match self.has_right(need, &|kind, keys| rights.cover(kind, keys)) {
@@ -274,7 +274,7 @@ impl Kv {
             Need::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
             Need::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
             Need::Lease(id) => {
-                let mut keys = self.annex.leases.get(id).into_iter().flat_map(|l| &l.keys);
+                let mut keys = self.metadata.leases.get(id).into_iter().flat_map(|l| &l.keys);
                 keys.all(|key| covers(PermissionType::WRITE, &crate::KeyRange::key(key.clone())))
             }
         }

@@ -152,29 +152,29 @@ fn a_transaction_over_its_budget_leaves_nothing() {
 }
 
 #[test]
-fn a_late_expiry_spares_a_lease_that_was_renewed() {
+fn a_late_expiry_keeps_a_lease_that_was_renewed() {
     let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
-    store.annex.leases.grant(1, 10).expect("granted");
-    lessor.look(&store.annex.leases, at(100), 1_000);
+    store.metadata.leases.grant(1, 10).expect("granted");
+    lessor.look(&store.metadata.leases, at(100), 1_000);
     assert_eq!(
-        lessor.due(&store.annex.leases, at(110), 9),
+        lessor.due(&store.metadata.leases, at(110), 9),
         [],
         "its clock may be fast"
     );
-    let due = lessor.due(&store.annex.leases, at(111), 9);
-    store.annex.leases.renew(1);
+    let due = lessor.due(&store.metadata.leases, at(111), 9);
+    store.metadata.leases.renew(1);
     store.expire(due[0].0, due[0].1);
-    lessor.look(&store.annex.leases, at(112), 0);
-    assert_eq!(lessor.due(&store.annex.leases, at(121), 9), []);
-    let due = lessor.due(&store.annex.leases, at(122), 9);
+    lessor.look(&store.metadata.leases, at(112), 0);
+    assert_eq!(lessor.due(&store.metadata.leases, at(121), 9), []);
+    let due = lessor.due(&store.metadata.leases, at(122), 9);
     store.expire(due[0].0, due[0].1);
-    assert_eq!(store.annex.leases.len(), 0);
+    assert_eq!(store.metadata.leases.len(), 0);
 }
 
 #[test]
 fn a_restart_goes_on_from_the_last_checkpoint() {
     let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
-    let leases = &mut store.annex.leases;
+    let leases = &mut store.metadata.leases;
     leases.grant(1, 3_600).expect("granted");
     lessor.look(leases, at(0), 0);
     for (id, stamp, left) in lessor.long_lived(at(3_000), at(300)) {

@@ -78,7 +78,7 @@ impl Kv {
     pub(super) fn count(&mut self, change: &Change, old: Option<Facts>) {
         let from = old.map_or(0, |old| old.lease);
         let to = change.stored.as_ref().map_or(0, |new| new.lease);
-        self.annex.leases.move_key(&change.key, from, to);
+        self.metadata.leases.move_key(&change.key, from, to);
         let bytes = weight(change.bytes());
         self.counts.versions += 1;
         self.counts.version_bytes += bytes;

@@ -123,7 +123,7 @@ impl Kv {
 
     /// Ends a lease, and deletes its keys at one revision.
     pub(crate) fn revoke(&mut self, id: i64) -> Result<(), Error> {
-        let leases = &mut self.annex.leases;
+        let leases = &mut self.metadata.leases;
         let lease = leases.all.remove(&id).ok_or(Error::LEASE_NOT_FOUND)?;
         leases.by_stamp.remove(&lease.stamp);
         let mut batch = Batch::new(self.revision + 1);
@@ -139,7 +139,7 @@ impl Kv {
         let is_due = |lease: &Lease| {
             lease.stamp == stamp || planted!(self.etcd_mutant, EtcdMutant::ExpiryIgnoresRenewal)
         };
-        if self.annex.leases.get(id).is_some_and(is_due) {
+        if self.metadata.leases.get(id).is_some_and(is_due) {
             self.revoke(id).expect("it was just there");
         }
     }

@@ -171,7 +171,7 @@ impl Kv {
     }
 
     fn check_lease(&self, put: &PutRequest) -> Result<(), Error> {
-        match put.lease == 0 || self.annex.leases.get(put.lease).is_some() {
+        match put.lease == 0 || self.metadata.leases.get(put.lease).is_some() {
             true => Ok(()),
             false => Err(Error::LEASE_NOT_FOUND),
         }

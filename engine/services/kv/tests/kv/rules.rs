@@ -31,7 +31,7 @@ fn txn(success: Vec<Step>) -> KvCommand {
     })
 }
 
-fn refusal(command: KvCommand) -> KvError {
+fn error_of(command: KvCommand) -> KvError {
     let mut kv = Kv::new();
     match apply(&mut kv, &command) {
         KvOutcome::Refused { revision: 1, error } => {
@@ -60,14 +60,14 @@ fn keys_and_values_have_a_size() {
     assert!(matches!(outcome, KvOutcome::Delete { deleted: 1, .. }));
     let key = [&longest[..], b"k"].concat();
     let too_long = KvError::KeyTooLarge(MAX_KEY_BYTES as u64 + 1);
-    assert_eq!(refusal(KvCommand::Put(put(key, ""))), too_long);
+    assert_eq!(error_of(KvCommand::Put(put(key, ""))), too_long);
     let value = vec![0; MAX_VALUE_BYTES + 1];
     let too_large = KvError::ValueTooLarge(MAX_VALUE_BYTES as u64 + 1);
-    assert_eq!(refusal(KvCommand::Put(put("a", value.clone()))), too_large);
-    assert_eq!(refusal(txn(vec![Step::Put(put("a", value))])), too_large);
-    assert_eq!(refusal(KvCommand::Put(put("", "x"))), KvError::EmptyKey);
+    assert_eq!(error_of(KvCommand::Put(put("a", value.clone()))), too_large);
+    assert_eq!(error_of(txn(vec![Step::Put(put("a", value))])), too_large);
+    assert_eq!(error_of(KvCommand::Put(put("", "x"))), KvError::EmptyKey);
     let keys = KeyRange::from(vec![b'k'; MAX_KEY_BYTES + 2]);
-    let error = refusal(txn(vec![delete(keys)]));
+    let error = error_of(txn(vec![delete(keys)]));
     assert_eq!(error, KvError::KeyTooLarge(MAX_KEY_BYTES as u64 + 2));
 }
 
@@ -82,7 +82,7 @@ fn a_transaction_has_a_size() {
     let outcome = apply(&mut kv, &txn(steps(MAX_TXN_STEPS)));
     assert!(matches!(outcome, KvOutcome::Txn { revision: 2, .. }));
     assert_eq!(kv.key_count(), MAX_TXN_STEPS as u64);
-    let error = refusal(txn(steps(MAX_TXN_STEPS + 1)));
+    let error = error_of(txn(steps(MAX_TXN_STEPS + 1)));
     assert_eq!(error, KvError::TooManySteps(MAX_TXN_STEPS as u64 + 1));
 }
 
@@ -90,17 +90,17 @@ fn a_transaction_has_a_size() {
 fn a_revision_changes_a_key_once() {
     let twice = vec![Step::Put(put("b", "1")), Step::Put(put("b", "2"))];
     let duplicate = KvError::DuplicateKey(Bytes::from_static(b"b"));
-    assert_eq!(refusal(txn(twice.clone())), duplicate);
+    assert_eq!(error_of(txn(twice.clone())), duplicate);
     let before = vec![delete(KeyRange::all()), Step::Put(put("b", "1"))];
-    assert_eq!(refusal(txn(before)), duplicate);
+    assert_eq!(error_of(txn(before)), duplicate);
     let after = vec![Step::Put(put("b", "1")), delete(KeyRange::prefix("b"))];
-    assert_eq!(refusal(txn(after)), duplicate);
+    assert_eq!(error_of(txn(after)), duplicate);
     // Also in the branch that would not be taken.
     let other = KvCommand::Txn(Txn {
         failure: twice,
         ..Txn::default()
     });
-    assert_eq!(refusal(other), duplicate);
+    assert_eq!(error_of(other), duplicate);
     // An empty range holds nothing, and a key deleted twice is found once.
     let mut kv = Kv::new();
     apply(&mut kv, &KvCommand::Put(put("a", "1")));

@@ -259,10 +259,10 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
 }
 
 #[test]
-fn refusals_name_their_cause_and_write_nothing() {
+fn errors_name_their_cause_and_write_nothing() {
     let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
     let (data, client, peer) = (within(&folder, "data"), url(ports[0]), url(ports[1]));
-    let refusal = |flags: &[&str]| {
+    let error = |flags: &[&str]| {
         let own = [
             "etcd",
             "--data-dir",
@@ -276,12 +276,12 @@ fn refusals_name_their_cause_and_write_nothing() {
         assert_eq!(code, Some(2), "{told}");
         told
     };
-    assert!(refusal(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
-    assert!(refusal(&["--client-cert-auth"]).contains("--client-cert-auth is not supported"));
-    assert!(refusal(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
+    assert!(error(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
+    assert!(error(&["--client-cert-auth"]).contains("--client-cert-auth is not supported"));
+    assert!(error(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
     assert!(!fs::exists(&data).expect("known"));
     fs::create_dir_all(format!("{data}/member/wal")).expect("made");
-    assert!(refusal(&[]).contains("engine kv import"));
+    assert!(error(&[]).contains("engine kv import"));
     assert_eq!(fs::read_dir(&data).expect("a folder").count(), 1);
 }
 

@@ -2,7 +2,7 @@
 
 use super::{read, tables};
 use crate::journal::id_of;
-use holdfast_api::{Asked, Consistency, Problem};
+use holdfast_api::{RequestContext, Consistency, Problem};
 use holdfast_host::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
@@ -126,7 +126,7 @@ pub(super) struct Ids {
 impl Ids {
     /// Looks the names up. Numbers need none of that.
     pub async fn of<'n>(
-        asked: &Asked<'_>,
+        asked: &RequestContext<'_>,
         names: impl IntoIterator<Item = &'n AccountName>,
     ) -> Result<Ids, Problem> {
         let names = names.into_iter().filter(|name| name.number().is_none());
@@ -157,7 +157,7 @@ impl Ids {
     /// Looks up the ledgers of accounts.
     pub async fn with_ledgers<'n>(
         mut self,
-        asked: &Asked<'_>,
+        asked: &RequestContext<'_>,
         accounts: impl Iterator<Item = &'n AccountName>,
     ) -> Result<Ids, Problem> {
         let mut missing: Vec<u128> = accounts.map(|account| self.get(account)).collect();
@@ -190,13 +190,13 @@ impl Ids {
 }
 
 /// Finds the id of one account.
-pub(super) async fn id(asked: &Asked<'_>, name: &AccountName) -> Result<u128, Problem> {
+pub(super) async fn id(asked: &RequestContext<'_>, name: &AccountName) -> Result<u128, Problem> {
     Ok(Ids::of(asked, [name]).await?.get(name))
 }
 
 /// Finds the ids of many accounts at once, for another service. An unknown name gets an id that no account has.
 pub fn account_ids<'a>(
-    asked: &'a Asked<'_>,
+    asked: &'a RequestContext<'_>,
     names: &'a [AccountName],
 ) -> BoxFuture<'a, Result<Vec<u128>, Problem>> {
     Box::pin(async move {

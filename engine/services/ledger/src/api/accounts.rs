@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, Command, Journal, Named, Naming, names, naming},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -196,7 +196,7 @@ impl AccountReply {
 
 impl OpenRequest {
     /// Finds the account's id, and its name if it is to have one.
-    async fn names(&self, asked: &Asked<'_>) -> Result<(u128, Option<&str>), Problem> {
+    async fn names(&self, asked: &RequestContext<'_>) -> Result<(u128, Option<&str>), Problem> {
         let name = match (self.id.number(), &self.name) {
             (None, Some(_)) => {
                 let why = "`name` is allowed only for an account whose id is a number";
@@ -219,7 +219,7 @@ impl OpenRequest {
 
 /// Refuses a name or a type that an account cannot get.
 async fn check_name(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     id: u128,
     name: &str,
     class: Option<Class>,
@@ -230,7 +230,7 @@ async fn check_name(
     });
     let naming = naming
         .await?
-        .map_err(|refusal| refused_words(name, &refusal))?;
+        .map_err(|rejection| refused_words(name, &rejection))?;
     if naming == Naming::Nothing || !Class::counts_debits(class) {
         return Ok(());
     }
@@ -288,7 +288,7 @@ operations! {
         show: show_accounts;
 }
 
-async fn open(asked: Asked<'_>, request: OpenRequest) -> HandlerResult<AccountReply> {
+async fn open(asked: RequestContext<'_>, request: OpenRequest) -> HandlerResult<AccountReply> {
     let (id, name) = request.names(&asked).await?;
     let class = request.class.or_else(|| name.and_then(Class::of_name));
     if let Some(name) = name {
@@ -308,7 +308,7 @@ async fn open(asked: Asked<'_>, request: OpenRequest) -> HandlerResult<AccountRe
     let results = create(&asked, change, CreateResult::<AccountStatus>::from_bytes).await?;
     match results[0].status {
         AccountStatus::Created | AccountStatus::Exists => {}
-        refusal => return Err(refused("the account", refusal.name())),
+        rejection => return Err(refused("the account", rejection.name())),
     }
     // Last, so that an account that is refused stays as it is.
     if let Some(name) = name {
@@ -320,7 +320,7 @@ async fn open(asked: Asked<'_>, request: OpenRequest) -> HandlerResult<AccountRe
         let named = asked.propose_part::<Journal>(&command).await?;
         named
             .outcome
-            .map_err(|refusal| refused_words(name, &refusal))?;
+            .map_err(|rejection| refused_words(name, &rejection))?;
     }
     account_of(&asked, &request.id, Consistency::Stale)
         .await
@@ -343,7 +343,7 @@ pub struct AccountRequest {
 }
 
 pub(super) async fn account_of(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     name: &AccountName,
     consistency: Consistency,
 ) -> Result<AccountReply, Problem> {
@@ -360,7 +360,7 @@ pub(super) async fn account_of(
 
 /// Adds the names.
 async fn told(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     consistency: Consistency,
     accounts: Vec<(Account, BalanceLimits)>,
 ) -> Result<Vec<AccountReply>, Problem> {
@@ -397,7 +397,7 @@ pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) 
     }
 }
 
-async fn get_account(asked: Asked<'_>, request: AccountRequest) -> HandlerResult<AccountReply> {
+async fn get_account(asked: RequestContext<'_>, request: AccountRequest) -> HandlerResult<AccountReply> {
     let Some(at) = moment("at", request.at.as_deref())? else {
         let account = account_of(&asked, &request.id, request.consistency);
         return account.await.map(Answer::from);
@@ -444,7 +444,7 @@ impl Position for AccountPosition {
     const LIST: u8 = 13;
 }
 
-async fn accounts(asked: Asked<'_>, request: AccountsRequest) -> HandlerResult<AccountsReply> {
+async fn accounts(asked: RequestContext<'_>, request: AccountsRequest) -> HandlerResult<AccountsReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let from = from.map_or(0, |AccountPosition(last)| last + 1);
     let filter = QueryFilter {

@@ -3,9 +3,9 @@
 use super::{accounts::balance, create, ledger, read, refused, tables};
 use crate::{
     Change, Mutant,
-    journal::{DAY, Description, Journal, Named, Refusal, described, names},
+    journal::{DAY, Description, Journal, Named, JournalError, described, names},
 };
-use holdfast_api::{Asked, Consistency, Problem, ProblemKind as P};
+use holdfast_api::{RequestContext, Consistency, Problem, ProblemKind as P};
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};
 use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,7 +123,7 @@ pub(super) struct Cause {
 
 /// Makes linked transfers: all or none. Returns their results, which are `Exists` if they were made before.
 pub(super) async fn create_all(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     mut transfers: Vec<Transfer>,
 ) -> Result<Result<Vec<CreateResult<TransferStatus>>, Cause>, Problem> {
     if planted!(ledger(asked)?.mutant, PartsApart) {
@@ -162,7 +162,7 @@ pub(super) async fn create_all(
 
 /// Describes a transaction and makes its transfers. Sent again, it has no second effect. Returns true if it is new.
 pub(super) async fn book(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     description: Description,
     transfers: Vec<Transfer>,
 ) -> Result<Result<bool, Cause>, Problem> {
@@ -171,21 +171,21 @@ pub(super) async fn book(
     let told = asked.propose_part::<Journal>(&command).await?;
     let closed = told
         .outcome
-        .map_err(|refusal| refused_words(&name, &refusal))?;
+        .map_err(|rejection| refused_words(&name, &rejection))?;
     if let Some(day) = closed {
         // It was described before the period was closed. If it was booked, too, it is only sent again.
         let found = read(asked, Consistency::Linearizable, move |ledger| {
             parts(ledger, id)
         });
         if found.await?.is_empty() {
-            return Err(refused_words(&name, &Refusal::Closed(day)));
+            return Err(refused_words(&name, &JournalError::Closed(day)));
         }
     }
     let made = create_all(asked, transfers).await?;
     Ok(made.map(|results| results[0].status == TransferStatus::Created))
 }
 
-/// The words of a refusal for a day in a closed period.
+/// The error message for a day in a closed period.
 const CLOSED: &str = "the books are closed until";
 
 /// Returns true if a transaction was refused because its day lies in a closed period.
@@ -194,17 +194,17 @@ pub fn is_of_closed_period(problem: &Problem) -> bool {
     problem.kind == P::WrongStatus && words.is_some_and(|words| words.starts_with(CLOSED))
 }
 
-/// Words the refusal of a name or a description.
-pub(super) fn refused_words(what: &str, refusal: &Refusal) -> Problem {
-    let words = match refusal {
-        Refusal::Closed(day) => format!("{CLOSED} {}", date(*day)),
+/// Builds the problem for a rejected name or a description.
+pub(super) fn refused_words(what: &str, rejection: &JournalError) -> Problem {
+    let words = match rejection {
+        JournalError::Closed(day) => format!("{CLOSED} {}", date(*day)),
         other => other.to_string(),
     };
     Problem::new(P::WrongStatus, format!("`{what}` was refused: {words}"))
 }
 
-/// Words the refusal of a transfer, alone or in a transaction. `name` tells which.
-pub(super) async fn refused_cause(asked: &Asked<'_>, name: &str, cause: &Cause) -> Problem {
+/// Builds the problem for a rejected transfer, alone or in a transaction. `name` tells which.
+pub(super) async fn refused_cause(asked: &RequestContext<'_>, name: &str, cause: &Cause) -> Problem {
     let Cause { transfer, status } = cause;
     let accounts = [transfer.debit_account_id, transfer.credit_account_id];
     let known = tables(asked, Consistency::Stale, move |reader| {
@@ -247,7 +247,7 @@ impl Words {
     /// Reads them. They were written before the events, but reach a node on another way: what was just booked may still lack its
     /// words there, unless the read is linearizable.
     pub async fn of(
-        asked: &Asked<'_>,
+        asked: &RequestContext<'_>,
         consistency: Consistency,
         events: &[Event],
     ) -> Result<Words, Problem> {

@@ -9,7 +9,7 @@ use super::{
     transactions::TransactionReply,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, list_request, operations,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
 };
@@ -57,7 +57,7 @@ impl Position for JournalPosition {
 /// Reads up to `limit` transactions that were booked from one time until another, that included. Returns them and the time from
 /// which the next ones are read, if there can be some.
 pub(super) async fn page(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     (from, until): (u64, u64),
     limit: usize,
     consistency: Consistency,
@@ -144,7 +144,7 @@ operations! {
         show: |reply| reply.text.clone();
 }
 
-async fn journal(asked: Asked<'_>, request: JournalRequest) -> HandlerResult<JournalReply> {
+async fn journal(asked: RequestContext<'_>, request: JournalRequest) -> HandlerResult<JournalReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let since = moment("from", request.from.as_deref())?.unwrap_or(0);
     let from = from.map_or(since, |JournalPosition(from)| from.max(since));
@@ -200,7 +200,7 @@ impl Position for ExportPosition {
     const LIST: u8 = 16;
 }
 
-async fn export_journal(asked: Asked<'_>, request: ExportRequest) -> HandlerResult<ExportReply> {
+async fn export_journal(asked: RequestContext<'_>, request: ExportRequest) -> HandlerResult<ExportReply> {
     let cursor = request.cursor.as_deref();
     let cursor = cursor.map(ExportPosition::of_cursor).transpose()?;
     let at = cursor.as_ref().map(|position| position.until);

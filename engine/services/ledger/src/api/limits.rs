@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, names},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, operations,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::BalanceLimits;
@@ -72,7 +72,7 @@ operations! {
         .verb("limit", &[]);
 }
 
-async fn limit(asked: Asked<'_>, request: LimitRequest) -> HandlerResult<AccountReply> {
+async fn limit(asked: RequestContext<'_>, request: LimitRequest) -> HandlerResult<AccountReply> {
     let id = account_name::id(&asked, &request.id).await?;
     let found = read(&asked, Consistency::Linearizable, move |ledger| {
         !ledger.lookup_accounts(&[id]).is_empty()

@@ -48,7 +48,7 @@ pub use transfers::{
 use crate::{Change, LedgerHandle, Whole, journal::DAY};
 use bytes::Bytes;
 use holdfast_api::{
-    Asked, Consistency, Problem, ProblemKind as P, Scope,
+    RequestContext, Consistency, Problem, ProblemKind as P, Scope,
     backend::{READ, unread},
     table::Service,
     time, typed_paths,
@@ -85,7 +85,7 @@ const DEFINITION: Service = Service {
 
 const READS: Scope = Scope::new("ledger:read");
 const WRITES: Scope = Scope::new("ledger:write");
-/// Refusals of reads and of changes.
+/// Problem kinds of reads and of changes.
 const OF_READS: &[&[P]] = &[&[P::BadRequest, P::NotFound, P::InvalidCursor], READ];
 const OF_CHANGES: &[&[P]] = &[&[
     P::BadRequest,
@@ -110,7 +110,7 @@ fn first_code() -> u16 {
 }
 
 /// The part of the node that keeps the ledger.
-fn ledger<'a>(asked: &'a Asked<'_>) -> Result<&'a LedgerHandle, Problem> {
+fn ledger<'a>(asked: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem> {
     let ledger = asked.parts.get::<LedgerHandle>().ok_or_else(|| {
         let detail = "the ledger is disabled on this node: set `ledger.enabled = true`";
         Problem::new(P::NotFound, detail)
@@ -123,7 +123,7 @@ fn ledger<'a>(asked: &'a Asked<'_>) -> Result<&'a LedgerHandle, Problem> {
 
 /// Reads the ledger with its whole history.
 async fn read<T: Send + 'static>(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     consistency: Consistency,
     read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
 ) -> Result<T, Problem> {
@@ -135,7 +135,7 @@ async fn read<T: Send + 'static>(
 
 /// Reads the names and descriptions.
 async fn tables<T: Send + 'static>(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     consistency: Consistency,
     read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
 ) -> Result<T, Problem> {
@@ -143,7 +143,7 @@ async fn tables<T: Send + 'static>(
 }
 
 /// Replicates a change. Returns the ledger's answer.
-async fn propose(asked: &Asked<'_>, change: Change<'_>) -> Result<Bytes, Problem> {
+async fn propose(asked: &RequestContext<'_>, change: Change<'_>) -> Result<Bytes, Problem> {
     asked.backend.begin_proposal()?;
     let ledger = ledger(asked)?;
     let answer = ledger.propose(&asked.backend.host, change).await;
@@ -152,7 +152,7 @@ async fn propose(asked: &Asked<'_>, change: Change<'_>) -> Result<Bytes, Problem
 
 /// Creates accounts or transfers. Returns a result for each.
 async fn create<T>(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     change: Change<'_>,
     result: impl Fn(&[u8; 16]) -> Option<T>,
 ) -> Result<Vec<T>, Problem> {
@@ -162,7 +162,7 @@ async fn create<T>(
         .ok_or_else(|| Problem::new(P::Internal, "the ledger gives another answer than expected"))
 }
 
-/// The refusal of a record that was not created. `what` is the record.
+/// The problem for a record that was not created. `what` is the record.
 fn refused(what: &str, status: &str) -> Problem {
     let kind = match status {
         _ if status.ends_with("not_found") => P::NotFound,

@@ -10,11 +10,11 @@ use super::{
     tables,
 };
 use crate::journal::{
-    Class, Command, DAY, Description, Journal, Moved, Named, Refusal, chart, closed_until, moved,
+    Class, Command, DAY, Description, Journal, Moved, Named, JournalError, chart, closed_until, moved,
     names,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::{Transfer, TransferStatus};
@@ -52,7 +52,7 @@ struct Books {
 /// Reads the accounts of a ledger as they were at the end of a day, by the dates of the transactions. Transactions that end a period
 /// count only if `with_endings` is true.
 async fn books(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     ledger: Option<u32>,
     until: Option<u32>,
     with_endings: bool,
@@ -104,7 +104,7 @@ type Moves = BTreeMap<u128, [[u128; 2]; 2]>;
 
 /// Sums up the transactions whose date lies on the other side of the report's end than their time.
 async fn moves(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     sums: &Sums,
     until: Option<u32>,
     with_endings: bool,
@@ -251,7 +251,7 @@ operations! {
 }
 
 async fn trial_balance(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ReportRequest,
 ) -> HandlerResult<TrialBalanceReply> {
     let until = day("date", request.date.as_deref())?;
@@ -371,7 +371,7 @@ pub struct BalanceSheetReply {
 }
 
 async fn balance_sheet(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ReportRequest,
 ) -> HandlerResult<BalanceSheetReply> {
     let until = day("date", request.date.as_deref())?;
@@ -426,7 +426,7 @@ pub struct IncomeReply {
     pub others: Section,
 }
 
-async fn income(asked: Asked<'_>, request: IncomeRequest) -> HandlerResult<IncomeReply> {
+async fn income(asked: RequestContext<'_>, request: IncomeRequest) -> HandlerResult<IncomeReply> {
     let from = day("from", request.from.as_deref())?;
     let until = day("until", request.until.as_deref())?;
     if from.zip(until).is_some_and(|(from, until)| from > until) {
@@ -491,7 +491,7 @@ pub struct CloseReply {
     pub transaction: Option<String>,
 }
 
-async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseReply> {
+async fn close(asked: RequestContext<'_>, request: CloseRequest) -> HandlerResult<CloseReply> {
     let last = day("date", Some(&request.date))?.expect("it is there");
     let taker = match &request.into {
         None => None,
@@ -514,13 +514,13 @@ async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseRe
     };
     let today = asked.backend.host.unix_time().as_nanos() / DAY;
     if u64::from(last) >= today {
-        return Err(refused_words(&request.date, &Refusal::NotOver));
+        return Err(refused_words(&request.date, &JournalError::NotOver));
     }
     let closed = tables(&asked, Consistency::Linearizable, closed_until).await?;
     // The end of a later period has taken the income of this one, too.
     let taker = taker.filter(|_| closed.is_none_or(|closed| closed <= last));
     let mut transaction = None;
-    // First, so that a refusal leaves the books open, and again for what was booked meanwhile.
+    // First, so that a rejection leaves the books open, and again for what was booked meanwhile.
     if let Some(taker) = taker {
         transaction = end_period(&asked, last, taker.id, taker.ledger).await?;
     }
@@ -528,7 +528,7 @@ async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseRe
     let closed = asked.propose_part::<Journal>(&command).await?;
     let closed = closed
         .outcome
-        .map_err(|refusal| refused_words(&request.date, &refusal))?;
+        .map_err(|rejection| refused_words(&request.date, &rejection))?;
     if let Some(taker) = taker {
         let rest = end_period(&asked, last, taker.id, taker.ledger).await?;
         transaction = rest.or(transaction);
@@ -542,7 +542,7 @@ async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseRe
 /// Moves the balances of income and expenses to an account of equity. Returns the id of the last transaction that did so, if there was
 /// anything to move.
 async fn end_period(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     last: u32,
     taker: u128,
     ledger: u32,

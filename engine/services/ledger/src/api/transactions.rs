@@ -16,7 +16,7 @@ use crate::{
     journal::{DAY, Description, described},
 };
 use holdfast_api::{
-    Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -103,7 +103,7 @@ impl BookRequest {
     }
 
     /// Looks the accounts up. Returns the debits and the credits.
-    async fn sides(&self, asked: &Asked<'_>) -> Result<[Vec<Side>; 2], Problem> {
+    async fn sides(&self, asked: &RequestContext<'_>) -> Result<[Vec<Side>; 2], Problem> {
         let mut names = Vec::new();
         for (side, amounts) in [("debit", &self.debit), ("credit", &self.credit)] {
             if amounts.is_empty() {
@@ -313,7 +313,7 @@ fn reversal(id: &str, attempt: u32) -> String {
 
 /// Reads a transaction with its events, and whether it was reversed.
 async fn transaction(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     id: &str,
     consistency: Consistency,
 ) -> Result<(TransactionReply, Vec<Event>), Problem> {
@@ -392,7 +392,7 @@ operations! {
         show: |reply| reply.text();
 }
 
-async fn book(asked: Asked<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
+async fn book(asked: RequestContext<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
     let description = request.description()?;
     let [debits, credits] = request.sides(&asked).await?;
     let transfers = booking::transfers(description.id, request.code, &debits, &credits);
@@ -424,7 +424,7 @@ pub struct TransactionRequest {
 }
 
 async fn get_transaction(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: TransactionRequest,
 ) -> HandlerResult<TransactionReply> {
     let found = transaction(&asked, &request.id, request.consistency);
@@ -439,7 +439,7 @@ pub struct ReverseRequest {
     pub id: String,
 }
 
-async fn reverse(asked: Asked<'_>, request: ReverseRequest) -> HandlerResult<TransactionReply> {
+async fn reverse(asked: RequestContext<'_>, request: ReverseRequest) -> HandlerResult<TransactionReply> {
     let found = transaction(&asked, &request.id, Consistency::Linearizable);
     let (original, events) = found.await?;
     let is_blind = planted!(ledger(&asked)?.mutant, ReversedAgain);

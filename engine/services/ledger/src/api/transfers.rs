@@ -8,7 +8,7 @@ use super::{
 };
 use crate::Change;
 use holdfast_api::{
-    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -74,7 +74,7 @@ pub struct WriteRequest {
 
 impl WriteRequest {
     /// Looks up the accounts that some requests name, and the ledgers that they leave out.
-    async fn ids(asked: &Asked<'_>, requests: &[WriteRequest]) -> Result<Ids, Problem> {
+    async fn ids(asked: &RequestContext<'_>, requests: &[WriteRequest]) -> Result<Ids, Problem> {
         let accounts = requests.iter();
         let accounts = accounts.flat_map(|one| [&one.debit_account_id, &one.credit_account_id]);
         let ids = Ids::of(asked, accounts.filter(|account| !account.is_none())).await?;
@@ -258,7 +258,7 @@ impl TransferReply {
 }
 
 async fn transfer_of(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     id: Number,
     consistency: Consistency,
 ) -> Result<TransferReply, Problem> {
@@ -321,7 +321,7 @@ operations! {
         fault: transfers_failure;
 }
 
-async fn write(asked: Asked<'_>, request: WriteRequest) -> HandlerResult<TransferReply> {
+async fn write(asked: RequestContext<'_>, request: WriteRequest) -> HandlerResult<TransferReply> {
     let ids = WriteRequest::ids(&asked, std::slice::from_ref(&request)).await?;
     let transfer = request.transfer(&ids)?;
     let change = Change::Transfers(std::slice::from_ref(&transfer));
@@ -348,7 +348,7 @@ pub struct GetTransferRequest {
 }
 
 async fn get_transfer(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: GetTransferRequest,
 ) -> HandlerResult<TransferReply> {
     let transfer = transfer_of(&asked, request.id, request.consistency);
@@ -386,7 +386,7 @@ pub struct Transferred {
     pub at: String,
 }
 
-async fn transfers(asked: Asked<'_>, request: TransfersRequest) -> HandlerResult<TransfersReply> {
+async fn transfers(asked: RequestContext<'_>, request: TransfersRequest) -> HandlerResult<TransfersReply> {
     let count = request.transfers.len();
     if count == 0 || count > MAX_RESULTS {
         let detail = format!("`transfers` must have 1 to {MAX_RESULTS} items, got {count}");

@@ -89,7 +89,7 @@ pub struct Description {
 
 /// The reason why a [`Command`] was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum JournalError {
     /// Another account has the name.
     #[error("the name is already used by account {0}")]
     NameTaken(u128),

@@ -3,7 +3,7 @@
 mod command;
 mod service;
 
-pub use command::{Class, Command, Description, Refusal};
+pub use command::{Class, Command, Description, JournalError};
 pub use service::Journal;
 pub(crate) use service::{
     DAY, Moved, Named, Naming, chart, closed_until, described, id_of, moved, names, naming,

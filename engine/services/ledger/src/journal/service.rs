@@ -1,4 +1,4 @@
-use super::{Class, Command, Description, Refusal};
+use super::{Class, Command, Description, JournalError};
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ impl Service for Journal {
     type Command = Command;
     /// The last closed day: after a period was closed, and for a transaction in a closed period that was described before.
     type Outcome = Option<u32>;
-    type Refusal = Refusal;
+    type Refusal = JournalError;
 
     const SINCE: u32 = 4;
     const SCHEMA: Schema = Schema {
@@ -28,7 +28,7 @@ impl Service for Journal {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Option<u32>, Fault<Refusal>> {
+    ) -> Result<Option<u32>, Fault<JournalError>> {
         match command {
             Command::Name { id, name, class } => {
                 name_account(change, id, &name, class).map(|()| None)
@@ -60,18 +60,18 @@ pub(crate) fn naming(
     id: u128,
     name: &str,
     class: Option<Class>,
-) -> Result<Result<Naming, Refusal>, SqlError> {
+) -> Result<Result<Naming, JournalError>, SqlError> {
     if let Some(other) = id_of(reader, name)?.filter(|other| *other != id) {
-        return Ok(Err(Refusal::NameTaken(other)));
+        return Ok(Err(JournalError::NameTaken(other)));
     }
     let known = names(reader, [id])?.remove(&id);
     Ok(match known {
         None => Ok(Naming::Name),
-        Some(known) if known.name != name => Err(Refusal::OtherName(known.name)),
+        Some(known) if known.name != name => Err(JournalError::OtherName(known.name)),
         Some(Named { class: None, .. }) if class.is_some() => Ok(Naming::Type),
         Some(Named {
             class: Some(old), ..
-        }) if class.is_some_and(|class| class != old) => Err(Refusal::OtherType(old)),
+        }) if class.is_some_and(|class| class != old) => Err(JournalError::OtherType(old)),
         Some(_) => Ok(Naming::Nothing),
     })
 }
@@ -81,7 +81,7 @@ fn name_account(
     id: u128,
     name: &str,
     class: Option<Class>,
-) -> Result<(), Fault<Refusal>> {
+) -> Result<(), Fault<JournalError>> {
     change.concerns(format!("account {name}"));
     let number = class.map(|class| class as u8);
     match naming(**change, id, name, class)?.map_err(Fault::Refused)? {
@@ -98,7 +98,7 @@ fn name_account(
     Ok(())
 }
 
-fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, Fault<Refusal>> {
+fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, Fault<JournalError>> {
     change.concerns(format!("transaction {}", new.name));
     let closed = closed_until(**change)?.filter(|closed| {
         let is_inside = new.day.is_some_and(|day| day <= *closed);
@@ -121,10 +121,10 @@ fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, F
             () if new.day.is_some_and(|new| new != day) => "date",
             () => return Ok(closed),
         };
-        return Err(Fault::Refused(Refusal::OtherTransaction(different.into())));
+        return Err(Fault::Refused(JournalError::OtherTransaction(different.into())));
     }
     if let Some(day) = closed {
-        return Err(Fault::Refused(Refusal::Closed(day)));
+        return Err(Fault::Refused(JournalError::Closed(day)));
     }
     change.execute(
         "INSERT INTO ledger_transactions (id, name, day, description, notes, ends_period, described_at)
@@ -142,10 +142,10 @@ fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, F
     Ok(None)
 }
 
-fn close(change: &mut Change<'_>, day: u32) -> Result<Option<u32>, Fault<Refusal>> {
+fn close(change: &mut Change<'_>, day: u32) -> Result<Option<u32>, Fault<JournalError>> {
     change.concerns("periods");
     if u64::from(day) >= change.time().as_nanos() / DAY {
-        return Err(Fault::Refused(Refusal::NotOver));
+        return Err(Fault::Refused(JournalError::NotOver));
     }
     change.execute(
         "INSERT INTO ledger_closed (id, day) VALUES (1, ?1)

@@ -310,7 +310,7 @@ fn a_damaged_file_comes_back_from_another_member() {
 }
 
 #[test]
-fn a_node_alone_goes_on_without_a_ledger_that_nobody_can_mend() {
+fn a_single_node_continues_without_a_ledger_that_cannot_be_repaired() {
     let Some(mut cluster) = damaged("ledger-lost", 1) else {
         return;
     };

@@ -1,4 +1,4 @@
-use super::{How, wishes::Wishes};
+use super::{How, check_options::CheckOptions};
 use clap::Args;
 use holdfast_cli::{
     Connection,
@@ -9,7 +9,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_links::{
-    CheckJob, Command, Links, LinksSection, MAX_STARTS, NewJob, Outcome, Refusal, ReportError,
+    CheckJob, Command, Links, LinksSection, MAX_STARTS, NewJob, Outcome, LinksError, ReportError,
     ReportStream, Status, Verdict,
     address::whole,
     folder::{Folder, Served},
@@ -34,7 +34,7 @@ const REST: Duration = Duration::from_millis(20);
 /// Pause before a request is made again that the node cannot take yet.
 const PAUSE: Duration = Duration::from_millis(2);
 /// How long the node may take to begin.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Check a site for broken links, without a server.
 ///
@@ -66,7 +66,7 @@ pub struct Check {
     #[command(flatten)]
     how: How,
     #[command(flatten)]
-    wishes: Wishes,
+    check_options: CheckOptions,
     /// Maximum in-flight requests per host [default: 6]
     #[arg(long, value_name = "REQUESTS")]
     per_host: Option<usize>,
@@ -109,7 +109,7 @@ enum Failure {
     #[error(transparent)]
     Node(Box<dyn Error + Send + Sync>),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] LinksError),
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
@@ -234,7 +234,7 @@ impl Check {
         if let Some(user_agent) = &self.user_agent {
             links.user_agent.clone_from(user_agent);
         }
-        self.wishes
+        self.check_options
             .tell(&mut links, &start.urls)
             .map_err(Failure::Other)?;
         if let Some(folder) = &start.folder {
@@ -299,7 +299,7 @@ impl Check {
             let (id, version) = (job.id, None);
             job = match propose(host, tables, &Command::Cancel { id, version }).await {
                 // It had just ended.
-                Err(Failure::Refused(Refusal::WrongStatus(_))) => find(tables, &job).await?,
+                Err(Failure::Refused(LinksError::WrongStatus(_))) => find(tables, &job).await?,
                 other => other?,
             };
             // A second signal does not wait for the report.
@@ -422,7 +422,7 @@ async fn propose(
 ) -> Result<CheckJob, Failure> {
     let mut standing = tables.standing();
     let leads = standing.wait_for(|standing| standing.leads);
-    match host.timeout(PATIENCE, leads).await {
+    match host.timeout(TIMEOUT, leads).await {
         Ok(Ok(_)) => {}
         Ok(Err(_)) => return Err(CallError::Request(RequestError::Stopped).into()),
         Err(_) => {
@@ -453,7 +453,7 @@ async fn find(tables: &TablesHandle, job: &CheckJob) -> Result<CheckJob, Failure
     let id = job.id;
     let read = move |reader: holdfast_tables::Reader<'_>| query::find_job(reader, id);
     let found = tables.read(Consistency::Stale, read).await?;
-    found.ok_or_else(|| Refusal::NotFound(id).into())
+    found.ok_or_else(|| LinksError::NotFound(id).into())
 }
 
 /// Waits until a job is over, and shows how far it is meanwhile.

@@ -5,7 +5,7 @@ mod check;
 pub mod credentials;
 mod options;
 mod talk;
-mod wishes;
+mod check_options;
 
 pub use check::{LocalChecker, StartChecker};
 pub use options::completed;

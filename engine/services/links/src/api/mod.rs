@@ -9,7 +9,7 @@ pub use table::SERVICE;
 pub use types::{EventDetail, JobEvent, JobReply, JobsReply, NewJobRequest, ResultsReply};
 
 use crate::{
-    CheckJob, Command, InvalidJobId, JobId, Links, NewJob, Outcome, Refusal, Status, Verdict,
+    CheckJob, Command, InvalidJobId, JobId, Links, NewJob, Outcome, LinksError, Status, Verdict,
     query::{self, Filter, MAX_PAGE},
     time,
 };
@@ -137,7 +137,7 @@ pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Pr
 pub(super) async fn delete_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let carried = change_job(&call, |id, version| Command::Delete { id, version });
     let carried = carried.await?;
-    carried.outcome.map_err(refusal)?;
+    carried.outcome.map_err(to_problem)?;
     let mut response = Response::new(ReplyBody::Full(None));
     *response.status_mut() = StatusCode::NO_CONTENT;
     note_replay(&mut response, carried.replayed);
@@ -323,7 +323,7 @@ fn changed(carried: Carried<Links>) -> Result<(CheckJob, bool), Problem> {
             ProblemKind::IdempotencyKeyReused,
             format!("the stored outcome belongs to a different command: {other:?}"),
         )),
-        Err(refused) => Err(refusal(refused)),
+        Err(refused) => Err(to_problem(refused)),
     }
 }
 
@@ -336,7 +336,7 @@ fn job_reply(job: &CheckJob, is_replayed: bool) -> Response<ReplyBody> {
 }
 
 fn no_job(id: JobId) -> Problem {
-    Problem::new(ProblemKind::NotFound, Refusal::NotFound(id).to_string())
+    Problem::new(ProblemKind::NotFound, LinksError::NotFound(id).to_string())
 }
 
 fn changed_since(job: Option<&CheckJob>) -> Problem {
@@ -344,24 +344,24 @@ fn changed_since(job: Option<&CheckJob>) -> Problem {
     match job {
         None => problem("job not found".to_owned()),
         Some(job) => {
-            problem(Refusal::Changed(job.version).to_string()).with("version", job.version)
+            problem(LinksError::Changed(job.version).to_string()).with("version", job.version)
         }
     }
 }
 
 /// What a client is told when the service refuses.
-fn refusal(refusal: Refusal) -> Problem {
-    let detail = refusal.to_string();
-    match refusal {
-        Refusal::NotFound(_) => Problem::new(ProblemKind::NotFound, detail),
-        Refusal::Changed(version) => {
+fn to_problem(rejection: LinksError) -> Problem {
+    let detail = rejection.to_string();
+    match rejection {
+        LinksError::NotFound(_) => Problem::new(ProblemKind::NotFound, detail),
+        LinksError::Changed(version) => {
             Problem::new(ProblemKind::PreconditionFailed, detail).with("version", version)
         }
-        Refusal::WrongStatus(status) => {
+        LinksError::WrongStatus(status) => {
             Problem::new(ProblemKind::WrongStatus, detail).with("status_of_job", status.name())
         }
-        Refusal::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
-        Refusal::TooMany(most) => {
+        LinksError::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
+        LinksError::TooMany(most) => {
             Problem::new(ProblemKind::QuotaReached, detail).with("limit", most)
         }
     }

@@ -70,10 +70,10 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
         &options,
     );
     let (pieces, body) = mpsc::channel(PIECES);
-    let (host, patience) = (call.backend.host.clone(), call.backend.limits.write_timeout);
+    let (host, timeout) = (call.backend.host.clone(), call.backend.limits.write_timeout);
     call.backend.host.spawn("links-report", async move {
         let _slot = slot;
-        write(&host, report, &pieces, patience).await;
+        write(&host, report, &pieces, timeout).await;
     });
     let mut response = Response::new(ReplyBody::Fallible(body));
     let headers = response.headers_mut();
@@ -100,12 +100,12 @@ fn accepted(headers: &HeaderMap) -> Result<Format, Problem> {
     })
 }
 
-/// Writes a report to its end, or until the client takes nothing for `patience`.
+/// Writes a report to its end, or until the client takes nothing for `timeout`.
 async fn write(
     host: &Host,
     mut report: ReportStream,
     pieces: &mpsc::Sender<Result<Bytes, BrokenOff>>,
-    patience: Duration,
+    timeout: Duration,
 ) {
     loop {
         let mut text = match report.next().await {
@@ -114,13 +114,13 @@ async fn write(
             Err(error) => {
                 tracing::debug!(%error, "report stream aborted");
                 // A client must not take what it has for all there is.
-                let _ = host.timeout(patience, pieces.send(Err(BrokenOff))).await;
+                let _ = host.timeout(timeout, pieces.send(Err(BrokenOff))).await;
                 return;
             }
         };
         while !text.is_empty() {
             let piece = text.split_to(text.len().min(PIECE_BYTES));
-            let sent = host.timeout(patience, pieces.send(Ok(piece))).await;
+            let sent = host.timeout(timeout, pieces.send(Ok(piece))).await;
             if !matches!(sent, Ok(Ok(()))) {
                 // It has gone, or its connection is as good as gone.
                 return;

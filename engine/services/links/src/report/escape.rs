@@ -1,4 +1,4 @@
-//! How text of strangers is written so that it stays text.
+//! Escapes untrusted text, so that it is never interpreted as markup.
 
 /// Appends `text` for a terminal, on one line: what would move the cursor, change colours, end the line or turn the
 /// direction of writing is written as Rust writes it, `\u{1b}`; and so is the backslash, so that what is read is what

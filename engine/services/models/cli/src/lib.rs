@@ -182,7 +182,7 @@ impl Add {
                 .filter(|one| Some(one.number) == shown.model.live)
                 .flat_map(|live| live.columns)
                 .collect()),
-            Err(error) if error.refusal().is_some() => Ok(Vec::new()),
+            Err(error) if error.problem_kind().is_some() => Ok(Vec::new()),
             Err(error) => Err(error.into()),
         }
     }

@@ -27,7 +27,7 @@ use tokio::sync::{mpsc, oneshot};
 /// Requests of people go before those of a file.
 const PRIORITY: i64 = 100;
 /// The longest time that a node may take for one call.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Run each row of a file through one model version exactly once. After a crash, rerun the command to resume
 #[derive(Debug, Args)]
@@ -97,7 +97,7 @@ async fn ask(client: &Client, model: &Served, inputs: Vec<Tensor>) -> Result<Vec
 
 impl Predict {
     pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let Shown { model, versions } = client
             .ask::<Get>(&Named {
                 name: self.name.clone(),

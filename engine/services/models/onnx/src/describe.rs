@@ -5,7 +5,7 @@ use crate::{
     ml,
     wire::Message,
 };
-use holdfast_tensor::{DataType, Signature, Spec, Unfit};
+use holdfast_tensor::{DataType, Signature, Spec, ModelError};
 use std::{
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
@@ -24,12 +24,12 @@ pub struct Description {
     pub producer: String,
     /// Its `metadata_props`.
     pub metadata: BTreeMap<String, String>,
-    /// The operator and the name of each node, subgraphs included, spelled as in [`Unfit::Operator`].
+    /// The operator and the name of each node, subgraphs included, spelled as in [`ModelError::Operator`].
     pub operators: Vec<(String, String)>,
 }
 
 /// Describes any ONNX file whose inputs and outputs are tensors, whether or not [`crate::Exact`] can run it.
-pub fn describe(file: &[u8]) -> Result<Description, Unfit> {
+pub fn describe(file: &[u8]) -> Result<Description, ModelError> {
     let file = File::read(file)?;
     let nodes = file.graph.all_nodes().into_iter();
     Ok(Description {
@@ -57,9 +57,9 @@ impl Known {
         }
     }
 
-    fn spec(self, name: &str) -> Result<Spec, Unfit> {
+    fn spec(self, name: &str) -> Result<Spec, ModelError> {
         let datatype = self.datatype.ok_or_else(|| {
-            Unfit::Unsupported(format!(
+            ModelError::Unsupported(format!(
                 "`{name}` is not declared as a tensor; sequences and maps are supported only as results of ZipMap"
             ))
         })?;
@@ -73,7 +73,7 @@ impl Known {
 }
 
 /// Reads the declaration of an input or output.
-fn declared(value: Message) -> Result<Known, Unfit> {
+fn declared(value: Message) -> Result<Known, ModelError> {
     let Some(tensor) = value.message(2)?.unwrap_or_default().message(1)? else {
         return Ok(Known::default());
     };
@@ -84,11 +84,11 @@ fn declared(value: Message) -> Result<Known, Unfit> {
     if let Some(shape) = tensor.message(2)? {
         if shape.all(1).count() > MAX_DECLARED_RANK {
             let why = format!("an input or output has more than {MAX_DECLARED_RANK} dimensions");
-            return Err(Unfit::Unsupported(why));
+            return Err(ModelError::Unsupported(why));
         }
         // Old converters write 0 for a dimension of any size.
         let size = |bytes| Ok(Message::new(bytes)?.int(1).filter(|n| *n > 0).unwrap_or(-1));
-        known.shape = Some(shape.all(1).map(size).collect::<Result<_, Unfit>>()?);
+        known.shape = Some(shape.all(1).map(size).collect::<Result<_, ModelError>>()?);
     }
     Ok(known)
 }
@@ -96,7 +96,7 @@ fn declared(value: Message) -> Result<Known, Unfit> {
 /// Returns what a node's outputs are, for the operators that converters put at the end of a model.
 ///
 /// `counts` has the number of elements of each initializer.
-fn infer(node: &Node, input: Known, counts: &BTreeMap<&str, i64>) -> Result<Vec<Known>, Unfit> {
+fn infer(node: &Node, input: Known, counts: &BTreeMap<&str, i64>) -> Result<Vec<Known>, ModelError> {
     const FLOAT: Option<DataType> = Some(DataType::F32);
     let rows = match input.shape.as_deref() {
         Some([_]) => 1,
@@ -143,21 +143,21 @@ fn infer(node: &Node, input: Known, counts: &BTreeMap<&str, i64>) -> Result<Vec<
     })
 }
 
-fn refuse_twins(values: &[(&str, Message)]) -> Result<(), Unfit> {
+fn refuse_twins(values: &[(&str, Message)]) -> Result<(), ModelError> {
     let mut seen = BTreeSet::new();
     match values.iter().find(|(name, _)| !seen.insert(name)) {
-        Some((name, _)) => Err(Unfit::Malformed(format!("`{name}` is declared twice"))),
+        Some((name, _)) => Err(ModelError::Malformed(format!("`{name}` is declared twice"))),
         None => Ok(()),
     }
 }
 
 /// Returns the inputs and outputs of a graph.
-pub(crate) fn signature(graph: &Graph) -> Result<Signature, Unfit> {
+pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     const MAX_LABELS: usize = 1 << 22;
     refuse_twins(&graph.inputs)?;
     refuse_twins(&graph.outputs)?;
     if graph.outputs.is_empty() {
-        return Err(Unfit::Malformed("the model has no outputs".into()));
+        return Err(ModelError::Malformed("the model has no outputs".into()));
     }
     let (mut signature, mut known) = (Signature::default(), BTreeMap::new());
     for &(name, value) in &graph.inputs {
@@ -193,7 +193,7 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, Unfit> {
         label_bytes += found.labels.iter().map(|one| one.len() + 1).sum::<usize>();
         if label_bytes > MAX_LABELS {
             let why = format!("the output labels exceed {MAX_LABELS} bytes");
-            return Err(Unfit::Unsupported(why));
+            return Err(ModelError::Unsupported(why));
         }
         let output = Known {
             datatype: found.datatype.or(said.datatype),

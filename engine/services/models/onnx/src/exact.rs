@@ -10,7 +10,7 @@ use crate::{
     values,
 };
 use fearless_simd::Level;
-use holdfast_tensor::{Data, Failed, Model, Runtime, Signature, Spec, Tensor, Unfit};
+use holdfast_tensor::{Data, Failed, Model, Runtime, Signature, Spec, Tensor, ModelError};
 
 /// The most elements that the load makes up for the inputs of a trial run.
 const MAX_TRIAL_ELEMENTS: usize = 1 << 20;
@@ -33,7 +33,7 @@ impl Runtime for Exact {
         true
     }
 
-    fn load(&self, bytes: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+    fn load(&self, bytes: &[u8]) -> Result<Box<dyn Model>, ModelError> {
         let file = File::read(bytes)?;
         plan::check_operators(&file.graph)?;
         let mut signature = describe::signature(&file.graph)?;
@@ -81,7 +81,7 @@ impl Loaded {
     }
 
     /// Runs the model on a few rows of zeros, to refuse shapes that never fit and to correct those of the outputs.
-    fn try_out(&mut self) -> Result<(), Unfit> {
+    fn try_out(&mut self) -> Result<(), ModelError> {
         let run = |rows| {
             let budget = Budget::new(self.file_bytes, LOAD_ELEMENTS);
             Some(self.plan.run(&self.zeros(rows)?, &budget))
@@ -109,7 +109,7 @@ impl Loaded {
             {
                 if let Some(Err(Fault::Shape(why))) = run(1) {
                     let why = format!("the model fails on inputs of the declared shapes: {why}");
-                    return Err(Unfit::Unsupported(why));
+                    return Err(ModelError::Unsupported(why));
                 }
             }
             _ => {}

@@ -6,7 +6,7 @@ use crate::{
     foreign, values,
     wire::{self, Message, broken},
 };
-use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Tensor, ModelError};
 use std::collections::BTreeMap;
 
 /// The domain of the classical operators.
@@ -52,7 +52,7 @@ pub struct Node<'a> {
 }
 
 /// Returns the type with this number in ONNX.
-pub fn datatype(code: i64) -> Result<DataType, Unfit> {
+pub fn datatype(code: i64) -> Result<DataType, ModelError> {
     use DataType as T;
     Ok(match code {
         1 => T::F32,
@@ -71,13 +71,13 @@ pub fn datatype(code: i64) -> Result<DataType, Unfit> {
         16 => T::BF16,
         _ => {
             let why = format!("ONNX element type {code} is not supported");
-            return Err(Unfit::Unsupported(why));
+            return Err(ModelError::Unsupported(why));
         }
     })
 }
 
 /// Copies a tensor out of the file.
-pub fn tensor(stored: Message) -> Result<Tensor, Unfit> {
+pub fn tensor(stored: Message) -> Result<Tensor, ModelError> {
     let datatype = datatype(stored.int(2).unwrap_or(0))?;
     let data = match (datatype, stored.bytes(9)) {
         (DataType::Bytes, _) => Some(Data::Bytes(stored.all(6).map(<[u8]>::to_vec).collect())),
@@ -96,7 +96,7 @@ pub fn tensor(stored: Message) -> Result<Tensor, Unfit> {
     let shape = stored.ints(1)?.into_iter().map(|size| size as usize);
     let name = stored.text(8)?;
     Tensor::new(shape.collect(), data.ok_or_else(broken)?)
-        .map_err(|why| Unfit::Malformed(format!("tensor `{name}` is corrupt: {why}")))
+        .map_err(|why| ModelError::Malformed(format!("tensor `{name}` is corrupt: {why}")))
 }
 
 /// Reads graphs, and counts what they hold.
@@ -105,11 +105,11 @@ struct Reader {
 }
 
 impl Reader {
-    fn count(&mut self) -> Result<(), Unfit> {
+    fn count(&mut self) -> Result<(), ModelError> {
         self.entries += 1;
         if self.entries > MAX_ENTRIES {
             let why = format!("the model has more than {MAX_ENTRIES} nodes, names and tensors");
-            return Err(Unfit::Unsupported(why));
+            return Err(ModelError::Unsupported(why));
         }
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Reader {
         parent: Message<'a>,
         number: u64,
         name: u64,
-    ) -> Result<Vec<(&'a str, Message<'a>)>, Unfit> {
+    ) -> Result<Vec<(&'a str, Message<'a>)>, ModelError> {
         let mut all = Vec::new();
         for bytes in parent.all(number) {
             self.count()?;
@@ -130,15 +130,15 @@ impl Reader {
         Ok(all)
     }
 
-    fn names<'a>(&mut self, node: Message<'a>, number: u64) -> Result<Vec<&'a str>, Unfit> {
+    fn names<'a>(&mut self, node: Message<'a>, number: u64) -> Result<Vec<&'a str>, ModelError> {
         let read = |bytes| self.count().and_then(|()| wire::text(bytes));
         node.all(number).map(read).collect()
     }
 
-    fn graph<'a>(&mut self, graph: Message<'a>, depth: usize) -> Result<Graph<'a>, Unfit> {
+    fn graph<'a>(&mut self, graph: Message<'a>, depth: usize) -> Result<Graph<'a>, ModelError> {
         if depth > MAX_NESTING {
             let why = format!("the model nests graphs more than {MAX_NESTING} levels deep");
-            return Err(Unfit::Unsupported(why));
+            return Err(ModelError::Unsupported(why));
         }
         let mut initializers = BTreeMap::new();
         for (name, stored) in self.named(graph, 5, 8)? {
@@ -165,7 +165,7 @@ impl Reader {
         node: Message<'a>,
         place: usize,
         depth: usize,
-    ) -> Result<Node<'a>, Unfit> {
+    ) -> Result<Node<'a>, ModelError> {
         self.count()?;
         let (mut attributes, mut subgraphs) = (BTreeMap::new(), Vec::new());
         for (name, attribute) in self.named(node, 5, 1)? {
@@ -190,11 +190,11 @@ impl Reader {
     }
 }
 
-fn refuse_external(stored: Message) -> Result<(), Unfit> {
+fn refuse_external(stored: Message) -> Result<(), ModelError> {
     if stored.int(14) != Some(1) {
         return Ok(());
     }
-    Err(Unfit::Unsupported(format!(
+    Err(ModelError::Unsupported(format!(
         "tensor `{}` is stored as external data in another file; save the model in one file with \
          `onnx.save(onnx.load(path), new_path)`, or export it from PyTorch with `external_data=False`",
         stored.text(8)?
@@ -203,14 +203,14 @@ fn refuse_external(stored: Message) -> Result<(), Unfit> {
 
 impl<'a> File<'a> {
     /// Reads the structure of a model, or says what else the bytes seem to be.
-    pub fn read(bytes: &'a [u8]) -> Result<File<'a>, Unfit> {
-        File::parse(bytes).map_err(|unfit| match unfit {
-            Unfit::Malformed(_) => foreign::explain(bytes),
+    pub fn read(bytes: &'a [u8]) -> Result<File<'a>, ModelError> {
+        File::parse(bytes).map_err(|error| match error {
+            ModelError::Malformed(_) => foreign::explain(bytes),
             other => other,
         })
     }
 
-    fn parse(bytes: &'a [u8]) -> Result<File<'a>, Unfit> {
+    fn parse(bytes: &'a [u8]) -> Result<File<'a>, ModelError> {
         let (model, mut reader) = (Message::new(bytes)?, Reader { entries: 0 });
         let graph = model.message(7)?.ok_or_else(broken)?;
         let opsets = reader.named(model, 8, 1)?;
@@ -304,12 +304,12 @@ impl<'a> Node<'a> {
     }
 
     /// Returns an attribute that is a tensor.
-    pub fn tensor(&self, name: &str) -> Result<Option<Tensor>, Unfit> {
+    pub fn tensor(&self, name: &str) -> Result<Option<Tensor>, ModelError> {
         self.attribute(name).message(5)?.map(tensor).transpose()
     }
 
     /// Returns the elements of an attribute that is a list or a tensor; none if it is absent.
-    pub fn list(&self, name: &str) -> Result<Data, Unfit> {
+    pub fn list(&self, name: &str) -> Result<Data, ModelError> {
         let attribute = self.attribute(name);
         Ok(if let Some(tensor) = self.tensor(name)? {
             tensor.into_parts().1
@@ -323,23 +323,23 @@ impl<'a> Node<'a> {
     }
 
     /// Returns the first of these lists that has elements.
-    pub fn first_list(&self, names: &[&str]) -> Result<Data, Unfit> {
+    pub fn first_list(&self, names: &[&str]) -> Result<Data, ModelError> {
         for name in names {
             let list = self.list(name)?;
             if !list.is_empty() {
                 return Ok(list);
             }
         }
-        Err(Unfit::Malformed(format!("one of {names:?} is required")))
+        Err(ModelError::Malformed(format!("one of {names:?} is required")))
     }
 
     /// Returns a list as integers.
-    pub fn ints(&self, name: &str) -> Result<Vec<i64>, Unfit> {
+    pub fn ints(&self, name: &str) -> Result<Vec<i64>, ModelError> {
         Ok(values::ints(&self.list(name)?).into_owned())
     }
 
     /// Returns a list as floats, or its twin `NAME_as_tensor`.
-    pub fn floats(&self, name: &str) -> Result<Vec<f64>, Unfit> {
+    pub fn floats(&self, name: &str) -> Result<Vec<f64>, ModelError> {
         let mut list = self.list(name)?;
         if list.is_empty() {
             list = self.list(&format!("{name}_as_tensor"))?;

@@ -1,7 +1,7 @@
 //! Tells what a file is when it is not ONNX.
 
 use crate::wire::Message;
-use holdfast_tensor::Unfit;
+use holdfast_tensor::ModelError;
 
 /// How much of each end of a file is searched for telling words.
 const WINDOW: usize = 1 << 16;
@@ -43,9 +43,9 @@ fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
 }
 
 /// Explains why a file that could not be read is no ONNX model.
-pub fn explain(file: &[u8]) -> Unfit {
+pub fn explain(file: &[u8]) -> ModelError {
     const NEEDED: &str = "a model must be converted to ONNX";
-    Unfit::Malformed(match recognise(file) {
+    ModelError::Malformed(match recognise(file) {
         _ if file.is_empty() => format!("the file is empty; {NEEDED} and uploaded in full"),
         _ if file.starts_with(b"version https://git-lfs") => format!(
             "the file seems to be a Git LFS pointer; fetch the model with `git lfs pull` ({NEEDED} unless it already is)"

@@ -8,7 +8,7 @@ use crate::{
     values,
 };
 use fearless_simd::Level;
-use holdfast_tensor::{DataType, Tensor, Unfit};
+use holdfast_tensor::{DataType, Tensor, ModelError};
 use std::borrow::Cow;
 
 /// What holds for all nodes of a model.
@@ -60,13 +60,13 @@ impl Types {
 }
 
 /// Refuses a node that contradicts itself.
-pub fn malformed<T>(why: impl Into<String>) -> Result<T, Unfit> {
-    Err(Unfit::Malformed(why.into()))
+pub fn malformed<T>(why: impl Into<String>) -> Result<T, ModelError> {
+    Err(ModelError::Malformed(why.into()))
 }
 
 /// Refuses a form of an operator that another runtime may take.
-pub fn unsupported<T>(what: &str) -> Result<T, Unfit> {
-    Err(Unfit::Unsupported(format!("{what} is not supported")))
+pub fn unsupported<T>(what: &str) -> Result<T, ModelError> {
+    Err(ModelError::Unsupported(format!("{what} is not supported")))
 }
 
 /// A node, with what the load knows about its inputs.
@@ -81,7 +81,7 @@ pub struct Site<'a> {
 
 impl Site<'_> {
     /// Returns the type of an input that may be left out.
-    pub fn optional(&self, at: usize, types: Types) -> Result<Option<DataType>, Unfit> {
+    pub fn optional(&self, at: usize, types: Types) -> Result<Option<DataType>, ModelError> {
         match self.inputs.get(at).copied().flatten() {
             Some(Value { datatype, .. }) if !types.contains(datatype) => {
                 unsupported(&format!("the type {datatype} of input {at}"))
@@ -91,13 +91,13 @@ impl Site<'_> {
     }
 
     /// Returns the type of an input.
-    pub fn input(&self, at: usize, types: Types) -> Result<DataType, Unfit> {
+    pub fn input(&self, at: usize, types: Types) -> Result<DataType, ModelError> {
         let missing = || malformed(format!("input {at} is missing"));
         self.optional(at, types)?.map_or_else(missing, Ok)
     }
 
     /// Returns the type that all inputs share. There must be at least `least` of them.
-    pub fn alike(&self, least: usize, types: Types) -> Result<DataType, Unfit> {
+    pub fn alike(&self, least: usize, types: Types) -> Result<DataType, ModelError> {
         let first = self.input(0, types)?;
         for at in 1..self.inputs.len().max(least) {
             self.input(at, Types::Only(first))?;
@@ -114,7 +114,7 @@ impl Site<'_> {
     }
 
     /// Prepares a list of integers that old operator sets give as an attribute, and new ones as an input.
-    pub fn list(&self, attribute: &str, input: usize) -> Result<List, Unfit> {
+    pub fn list(&self, attribute: &str, input: usize) -> Result<List, ModelError> {
         Ok(match self.optional(input, Types::Indexes)? {
             Some(_) => List::Input(input),
             None => List::Fixed(self.node.ints(attribute)?),
@@ -217,7 +217,7 @@ pub struct Kernel {
 }
 
 /// What the load of a node gives.
-pub type Built = Result<Kernel, Unfit>;
+pub type Built = Result<Kernel, ModelError>;
 
 /// Loads the nodes of one operator.
 pub type Builder = fn(&Site) -> Built;

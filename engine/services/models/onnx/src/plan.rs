@@ -7,7 +7,7 @@ use crate::{
     kernel::{malformed, unsupported},
     ml, ops,
 };
-use holdfast_tensor::{DataType, Tensor, Unfit};
+use holdfast_tensor::{DataType, Tensor, ModelError};
 use std::collections::BTreeMap;
 
 /// The nanoseconds that a step takes before it touches any element.
@@ -75,20 +75,20 @@ pub struct Plan {
     pub cost: usize,
 }
 
-fn builder(node: &Node) -> Result<Builder, Unfit> {
+fn builder(node: &Node) -> Result<Builder, ModelError> {
     let found = match node.domain {
         "" => ops::find(node.operator),
         ML => ml::find(node.operator),
         _ => None,
     };
-    found.ok_or_else(|| Unfit::Operator {
+    found.ok_or_else(|| ModelError::Operator {
         operator: node.full_operator(),
         node: node.title(),
     })
 }
 
 /// Refuses a graph that has an unknown operator anywhere.
-pub fn check_operators(graph: &Graph) -> Result<(), Unfit> {
+pub fn check_operators(graph: &Graph) -> Result<(), ModelError> {
     (graph.all_nodes().into_iter()).try_for_each(|node| builder(node).map(drop))
 }
 
@@ -99,7 +99,7 @@ impl Plan {
         inputs: &[DataType],
         setting: Setting,
         budget: &Budget,
-    ) -> Result<Plan, Unfit> {
+    ) -> Result<Plan, ModelError> {
         if graph.has_sparse_initializers {
             return unsupported("a sparse initializer");
         }
@@ -125,9 +125,9 @@ impl Plan {
         }
         for node in &graph.nodes {
             let place = format!("node {} ({})", node.title(), node.operator);
-            planner.add(node, &place).map_err(|unfit| match unfit {
-                Unfit::Malformed(why) => Unfit::Malformed(format!("{place}: {why}")),
-                Unfit::Unsupported(why) => Unfit::Unsupported(format!("{place}: {why}")),
+            planner.add(node, &place).map_err(|error| match error {
+                ModelError::Malformed(why) => ModelError::Malformed(format!("{place}: {why}")),
+                ModelError::Unsupported(why) => ModelError::Unsupported(format!("{place}: {why}")),
                 other => other,
             })?;
         }
@@ -211,13 +211,13 @@ struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    fn value(&self, name: &str) -> Result<Value, Unfit> {
+    fn value(&self, name: &str) -> Result<Value, ModelError> {
         let unknown = || format!("`{name}` is read before any node of its graph computes it");
-        (self.values.get(name).copied()).ok_or_else(|| Unfit::Unsupported(unknown()))
+        (self.values.get(name).copied()).ok_or_else(|| ModelError::Unsupported(unknown()))
     }
 
-    fn keep(&mut self, constant: Tensor) -> Result<Value, Unfit> {
-        budget::count(constant.shape()).map_err(|fault| Unfit::Unsupported(fault.text()))?;
+    fn keep(&mut self, constant: Tensor) -> Result<Value, ModelError> {
+        budget::count(constant.shape()).map_err(|fault| ModelError::Unsupported(fault.text()))?;
         let (source, datatype) = (
             Source::Constant(self.plan.constants.len()),
             constant.datatype(),
@@ -226,7 +226,7 @@ impl<'a> Planner<'a> {
         Ok(Value { source, datatype })
     }
 
-    fn add(&mut self, node: &'a Node, place: &str) -> Result<(), Unfit> {
+    fn add(&mut self, node: &'a Node, place: &str) -> Result<(), ModelError> {
         let find = |name: &&str| (!name.is_empty()).then(|| self.value(name)).transpose();
         let inputs: Vec<_> = node.inputs.iter().map(find).collect::<Result<_, _>>()?;
         let kernel = builder(node)?(&Site {
@@ -286,7 +286,7 @@ impl<'a> Planner<'a> {
         kernel: Kernel,
         mut inputs: Vec<Option<Value>>,
         place: &str,
-    ) -> Result<Vec<Value>, Unfit> {
+    ) -> Result<Vec<Value>, ModelError> {
         let is_dense = matches!(kernel.work, Work::Dense(_));
         if is_dense {
             inputs.truncate(1);
@@ -306,7 +306,7 @@ impl<'a> Planner<'a> {
         if is_constant {
             let mut results = Vec::new();
             let done = step.run((&[], &self.plan.constants), &mut results, self.budget);
-            done.map_err(|fault| Unfit::Unsupported(fault.text()))?;
+            done.map_err(|fault| ModelError::Unsupported(fault.text()))?;
             let results = results.into_iter().flatten();
             return results.map(|result| self.keep(result)).collect();
         }

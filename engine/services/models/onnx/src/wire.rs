@@ -1,11 +1,11 @@
 //! Reads the wire format of Protocol Buffers in place.
 
-use holdfast_tensor::Unfit;
+use holdfast_tensor::ModelError;
 use holdfast_varint as varint;
 
-/// The refusal of bytes that are no whole message.
-pub fn broken() -> Unfit {
-    Unfit::Malformed("the file seems to be a truncated or corrupt ONNX model".into())
+/// The error for bytes that are not a complete message.
+pub fn broken() -> ModelError {
+    ModelError::Malformed("the file seems to be a truncated or corrupt ONNX model".into())
 }
 
 /// The value of one field.
@@ -29,7 +29,7 @@ fn field<'a>(rest: &mut &'a [u8]) -> Option<(u64, Field<'a>)> {
 }
 
 /// Reads a name, which must be UTF-8.
-pub fn text(bytes: &[u8]) -> Result<&str, Unfit> {
+pub fn text(bytes: &[u8]) -> Result<&str, ModelError> {
     str::from_utf8(bytes).map_err(|_| broken())
 }
 
@@ -39,7 +39,7 @@ pub struct Message<'a>(&'a [u8]);
 
 impl<'a> Message<'a> {
     /// Checks that the bytes are a sequence of fields.
-    pub fn new(bytes: &'a [u8]) -> Result<Self, Unfit> {
+    pub fn new(bytes: &'a [u8]) -> Result<Self, ModelError> {
         let mut rest = bytes;
         while !rest.is_empty() {
             field(&mut rest).ok_or_else(broken)?;
@@ -67,12 +67,12 @@ impl<'a> Message<'a> {
     }
 
     /// Returns a field of text; empty if it is absent.
-    pub fn text(self, number: u64) -> Result<&'a str, Unfit> {
+    pub fn text(self, number: u64) -> Result<&'a str, ModelError> {
         text(self.bytes(number).unwrap_or_default())
     }
 
     /// Returns a field that is a message.
-    pub fn message(self, number: u64) -> Result<Option<Message<'a>>, Unfit> {
+    pub fn message(self, number: u64) -> Result<Option<Message<'a>>, ModelError> {
         self.bytes(number).map(Message::new).transpose()
     }
 
@@ -85,7 +85,7 @@ impl<'a> Message<'a> {
     }
 
     /// Returns a repeated field of integers, packed or not.
-    pub fn ints(self, number: u64) -> Result<Vec<i64>, Unfit> {
+    pub fn ints(self, number: u64) -> Result<Vec<i64>, ModelError> {
         let mut all = Vec::new();
         for value in self.fields(number) {
             match value {

@@ -143,7 +143,7 @@ impl Job {
             self.partial(),
             checkpoint::path_of(&self.output),
         ];
-        let refusal = match Format::of(&self.output) {
+        let rejection = match Format::of(&self.output) {
             _ if written.iter().any(|path| files::is_same(path, &self.input)) => {
                 "the output would replace the input; choose another output"
             }
@@ -152,7 +152,7 @@ impl Job {
             None => "the output file name must end in .csv, .tsv, .jsonl, .ndjson or .parquet",
             Some(format) => return Ok(format),
         };
-        Err(Error::at(&self.output, refusal))
+        Err(Error::at(&self.output, rejection))
     }
 
     fn check_absent(&self) -> Result<()> {

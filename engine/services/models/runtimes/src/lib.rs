@@ -7,7 +7,7 @@ mod guard;
 mod native;
 mod onnxruntime;
 mod operator;
-mod spares;
+mod pool;
 
 pub use native::{Rten, is_on_own_thread};
 pub use onnxruntime::{OnnxRuntime, switch_telemetry_off};

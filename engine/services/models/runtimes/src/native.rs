@@ -2,9 +2,9 @@
 
 mod values;
 
-use crate::{guard::guarded, operator::Lacking, spares::Spares};
+use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
 use holdfast_onnx::{Description, describe};
-use holdfast_tensor::{Failed, Model, Runtime, Signature, Spec, Tensor, Unfit};
+use holdfast_tensor::{Failed, Model, Runtime, Signature, Spec, Tensor, ModelError};
 use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool};
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct Rten {
 /// The threads of all models. rten never computes on the caller's thread, so each run in progress gets a pool to itself.
 struct Pools {
     threads: usize,
-    spares: Spares<Arc<ThreadPool>>,
+    idle: IdlePool<Arc<ThreadPool>>,
 }
 
 impl Rten {
@@ -30,17 +30,17 @@ impl Rten {
     ///
     /// Loading is not bound by `threads`: rten prepares weights on all cores.
     pub fn new(threads: usize) -> Rten {
-        let (threads, spares) = (threads.max(1), Spares::new(Vec::new()));
-        let pools = Arc::new(Pools { threads, spares });
+        let (threads, idle) = (threads.max(1), IdlePool::new(Vec::new()));
+        let pools = Arc::new(Pools { threads, idle });
         Rten { pools }
     }
 
-    fn prepare(&self, file: &[u8], description: Description) -> Result<Network, Unfit> {
+    fn prepare(&self, file: &[u8], description: Description) -> Result<Network, ModelError> {
         let mut options = ModelOptions::with_all_ops();
         let model = options.prepack_weights(true).load(file.to_vec());
-        let model = model.map_err(|error| refusal(&error, &description))?;
+        let model = model.map_err(|error| load_error(&error, &description))?;
         let signature = description.signature;
-        let nodes = |specs: &[Spec]| -> Result<Vec<NodeId>, Unfit> {
+        let nodes = |specs: &[Spec]| -> Result<Vec<NodeId>, ModelError> {
             specs.iter().map(|spec| node(&model, spec)).collect()
         };
         Ok(Network {
@@ -58,9 +58,9 @@ impl Runtime for Rten {
         NAME
     }
 
-    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
         let description = describe(file)?;
-        let network = guarded(NAME, Unfit::Unsupported, || self.prepare(file, description))?;
+        let network = guarded(NAME, ModelError::Unsupported, || self.prepare(file, description))?;
         Ok(Box::new(network))
     }
 }
@@ -72,25 +72,25 @@ pub fn is_on_own_thread() -> bool {
 }
 
 /// Finds an input or output, if rten can hold its type.
-fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, Unfit> {
+fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, ModelError> {
     if !values::is_supported(spec.datatype) {
         let (name, datatype) = (&spec.name, spec.datatype);
         let reason = format!("`{name}` has the type {datatype}, which rten does not support");
-        return Err(Unfit::Unsupported(reason));
+        return Err(ModelError::Unsupported(reason));
     }
     let node = model.find_node(&spec.name);
-    node.ok_or_else(|| Unfit::Malformed(format!("the graph has no value `{}`", spec.name)))
+    node.ok_or_else(|| ModelError::Malformed(format!("the graph has no value `{}`", spec.name)))
 }
 
-fn refusal(error: &LoadError, description: &Description) -> Unfit {
+fn load_error(error: &LoadError, description: &Description) -> ModelError {
     let reason = error.to_string();
-    let operator = lacking(error, &reason).and_then(|lacking| lacking.refusal(description));
+    let operator = lacking(error, &reason).and_then(|lacking| lacking.to_error(description));
     operator.unwrap_or(match error.kind() {
         LoadErrorKind::ParseError
         | LoadErrorKind::ShapeInferenceFailed
         | LoadErrorKind::UnknownFileType
-        | LoadErrorKind::FormatNotEnabled => Unfit::Malformed(reason),
-        _ => Unfit::Unsupported(reason),
+        | LoadErrorKind::FormatNotEnabled => ModelError::Malformed(reason),
+        _ => ModelError::Unsupported(reason),
     })
 }
 
@@ -132,8 +132,8 @@ impl Model for Network {
     }
 
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
-        let Pools { threads, spares } = &*self.pools;
-        spares.lend(
+        let Pools { threads, idle } = &*self.pools;
+        idle.lend(
             || Ok(Arc::new(ThreadPool::with_num_threads(*threads))),
             |pool| guarded(NAME, Failed, || self.compute(inputs, pool.clone())),
         )

@@ -5,9 +5,9 @@ mod values;
 
 pub use library::switch_telemetry_off;
 
-use crate::{guard::guarded, operator::Lacking, spares::Spares};
+use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
 use holdfast_onnx::{Description, describe};
-use holdfast_tensor::{Failed, Model, Runtime, Signature, Tensor, Unfit};
+use holdfast_tensor::{Failed, Model, Runtime, Signature, Tensor, ModelError};
 use ort::{ErrorCode, environment::Environment, logging::LogLevel, session::Session};
 use std::path::Path;
 
@@ -66,13 +66,13 @@ impl Runtime for OnnxRuntime {
         "onnxruntime"
     }
 
-    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
         let description = describe(file)?;
-        let session = guarded(LIBRARY, Unfit::Unsupported, || {
-            (self.session(file)).map_err(|error| refusal(&error, &description))
+        let session = guarded(LIBRARY, ModelError::Unsupported, || {
+            (self.session(file)).map_err(|error| load_error(&error, &description))
         })?;
         Ok(Box::new(Sessions {
-            spares: Spares::new(vec![session]),
+            idle: IdlePool::new(vec![session]),
             runtime: self.clone(),
             file: file.to_vec(),
             signature: description.signature,
@@ -80,15 +80,15 @@ impl Runtime for OnnxRuntime {
     }
 }
 
-fn refusal(error: &ort::Error, description: &Description) -> Unfit {
+fn load_error(error: &ort::Error, description: &Description) -> ModelError {
     let reason = error.message().trim_end().to_owned();
-    let operator = lacking(&reason).and_then(|lacking| lacking.refusal(description));
+    let operator = lacking(&reason).and_then(|lacking| lacking.to_error(description));
     operator.unwrap_or(match error.code() {
         ErrorCode::InvalidProtobuf | ErrorCode::InvalidGraph | ErrorCode::NoModel => {
-            Unfit::Malformed(reason)
+            ModelError::Malformed(reason)
         }
-        _ if reason.starts_with("Invalid model") => Unfit::Malformed(reason),
-        _ => Unfit::Unsupported(reason),
+        _ if reason.starts_with("Invalid model") => ModelError::Malformed(reason),
+        _ => ModelError::Unsupported(reason),
     })
 }
 
@@ -111,7 +111,7 @@ fn lacking(reason: &str) -> Option<Lacking<'_>> {
 }
 
 struct Sessions {
-    spares: Spares<Session>,
+    idle: IdlePool<Session>,
     runtime: OnnxRuntime,
     file: Vec<u8>,
     signature: Signature,
@@ -145,7 +145,7 @@ impl Model for Sessions {
 
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
         guarded(LIBRARY, Failed, || {
-            let outputs = self.spares.lend(
+            let outputs = self.idle.lend(
                 || self.runtime.session(&self.file),
                 |session| self.compute(inputs, session),
             );

@@ -1,7 +1,7 @@
-//! Finds the operator that a library's refusal speaks of.
+//! Finds the operator that a library's load error refers to.
 
 use holdfast_onnx::Description;
-use holdfast_tensor::Unfit;
+use holdfast_tensor::ModelError;
 
 /// What a library says about an operator that it lacks.
 pub(crate) struct Lacking<'a> {
@@ -15,7 +15,7 @@ pub(crate) struct Lacking<'a> {
 
 impl Lacking<'_> {
     /// Names the operator and its node in the words of the description, so that all runtimes say the same.
-    pub(crate) fn refusal(&self, description: &Description) -> Option<Unfit> {
+    pub(crate) fn to_error(&self, description: &Description) -> Option<ModelError> {
         let named = format!("`{}`", self.node);
         let candidates = description.operators.iter().filter_map(|(operator, node)| {
             let (domain, name) = operator.rsplit_once('.').unwrap_or(("", operator));
@@ -23,7 +23,7 @@ impl Lacking<'_> {
             (name == self.name).then_some((distance, operator, node))
         });
         let (_, operator, node) = candidates.min_by_key(|(distance, ..)| *distance)?;
-        Some(Unfit::Operator {
+        Some(ModelError::Operator {
             operator: operator.clone(),
             node: node.clone(),
         })

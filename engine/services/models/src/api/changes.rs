@@ -7,7 +7,7 @@ use crate::{
     record::check_alias,
 };
 use holdfast_api::{
-    Answer, Asked, Problem, Typed, operations,
+    Answer, RequestContext, Problem, Typed, operations,
     table::{Operation, Reply},
     units::{parse_bytes, parse_duration},
 };
@@ -275,7 +275,7 @@ impl Changed {
     }
 }
 
-async fn carry(asked: Asked<'_>, made: Made) -> Result<Answer<Changed>, Problem> {
+async fn carry(asked: RequestContext<'_>, made: Made) -> Result<Answer<Changed>, Problem> {
     let (name, order) = made?;
     let (changed, is_replayed) = Server::of(asked.parts)?
         .change(asked.caller(), &name, &order)

@@ -82,10 +82,10 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
         .with("limit", limit)
     };
     let is_long = call.body.announced() > LONG_BYTES;
-    let (host, patience) = (&backend.host, backend.limits.body_timeout);
+    let (host, timeout) = (&backend.host, backend.limits.body_timeout);
     let read = match is_long {
-        true => Box::pin(call.body.read_long(host, limit, patience)).await,
-        false => call.body.read(host, limit, patience).await,
+        true => Box::pin(call.body.read_long(host, limit, timeout)).await,
+        false => call.body.read(host, limit, timeout).await,
     };
     let bytes = read.map_err(|problem| {
         if problem.kind == P::TooLarge {

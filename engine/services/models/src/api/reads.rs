@@ -3,7 +3,7 @@
 use super::{Named, OF_READS, READS};
 use crate::{Model, Server, Version, VersionStats, record::no_model};
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Typed,
+    Answer, RequestContext, Carrying, Consistency, Problem, Typed,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},
@@ -26,7 +26,7 @@ pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -
 /// Turns a function of the model server into a handler.
 pub(super) fn on_server<'a, Q: Send + 'a, R, T: Into<Answer<R>>, F>(
     run: impl FnOnce(&'a Server, Q) -> F + Send + 'a,
-) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, R>
+) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, R>
 where
     F: Future<Output = Result<T, Problem>> + Send,
 {
@@ -194,8 +194,8 @@ fn shown(Shown { model, versions }: &Shown) -> String {
 }
 
 async fn stats(server: &Server, Named { name }: Named) -> Result<StatsReply, Problem> {
-    let Model { revision, live, .. } = server.shelf.find(&name, |_| true).await?.model;
-    let all = server.shelf.stats().into_iter().map(|(one, _)| one);
+    let Model { revision, live, .. } = server.cache.find(&name, |_| true).await?.model;
+    let all = server.cache.stats().into_iter().map(|(one, _)| one);
     Ok(StatsReply {
         revision,
         live,

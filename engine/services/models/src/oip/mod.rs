@@ -131,7 +131,7 @@ impl Server {
         if backend.listeners.are_closing() {
             return Err("this node is stopping");
         }
-        match self.shelf.is_ready() {
+        match self.cache.is_ready() {
             Some(true) => Ok(()),
             Some(false) => Err("this node has not loaded the live version of every model"),
             None => match self.host.timeout(PROBE, group.founder.is_founded()).await {
@@ -144,11 +144,11 @@ impl Server {
     /// Loads a version if need be, so a model that is described is also ready.
     async fn describe(&self, name: &str, version: &str) -> Result<Described, Problem> {
         let served = self
-            .shelf
+            .cache
             .find(name, |model| resolve(model, version).is_ok())
             .await?;
         let runner = self
-            .shelf
+            .cache
             .runner(&served, resolve(&served.model, version)?)
             .await?;
         Ok(Described {
@@ -164,7 +164,7 @@ impl Server {
             number = Some(self.describe(name, version).await?.version.number)
                 .filter(|_| !version.is_empty());
         }
-        let all = self.shelf.stats().into_iter().map(|(one, _)| one);
+        let all = self.cache.stats().into_iter().map(|(one, _)| one);
         let wanted = all.filter(|one| {
             (name.is_empty() || one.name == name)
                 && number.is_none_or(|number| number == one.version)
@@ -181,7 +181,7 @@ impl Server {
             .await?;
         let mut all = Vec::new();
         for model in &models {
-            let served = self.shelf.served(&model.name);
+            let served = self.cache.served(&model.name);
             for version in &model.versions {
                 let fault = served
                     .as_ref()

@@ -25,12 +25,12 @@ pub trait Runtime: Send + Sync {
     }
 
     /// Reads a file, and checks that it can run all of it.
-    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, Unfit>;
+    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError>;
 }
 
 /// Why a runtime cannot load a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unfit {
+pub enum ModelError {
     /// No runtime could: it is not an ONNX model, or contradicts itself.
     #[error("{0}")]
     Malformed(String),

@@ -127,7 +127,7 @@ mod tests {
     use crate::Data;
 
     #[test]
-    fn refusals_say_what_is_expected() {
+    fn errors_say_what_is_expected() {
         let spec =
             r#"{"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 2]}], "outputs": []}"#;
         let signature: Signature = serde_json::from_str(spec).unwrap();

@@ -3,7 +3,7 @@
 //! Money leaves by such a file, so anything with two possible meanings is refused.
 
 mod columns;
-mod doubts;
+mod heuristics;
 mod rows;
 mod words;
 
@@ -124,7 +124,7 @@ pub fn read_with(
         }
     }
     if errors.is_empty() {
-        errors.extend(doubts::first(&reader, &records, &rows));
+        errors.extend(heuristics::first(&reader, &records, &rows));
         errors.extend(wrong_totals(&reader, &rows, &totals));
     }
     errors.extend(repeated_ids(&rows));

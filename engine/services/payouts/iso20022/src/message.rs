@@ -60,7 +60,7 @@ pub struct Refs {
     pub uetr: Option<String>,
 }
 
-/// The reason for a status, a return, a recall or its refusal.
+/// The reason for a status, a return, a recall or its rejection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reason {
     /// The first code, of ISO or of the bank. [`reason`](crate::reason) explains the usual ones.
@@ -178,7 +178,7 @@ pub struct Resolution {
     pub case: Option<String>,
     /// The outcome.
     pub verdict: Verdict,
-    /// The reason for a refusal.
+    /// The reason for a rejection.
     pub reason: Reason,
 }
 

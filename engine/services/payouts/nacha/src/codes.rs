@@ -50,7 +50,7 @@ pub fn return_reason(code: &str) -> Option<Reason> {
     })
 }
 
-/// Looks up the code of a notification of change or of its refusal.
+/// Looks up the code of a notification of change or of its rejection.
 pub fn change_meaning(code: &str) -> Option<&'static str> {
     find(CHANGES, code)
 }

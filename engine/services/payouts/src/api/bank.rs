@@ -14,7 +14,7 @@ use crate::{
     worker,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, ProblemKind, operations,
+    Answer, RequestContext, Consistency, Problem, ProblemKind, operations,
     page::{ListRequest, Page},
     show::columns,
     table::Reply,
@@ -74,7 +74,7 @@ pub struct DismissRequest {
 
 /// Reads a page by a query that takes the place to go on from, and the limit. Its first column is the place.
 async fn rows<T: Send + 'static>(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     request: &ListRequest,
     (sql, start, most): (&'static str, i64, usize),
     item: fn(&Row<'_>) -> Result<T, SqlError>,
@@ -92,7 +92,7 @@ async fn rows<T: Send + 'static>(
     Ok((found.into_iter().map(|(_, item)| item).collect(), next))
 }
 
-async fn files(asked: Asked<'_>, request: ListRequest) -> Result<Answer<Page<File>>, Problem> {
+async fn files(asked: RequestContext<'_>, request: ListRequest) -> Result<Answer<Page<File>>, Problem> {
     let sql = "SELECT place, body FROM payouts_files WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
     rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
         FileRow::from_row(row).map(FileRow::view)
@@ -101,7 +101,7 @@ async fn files(asked: Asked<'_>, request: ListRequest) -> Result<Answer<Page<Fil
     .map(Page::answer)
 }
 
-async fn file(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+async fn file(asked: RequestContext<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
     read(asked.backend, Consistency::Linearizable, move |tables| {
         Ok(store::find_file(tables, &file)?.view())
     })
@@ -110,7 +110,7 @@ async fn file(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<Fi
 }
 
 async fn answers(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<types::Answer>>, Problem> {
     let sql =
@@ -123,7 +123,7 @@ async fn answers(
 }
 
 async fn findings(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<Finding>>, Problem> {
     let sql = "SELECT place, time, text FROM payouts_findings WHERE is_open = 1 AND place > ?1 ORDER BY place LIMIT ?2";
@@ -140,7 +140,7 @@ async fn findings(
 }
 
 async fn unmatched(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<BankLine>>, Problem> {
     let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open WHERE state < 2 AND state IN (0, 1) AND place > ?1 ORDER BY place LIMIT ?2";
@@ -155,7 +155,7 @@ async fn unmatched(
     Ok(Page::answer((lines, next)))
 }
 
-async fn change_file(asked: Asked<'_>, order: Order) -> Result<Answer<File>, Problem> {
+async fn change_file(asked: RequestContext<'_>, order: Order) -> Result<Answer<File>, Problem> {
     let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
     let file = read_back(asked.backend, move |tables| {
         Ok(store::file(tables, done.place)?.view())
@@ -164,7 +164,7 @@ async fn change_file(asked: Asked<'_>, order: Order) -> Result<Answer<File>, Pro
     Ok(Answer::from(file).replayed(is_replayed))
 }
 
-async fn take(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+async fn take(asked: RequestContext<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
     let unreserved = match &outside(asked.parts).books {
         Some(books) => worker::unreserved_in_file(asked.backend, &**books, file.clone()).await?,
         None => BTreeSet::new(),
@@ -188,7 +188,7 @@ async fn take(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<Fi
 }
 
 /// Returns true if an account of the ledger mirrors a bank account. Invoices book transfers on one such as `assets:bank:EUR`, which does not.
-async fn is_mirror(asked: &Asked<'_>, name: &str) -> Result<bool, Problem> {
+async fn is_mirror(asked: &RequestContext<'_>, name: &str) -> Result<bool, Problem> {
     let is_currency = |id: &&str| {
         id.parse::<Currency>()
             .is_ok_and(|it| it.to_string() == **id)
@@ -204,7 +204,7 @@ async fn is_mirror(asked: &Asked<'_>, name: &str) -> Result<bool, Problem> {
 }
 
 async fn assign(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     AssignRequest {
         line,
         to,
@@ -246,7 +246,7 @@ async fn assign(
 }
 
 async fn dismiss(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     DismissRequest { finding }: DismissRequest,
 ) -> Result<Answer<CountReply>, Problem> {
     let number = (finding != "all").then(|| finding.parse()).transpose();
@@ -265,7 +265,7 @@ async fn dismiss(
 }
 
 async fn reconcile(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     _: super::NoMembers,
 ) -> Result<Answer<Page<Reconciliation>>, Problem> {
     let books = books(asked.parts)?;

@@ -167,7 +167,7 @@ fn of_attempts(
                 "account",
             ),
             (is_said(payee.name.as_deref()), 2, "name"),
-            (is_said(ordered.wish.reference.as_deref()), 2, "reference"),
+            (is_said(ordered.spec.reference.as_deref()), 2, "reference"),
         ];
         all.push(scored(end, Amount::of(it.amount, line.currency), &signs));
     }

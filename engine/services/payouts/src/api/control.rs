@@ -11,14 +11,14 @@ use crate::{
     types::{File, FileState},
     worker,
 };
-use holdfast_api::{Answer, Asked, Backend, Consistency, Problem, operations, table::Reply};
+use holdfast_api::{Answer, RequestContext, Backend, Consistency, Problem, operations, table::Reply};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The longest time for which a request waits for the worker, at each of its steps.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// The most files in a reply.
 const MAX_FILES: i64 = 1_000;
 
@@ -82,7 +82,7 @@ async fn until(
         {}
         Ok(())
     };
-    backend.host.timeout(PATIENCE, wait).await.unwrap_or(Ok(()))
+    backend.host.timeout(TIMEOUT, wait).await.unwrap_or(Ok(()))
 }
 
 /// Waits a little for the ledger to answer the entries that there are now.
@@ -97,7 +97,7 @@ pub(super) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
 }
 
 async fn send(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     SendRequest { rail }: SendRequest,
 ) -> Result<Answer<SendReply>, Problem> {
     let books = &**books(asked.parts)?;
@@ -161,7 +161,7 @@ async fn send(
     .into())
 }
 
-async fn check(asked: Asked<'_>, _: NoMembers) -> Result<Answer<CheckReply>, Problem> {
+async fn check(asked: RequestContext<'_>, _: NoMembers) -> Result<Answer<CheckReply>, Problem> {
     let (now, own) = (
         now(&asked.backend.host),
         outside(asked.parts).troubles.all(),
@@ -177,7 +177,7 @@ async fn check(asked: Asked<'_>, _: NoMembers) -> Result<Answer<CheckReply>, Pro
     .into())
 }
 
-async fn order(asked: Asked<'_>, order: Order) -> Result<Answer<()>, Problem> {
+async fn order(asked: RequestContext<'_>, order: Order) -> Result<Answer<()>, Problem> {
     proposer(&asked).propose(order).await.map(|_| ().into())
 }
 
@@ -189,7 +189,7 @@ operations! {
 
     Check: NoMembers => CheckReply, at "/v1/payouts/troubles", by check,
         reading::<Self>("payoutsCheck", "List problems that need operator attention; the command fails if there are any", "The problems.")
-            .verb("check", &[]), show: show::troubles, fault: show::check_failure;
+            .verb("check", &[]), show: show::warnings, fault: show::check_failure;
 
     Pause: NoMembers => (), at "/v1/payouts/pause", by |asked, _| order(asked, Order::Pause),
         posting::<Self>("payoutsPause", TREASURY, "Pause sending files; payouts are still accepted and bank responses still imported",

@@ -5,7 +5,7 @@ use crate::{
     Books,
     apply::AT_ONCE,
     check::{self, Candidate},
-    command::{Applied, Order, Wish, separated},
+    command::{Applied, Order, PayoutSpec, separated},
     formats, ids,
     plan::{Plan, Planner},
     proposer::{Proposer, now, read},
@@ -22,7 +22,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The most faulty rows that a refusal names.
+/// The most faulty rows that an error names.
 const MAX_FAULTS: usize = 20;
 
 /// The choices of a client for all rows. A row's own cells come first.
@@ -86,13 +86,13 @@ struct Item {
     row: usize,
     /// The row has no id, so it has got a hash of its content.
     is_derived: bool,
-    wish: Wish,
+    spec: PayoutSpec,
 }
 
 /// The result of checking rows against the tables.
 #[derive(Default)]
 struct Checked {
-    new: Vec<Wish>,
+    new: Vec<PayoutSpec>,
     faults: Vec<String>,
     known: u32,
     known_by_id: u32,
@@ -103,7 +103,7 @@ struct Checked {
     departures: BTreeMap<(String, i64), (Date, u32, i64, Currency)>,
 }
 
-fn refusal(mut faults: Vec<String>) -> Problem {
+fn invalid_rows(mut faults: Vec<String>) -> Problem {
     faults.truncate(MAX_FAULTS);
     Problem::bad_request(format!("nothing was imported:\n{}", faults.join("\n")))
 }
@@ -182,7 +182,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
             "duplicate of row {twin}. If both are to be paid, give them {remedy}"
         ));
     }
-    let wish = Wish {
+    let spec = PayoutSpec {
         id: Some(id),
         amount: row.amount,
         currency: row.currency,
@@ -206,7 +206,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
     Ok(Item {
         row: row.number,
         is_derived,
-        wish,
+        spec,
     })
 }
 
@@ -215,7 +215,7 @@ fn items(
     bytes: &[u8],
     usual: &[Currency],
     options: &Options,
-    check: impl Fn(Wish) -> Result<Wish, String>,
+    check: impl Fn(PayoutSpec) -> Result<PayoutSpec, String>,
 ) -> Result<(Vec<Item>, ImportReply), Vec<String>> {
     let list = list::read_with(bytes, usual, &options.table)
         .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>())?;
@@ -225,12 +225,12 @@ fn items(
         let number = row.number;
         match item(row, options, &mut seen).and_then(|it| {
             Ok(Item {
-                wish: check(it.wish)?,
+                spec: check(it.spec)?,
                 ..it
             })
         }) {
             Ok(item) => {
-                content += &formats::hash(json(&item.wish).as_bytes());
+                content += &formats::hash(json(&item.spec).as_bytes());
                 items.push(item);
             }
             Err(why) => faults.push(format!("row {number}: {why}")),
@@ -238,7 +238,7 @@ fn items(
     }
     // In the order of their ids, rows change few pages of the tables. A short list keeps its own order in the file.
     if items.len() > AT_ONCE {
-        items.sort_unstable_by(|one, other| one.wish.id.cmp(&other.wish.id));
+        items.sort_unstable_by(|one, other| one.spec.id.cmp(&other.spec.id));
     }
     let reply = ImportReply {
         list: formats::hash(content.as_bytes()).to_ascii_uppercase(),
@@ -255,12 +255,12 @@ fn items(
 
 /// Finds the payout of a row without an id. The first run that has a row gives it the hash of its content. A run with another name pays it
 /// again, under an id with that name in it.
-fn known_row(tables: Reader<'_>, wish: &mut Wish) -> Result<Option<i64>, SqlError> {
-    let id = wish.id.as_deref().unwrap_or_default();
-    match (store::place_of(tables, id)?, &wish.run) {
-        (Some(first), Some(run)) if store::ordered(tables, first)?.wish.run != wish.run => {
+fn known_row(tables: Reader<'_>, spec: &mut PayoutSpec) -> Result<Option<i64>, SqlError> {
+    let id = spec.id.as_deref().unwrap_or_default();
+    match (store::place_of(tables, id)?, &spec.run) {
+        (Some(first), Some(run)) if store::ordered(tables, first)?.spec.run != spec.run => {
             let id = format!("L-{}", ids::hashed(&[id, run]));
-            store::place_of(tables, wish.id.insert(id))
+            store::place_of(tables, spec.id.insert(id))
         }
         (first, _) => Ok(first),
     }
@@ -269,12 +269,12 @@ fn known_row(tables: Reader<'_>, wish: &mut Wish) -> Result<Option<i64>, SqlErro
 /// Returns true if a new row would be held because another payout pays the same bill.
 fn is_duplicate(
     tables: Reader<'_>,
-    wish: &Wish,
+    spec: &PayoutSpec,
     plan: &Plan,
     list: &str,
 ) -> Result<bool, SqlError> {
     let ordered = Ordered {
-        wish: wish.clone(),
+        spec: spec.clone(),
         maker: String::new(),
         list: Some(list.to_owned()),
     };
@@ -299,19 +299,19 @@ impl Checked {
         for Item {
             row,
             is_derived,
-            mut wish,
+            mut spec,
         } in items
         {
             let known = match is_derived {
-                true => Ok(known_row(tables, &mut wish)?),
-                false => planner.known(&wish),
+                true => Ok(known_row(tables, &mut spec)?),
+                false => planner.known(&spec),
             };
             let planned = known.and_then(|known| {
-                known.map_or_else(|| planner.plan(&wish).map(Ok), |place| Ok(Err(place)))
+                known.map_or_else(|| planner.plan(&spec).map(Ok), |place| Ok(Err(place)))
             });
             match separated(planned)? {
-                Err(refusal) if self.faults.len() < MAX_FAULTS => {
-                    self.faults.push(format!("row {row}: {}", refusal.words()))
+                Err(invalid_rows) if self.faults.len() < MAX_FAULTS => {
+                    self.faults.push(format!("row {row}: {}", invalid_rows.words()))
                 }
                 Err(_) => {}
                 Ok(Err(place)) => {
@@ -331,13 +331,13 @@ impl Checked {
                 }
                 Ok(Ok(plan)) => {
                     self.awaiting_approval +=
-                        u32::from(plan.needs > 0 || is_duplicate(tables, &wish, &plan, list)?);
+                        u32::from(plan.needs > 0 || is_duplicate(tables, &spec, &plan, list)?);
                     let (_, count, total, _) = self
                         .departures
                         .entry((plan.rail, plan.slot.departs))
-                        .or_insert((plan.slot.arrives, 0, 0, wish.currency));
-                    (*count, *total) = (*count + 1, total.saturating_add(wish.amount));
-                    self.new.push(wish);
+                        .or_insert((plan.slot.arrives, 0, 0, spec.currency));
+                    (*count, *total) = (*count + 1, total.saturating_add(spec.amount));
+                    self.new.push(spec);
                 }
             }
         }
@@ -359,14 +359,14 @@ pub(super) async fn import(
     let usual = options.currency.map_or(own, |currency| vec![currency]);
     let items = backend
         .host
-        .blocking(move |_| items(&bytes, &usual, &options, |wish| checked(wish, &*books, now)));
-    let (items, mut reply) = items.await.map_err(refusal)?;
+        .blocking(move |_| items(&bytes, &usual, &options, |spec| checked(spec, &*books, now)));
+    let (items, mut reply) = items.await.map_err(invalid_rows)?;
     let proposer = proposer
         .in_parts()
         .timed(
             &items
                 .iter()
-                .filter_map(|item| item.wish.on)
+                .filter_map(|item| item.spec.on)
                 .filter(|on| on.number() >= now / 86_400 - 1)
                 .collect(),
         )
@@ -384,7 +384,7 @@ pub(super) async fn import(
         .await?;
     }
     if !all.faults.is_empty() {
-        return Err(refusal(all.faults));
+        return Err(invalid_rows(all.faults));
     }
     if let Some((count, row, other)) = all
         .of_other_list
@@ -412,13 +412,13 @@ pub(super) async fn import(
             currency,
         });
     }
-    let (mut wishes, mut ordered) = (all.new.into_iter().peekable(), 0);
-    while wishes.peek().is_some() && !reply.is_dry_run {
-        let some = wishes.by_ref().take(AT_ONCE).collect();
+    let (mut specs, mut ordered) = (all.new.into_iter().peekable(), 0);
+    while specs.peek().is_some() && !reply.is_dry_run {
+        let some = specs.by_ref().take(AT_ONCE).collect();
         let done = proposer
             .propose(Order::Create {
                 wishes: some,
-                list: Some((reply.list.clone(), wishes.len())),
+                list: Some((reply.list.clone(), specs.len())),
             })
             .await;
         ordered += done.map_err(|problem| cut_short(problem, ordered))?.count;

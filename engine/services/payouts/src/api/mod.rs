@@ -33,7 +33,7 @@ use crate::{
     Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
 };
 use holdfast_api::{
-    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope, Typed,
+    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope, Typed,
     backend::{COMMAND, READ},
     page::Position,
     table::{Operation, Path, Reply, Service, joined},
@@ -110,7 +110,7 @@ const READS: Scope = Scope::new("payouts:read");
 const WRITES: Scope = Scope::new("payouts:write");
 const APPROVES: Scope = Scope::new("approvals:write");
 const TREASURY: Scope = Scope::new("treasury:write");
-/// Refusals of reads and of changes.
+/// Problem kinds of reads and of changes.
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
 /// The items of a page if the request names no limit, and the most.
@@ -158,7 +158,7 @@ fn books(parts: &Parts) -> Result<&Arc<dyn Books>, Problem> {
     books.ok_or_else(|| Problem::new(P::WrongStatus, "payouts need the ledger for reservations, but it is disabled on this node: start the node with --set ledger.enabled=true"))
 }
 
-fn proposer<'a>(asked: &Asked<'a>) -> Proposer<'a> {
+fn proposer<'a>(asked: &RequestContext<'a>) -> Proposer<'a> {
     Proposer::new(asked.backend, asked.caller())
 }
 

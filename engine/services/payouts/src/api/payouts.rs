@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Books,
-    command::{Applied, Order, Targets, Wish, invalid},
+    command::{Applied, Order, Targets, PayoutSpec, invalid},
     course::DAY,
     ids::SPAN,
     proposer::{Proposer, now, read},
@@ -19,7 +19,7 @@ use crate::{
     view,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, list_request, operations,
+    Answer, RequestContext, Consistency, Problem, list_request, operations,
     page::{Page, Position},
     table::Reply,
 };
@@ -167,14 +167,14 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
 }
 
 /// Checks the members of a payout, apart from its payee.
-pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wish, String> {
-    tidy("reference", &mut wish.reference, tidy_text)?;
-    wish.reference.take_if(|text| text.is_empty());
-    wish.id.as_deref().map(check_id).transpose()?;
-    let source = wish.source.as_deref();
+pub(super) fn checked(mut spec: PayoutSpec, books: &dyn Books, now: i64) -> Result<PayoutSpec, String> {
+    tidy("reference", &mut spec.reference, tidy_text)?;
+    spec.reference.take_if(|text| text.is_empty());
+    spec.id.as_deref().map(check_id).transpose()?;
+    let source = spec.source.as_deref();
     let fault = match () {
-        () if wish.amount == 0 => "`amount` must be more than 0".to_owned(),
-        () if wish
+        () if spec.amount == 0 => "`amount` must be more than 0".to_owned(),
+        () if spec
             .reference
             .as_deref()
             .is_some_and(|text| latin(text).len() > MAX_REFERENCE) =>
@@ -183,10 +183,10 @@ pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wis
                 "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
             )
         }
-        () if wish.id.as_deref().is_some_and(is_reserved) => {
+        () if spec.id.as_deref().is_some_and(is_reserved) => {
             "`id` is a reserved API path segment: choose another".to_owned()
         }
-        () if wish
+        () if spec
             .on
             .is_some_and(|on| on.number() > now / DAY + DAYS_AHEAD) =>
         {
@@ -200,9 +200,9 @@ pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wis
             Some(fault) => format!("`source`: {fault}"),
             // A day long past means at once.
             None => {
-                return Ok(Wish {
-                    on: wish.on.filter(|on| on.number() > 0),
-                    ..wish
+                return Ok(PayoutSpec {
+                    on: spec.on.filter(|on| on.number() > 0),
+                    ..spec
                 });
             }
         },
@@ -210,7 +210,7 @@ pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wis
     Err(fault)
 }
 
-fn wish(request: CreateRequest, currency: Currency) -> Result<Wish, String> {
+fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec, String> {
     let payee = request.payee().tidied()?.without_blanks();
     match (&request.recipient, payee == Payee::default()) {
         (Some(_), true) => {}
@@ -237,7 +237,7 @@ fn wish(request: CreateRequest, currency: Currency) -> Result<Wish, String> {
     let amount = amount
         .minor(currency)
         .map_err(|why| format!("`amount`: {why}"))?;
-    Ok(Wish {
+    Ok(PayoutSpec {
         id,
         amount,
         currency,
@@ -253,7 +253,7 @@ fn wish(request: CreateRequest, currency: Currency) -> Result<Wish, String> {
     })
 }
 
-async fn create(asked: Asked<'_>, request: CreateRequest) -> Result<Answer<Payout>, Problem> {
+async fn create(asked: RequestContext<'_>, request: CreateRequest) -> Result<Answer<Payout>, Problem> {
     let (books, backend) = (books(asked.parts)?, asked.backend);
     let currency = match request.currency {
         Some(currency) => currency,
@@ -266,19 +266,19 @@ async fn create(asked: Asked<'_>, request: CreateRequest) -> Result<Answer<Payou
             }
         },
     };
-    let wish = wish(request, currency)
-        .and_then(|wish| checked(wish, &**books, now(&backend.host)))
+    let spec = payout_spec(request, currency)
+        .and_then(|spec| checked(spec, &**books, now(&backend.host)))
         .map_err(Problem::bad_request)?;
     let (proposer, may_lack_funds) = (
         proposer(&asked)
-            .timed(&wish.on.into_iter().collect())
+            .timed(&spec.on.into_iter().collect())
             .await?,
-        wish.source.is_some(),
+        spec.source.is_some(),
     );
     let (done, is_replayed) = proposer
         .carry(
             Order::Create {
-                wishes: vec![wish],
+                wishes: vec![spec],
                 list: None,
             },
             Vec::new(),
@@ -301,7 +301,7 @@ async fn create(asked: Asked<'_>, request: CreateRequest) -> Result<Answer<Payou
 }
 
 /// Proposes an order for one payout, and reads that.
-async fn change(asked: Asked<'_>, order: Order) -> Result<Answer<Payout>, Problem> {
+async fn change(asked: RequestContext<'_>, order: Order) -> Result<Answer<Payout>, Problem> {
     let (done, is_replayed) = proposer(&asked)
         .timed(&BTreeSet::new())
         .await?
@@ -316,7 +316,7 @@ async fn change(asked: Asked<'_>, order: Order) -> Result<Answer<Payout>, Proble
 
 /// Proposes an order for all parts of a list.
 async fn change_list(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     list: String,
     order: fn(Targets) -> Order,
 ) -> Result<Answer<CountReply>, Problem> {
@@ -410,7 +410,7 @@ fn page(
     ))
 }
 
-async fn list(asked: Asked<'_>, request: ListPayouts) -> Result<Answer<Page<Payout>>, Problem> {
+async fn list(asked: RequestContext<'_>, request: ListPayouts) -> Result<Answer<Page<Payout>>, Problem> {
     let wanted = request.page::<AtRow>(PAGE)?;
     let before = wanted.from.map_or(i64::MAX, |from| from.0);
     let (items, next) = read(asked.backend, request.consistency, move |tables| {
@@ -423,7 +423,7 @@ async fn list(asked: Asked<'_>, request: ListPayouts) -> Result<Answer<Page<Payo
     )))
 }
 
-async fn events(asked: Asked<'_>, request: EventsRequest) -> Result<Answer<Page<Event>>, Problem> {
+async fn events(asked: RequestContext<'_>, request: EventsRequest) -> Result<Answer<Page<Event>>, Problem> {
     let first = i64::from(request.after);
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| -> Result<_, SqlError> {
         Ok(view::events(tables, from.map_or(first, |from| from.0), limit, |_| true)?.0)
@@ -434,7 +434,7 @@ async fn events(asked: Asked<'_>, request: EventsRequest) -> Result<Answer<Page<
         .map(Page::answer)
 }
 
-async fn get(asked: Asked<'_>, request: PayoutRequest) -> Result<Answer<Payout>, Problem> {
+async fn get(asked: RequestContext<'_>, request: PayoutRequest) -> Result<Answer<Payout>, Problem> {
     let whole = move |tables: Reader<'_>| {
         Ok(view::whole(
             tables,
@@ -447,7 +447,7 @@ async fn get(asked: Asked<'_>, request: PayoutRequest) -> Result<Answer<Payout>,
 }
 
 async fn recall(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     RecallRequest { payout, reason }: RecallRequest,
 ) -> Result<Answer<Payout>, Problem> {
     let reason = ["DUPL", "TECH", "FRAD", "AM09", "AC03", "CUST"][reason as usize].to_owned();
@@ -455,7 +455,7 @@ async fn recall(
 }
 
 async fn resolve(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     ResolveRequest {
         payout,
         outcome,

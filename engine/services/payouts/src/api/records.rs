@@ -9,7 +9,7 @@ use crate::{
     types::{Account, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook, check_id},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, Scope, Typed, operations,
+    Answer, RequestContext, Consistency, Problem, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show::columns,
     table::{Operation, Reply},
@@ -48,7 +48,7 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
 }
 
 async fn put<R: Record>(
-    asked: &Asked<'_>,
+    asked: &RequestContext<'_>,
     mut record: R,
     defaults: R,
     timetable: Timetable,
@@ -78,11 +78,11 @@ async fn put<R: Record>(
     Ok(Answer::from(record).replayed(is_replayed))
 }
 
-async fn set<R: Record>(asked: Asked<'_>, record: R) -> Result<Answer<R>, Problem> {
+async fn set<R: Record>(asked: RequestContext<'_>, record: R) -> Result<Answer<R>, Problem> {
     put(&asked, record, R::default(), Timetable::default()).await
 }
 
-async fn set_account(asked: Asked<'_>, mut account: Account) -> Result<Answer<Account>, Problem> {
+async fn set_account(asked: RequestContext<'_>, mut account: Account) -> Result<Answer<Account>, Problem> {
     books(asked.parts)?;
     account.tidy().map_err(Problem::bad_request)?;
     let is_in_euros = account
@@ -107,7 +107,7 @@ async fn set_account(asked: Asked<'_>, mut account: Account) -> Result<Answer<Ac
     .await
 }
 
-async fn set_webhook(asked: Asked<'_>, webhook: Webhook) -> Result<Answer<Webhook>, Problem> {
+async fn set_webhook(asked: RequestContext<'_>, webhook: Webhook) -> Result<Answer<Webhook>, Problem> {
     let mut random = [0; 32];
     asked
         .backend
@@ -161,7 +161,7 @@ fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
     })
 }
 
-async fn set_rail(asked: Asked<'_>, rail: Rail) -> Result<Answer<Rail>, Problem> {
+async fn set_rail(asked: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>, Problem> {
     let change = rail.clone();
     let before = read(asked.backend, Consistency::Linearizable, move |tables| {
         rail_before(tables, &change)
@@ -179,7 +179,7 @@ async fn set_rail(asked: Asked<'_>, rail: Rail) -> Result<Answer<Rail>, Problem>
     put(&asked, rail, before, timetable).await
 }
 
-async fn get<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<R>, Problem> {
+async fn get<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<R>, Problem> {
     read(asked.backend, Consistency::Linearizable, move |tables| {
         found::<R>(tables, &id)
     })
@@ -188,7 +188,7 @@ async fn get<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<
 }
 
 async fn list<R: Record>(
-    asked: Asked<'_>,
+    asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<R>>, Problem> {
     let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
@@ -201,7 +201,7 @@ async fn list<R: Record>(
     Ok(Page::answer((records, next)))
 }
 
-async fn delete<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
+async fn delete<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
     let (_, is_replayed) = proposer(&asked)
         .carry(
             Order::Remove {

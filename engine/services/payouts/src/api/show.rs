@@ -129,10 +129,10 @@ pub(super) fn count(reply: &CountReply, done: &str) -> String {
     format!("{} {done}\n", reply.done)
 }
 
-pub(super) fn troubles(reply: &CheckReply) -> String {
+pub(super) fn warnings(reply: &CheckReply) -> String {
     match &reply.troubles[..] {
         [] => "nothing is stuck\n".to_owned(),
-        all => all.iter().map(|trouble| plain(trouble) + "\n").collect(),
+        all => all.iter().map(|warning| plain(warning) + "\n").collect(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Facts from banks, and the attempts that they are about.
 
-use super::{Desk, matching::max_charges};
+use super::{ApplyContext, matching::max_charges};
 use crate::{
     Mutant,
     command::{Applied, Done},
@@ -27,7 +27,7 @@ impl From<bool> for Effect {
     }
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Takes in facts. `left` tells those that match nothing.
     pub(super) fn take_facts(&mut self, name: &str, facts: Vec<Fact>) -> Applied<Done> {
         self.change.concerns(name);

@@ -1,6 +1,6 @@
 //! Entries for the ledger, and its answers.
 
-use super::{Desk, invariants};
+use super::{ApplyContext, invariants};
 use crate::{
     command::{Applied, Done},
     store::{self, Attempt, Book, Entry, Step},
@@ -11,7 +11,7 @@ use holdfast_tables::{SqlError, params};
 
 const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Writes the entry for a step of an attempt.
     pub(super) fn book(&self, attempt: &Attempt, step: Step) -> Result<(), SqlError> {
         if self.asserts_invariants() {

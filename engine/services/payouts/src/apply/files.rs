@@ -1,6 +1,6 @@
 //! The life of a file: cut, written, staged, handed over.
 
-use super::{AT_ONCE, Desk, holds::Admission, invariants};
+use super::{AT_ONCE, ApplyContext, holds::Admission, invariants};
 use crate::{
     command::{Applied, Done, Reservations, conflict, not_found},
     course::DAY,
@@ -25,7 +25,7 @@ const MAX_ACH_TOTAL: i64 = 999_999_999_999;
 const MAX_TRACE: i64 = 9_999_999;
 const ACH_FILES_A_DAY: i64 = 36;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Reads a number that begins at 0 each day.
     fn of_day(&self, kind: &str, id: &str, day: Date) -> Result<i64, SqlError> {
         let known: Option<(Date, i64)> = store::note(self.tables(), kind, id)?;
@@ -181,7 +181,7 @@ impl Desk<'_, '_> {
     /// Plays the bank for an attempt on the test rail.
     fn pretend(&mut self, id: i64) -> Result<(), SqlError> {
         let reference = store::ordered(self.tables(), id / ids::SPAN)?
-            .wish
+            .spec
             .reference
             .unwrap_or_default();
         let refused = Refused::words("its reference has asked the test rail for that");
@@ -327,7 +327,7 @@ impl Desk<'_, '_> {
         let known = paid.or(attempts
             .iter()
             .find(|it| it.status > Status::Sent && !is_assumed(it)));
-        let refusal = |it: &Attempt| {
+        let rejection = |it: &Attempt| {
             Err(conflict(format!(
                 "the bank has received the file: {} is {}",
                 it.end_to_end(),
@@ -354,7 +354,7 @@ impl Desk<'_, '_> {
                     left: 0,
                 })
             }
-            (FileVerdict::Lost, _) => known.map_or(Ok(()), refusal).and_then(|()| {
+            (FileVerdict::Lost, _) => known.map_or(Ok(()), rejection).and_then(|()| {
                 (file.round, file.token) = (file.round + 1, None);
                 let state = if file.name.is_some() {
                     FileState::Written
@@ -364,7 +364,7 @@ impl Desk<'_, '_> {
                 Ok(self.set_state(&mut file, state)?)
             }),
             (FileVerdict::Withdrawn, _) => {
-                paid.map_or(Ok(()), refusal)?;
+                paid.map_or(Ok(()), rejection)?;
                 self.withdraw(attempts)?;
                 self.retract(&file)?;
                 Ok(self.set_state(&mut file, FileState::Withdrawn)?)

@@ -3,7 +3,7 @@
 //! Nothing here has an effect before [`Order::EnableChecks`](crate::command::Order::EnableChecks), so that older replicas and older logs
 //! reach the same state.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     Mutant,
     check::{self, Hold},
@@ -31,7 +31,7 @@ pub(super) enum Admission {
     Unverified,
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn enable_checks(&mut self) -> Applied<Done> {
         if std::mem::replace(&mut self.course.has_checks, true) {
             return Ok(Done::default());
@@ -48,7 +48,7 @@ impl Desk<'_, '_> {
     }
 
     fn index_bill(&self, attempt: &Attempt, ordered: &Ordered) -> Result<(), SqlError> {
-        let Some(key) = check::bill_key(&ordered.wish, attempt.payee(ordered)) else {
+        let Some(key) = check::bill_key(&ordered.spec, attempt.payee(ordered)) else {
             return Ok(());
         };
 

@@ -1,7 +1,7 @@
 //! Books the lines and balances of statements. So the ledger's account for a bank account always says what the bank says.
 
 use super::{
-    Desk,
+    ApplyContext,
     answers::Effect,
     invariants,
     matching::{Match, fit},
@@ -22,7 +22,7 @@ use holdfast_tables::{SqlError, params};
 /// The number of unmatched lines of each kind that are looked at again after an answer.
 const MATCHED_AGAIN: i64 = 200;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     fn read_accounts(&mut self) -> Result<(), SqlError> {
         if self.memo.accounts.is_none() {
             self.memo.accounts = Some(store::records(self.tables(), "", MAX_RECORDS)?);

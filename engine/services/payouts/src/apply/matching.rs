@@ -1,6 +1,6 @@
 //! Finds the attempts that a line of a statement is for. Only a match that is sure counts; the rest is left to people.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     fact::{About, Line},
     store::{self, Attempt, FileRow, Mark, Statements, select_attempts},
@@ -69,7 +69,7 @@ pub(super) fn sum<'a>(attempts: impl IntoIterator<Item = &'a Attempt>) -> i64 {
         .fold(0, |sum, it| sum.saturating_add(it.amount))
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn match_line(&mut self, account: &str, line: &Line) -> Result<Match, SqlError> {
         let mut named = Vec::new();
         for end in &line.ends {

@@ -15,7 +15,7 @@ mod restore;
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Done, Order, Refusal, Targets, conflict, not_found},
+    command::{Applied, Command, Done, Order, CommandError, Targets, conflict, not_found},
     course::Course,
     ids,
     plan::Planner,
@@ -43,7 +43,7 @@ pub struct Payouts {
 impl Service for Payouts {
     type Command = Command;
     type Outcome = Done;
-    type Refusal = Refusal;
+    type Refusal = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "payouts",
@@ -63,28 +63,28 @@ impl Service for Payouts {
             order,
             bytes,
         } = command;
-        let mut desk = Desk::new(change, now, actor, timetable, self.mutant)?;
-        let before = desk.course;
-        let done = desk.carry_out(order, &bytes)?;
-        if desk.course != before {
-            desk.course.write(desk.change)?;
+        let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
+        let before = context.course;
+        let done = context.carry_out(order, &bytes)?;
+        if context.course != before {
+            context.course.write(context.change)?;
         }
         Ok(done)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
-        let mut desk = Desk::new(change, now, String::new(), Timetable::default(), None)?;
-        if desk.planner.rails.is_empty() {
+        let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+        if context.planner.rails.is_empty() {
             return Ok(());
         }
-        desk.restored()?;
-        desk.course.write(desk.change)
+        context.restored()?;
+        context.course.write(context.change)
     }
 }
 
 /// One command at work.
-struct Desk<'a, 'b> {
+struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
     /// The proposer's clock.
     clock: i64,
@@ -98,7 +98,7 @@ struct Desk<'a, 'b> {
     mutant: Option<Mutant>,
 }
 
-impl<'a, 'b> Desk<'a, 'b> {
+impl<'a, 'b> ApplyContext<'a, 'b> {
     fn new(
         change: &'a mut Change<'b>,
         clock: i64,
@@ -107,11 +107,11 @@ impl<'a, 'b> Desk<'a, 'b> {
         mutant: Option<Mutant>,
     ) -> Result<Self, SqlError> {
         let course = Course::read(**change)?;
-        Ok(Desk {
+        Ok(ApplyContext {
             planner: Planner::new(**change, timetable)?,
             now: course
                 .seen
-                .filter(|_| course.doubts(clock))
+                .filter(|_| course.is_clock_suspect(clock))
                 .unwrap_or(clock),
             findings: 0,
             memo: matching::Memo::default(),
@@ -156,7 +156,7 @@ impl<'a, 'b> Desk<'a, 'b> {
                 "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
             )));
         }
-        if self.course.doubts(self.clock) {
+        if self.course.is_clock_suspect(self.clock) {
             self.check_brake()
         } else {
             Ok(())
@@ -184,17 +184,17 @@ impl<'a, 'b> Desk<'a, 'b> {
                 defaults,
             } => self.put(&kind, &id, members, defaults).map(one),
             Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
-            Order::Create { wishes, list } => self.create(wishes, list),
+            Order::Create { wishes: specs, list } => self.create(specs, list),
             Order::Approve(targets @ Targets::List { .. }) => {
                 self.each(targets, Self::approve_in_list)
             }
             Order::Approve(targets) => self.each(targets, Self::approve),
             Order::Cancel(targets) => self.each(targets, Self::cancel),
             Order::Retry { payout, rail } => {
-                self.with(&payout, |desk, last| desk.retry(last, rail))
+                self.with(&payout, |context, last| context.retry(last, rail))
             }
             Order::Recall { payout, reason } => {
-                self.with(&payout, |desk, it| desk.recall(it, reason))
+                self.with(&payout, |context, it| context.recall(it, reason))
             }
             Order::Resolve {
                 payout,
@@ -204,8 +204,8 @@ impl<'a, 'b> Desk<'a, 'b> {
                 // An end-to-end id names an attempt that need not be the one that counts.
                 let named = store::attempt_by_end_to_end(self.tables(), &payout)?
                     .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
-                self.with(&payout, |desk, it| {
-                    desk.resolve(named.unwrap_or(it), outcome, note)
+                self.with(&payout, |context, it| {
+                    context.resolve(named.unwrap_or(it), outcome, note)
                 })
             }
             Order::Cut {

@@ -1,10 +1,10 @@
 //! The life of an attempt at the bank. News only ever moves it forward, so their order does not matter.
 
-use super::{AT_ONCE, Desk, invariants};
+use super::{AT_ONCE, ApplyContext, invariants};
 use crate::{
     Mutant,
     check::Hold,
-    command::{Applied, Done, Wish, separated},
+    command::{Applied, Done, PayoutSpec, separated},
     course::DAY,
     fact::{Cause, News, Refused},
     ids::SPAN,
@@ -15,11 +15,11 @@ use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The time in which a statement is to show what a bank has reported, and in which a bank is to answer when nothing else says so.
-const PATIENCE: i64 = 5 * DAY;
+const RESPONSE_TIMEOUT: i64 = 5 * DAY;
 /// The most attempts of a payout that begin without a client's request.
 const MAX_REROUTINGS: usize = 3;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn set_status(&self, attempt: &mut Attempt, status: Status) {
         if self.asserts_invariants() {
             invariants::assert_transition(attempt, status);
@@ -37,7 +37,7 @@ impl Desk<'_, '_> {
         };
         if attempt.status >= Status::Settled {
             attempt.due = (is_owed && self.terms(&attempt.rail)?.scheme != Scheme::Test)
-                .then_some(attempt.since + PATIENCE);
+                .then_some(attempt.since + RESPONSE_TIMEOUT);
         }
         if attempt.status != Status::Settled {
             attempt.more.rejection = None;
@@ -188,7 +188,7 @@ impl Desk<'_, '_> {
     fn advance(&mut self, it: &mut Attempt, news: &News) -> Result<(), SqlError> {
         if it.status < Status::Sent {
             self.set_status(it, Status::Sent);
-            (it.needs, it.due) = (0, Some(self.now + PATIENCE));
+            (it.needs, it.due) = (0, Some(self.now + RESPONSE_TIMEOUT));
         }
         match news {
             News::Received => {}
@@ -266,13 +266,13 @@ impl Desk<'_, '_> {
             Cause::Rail => avoided.push(&it.rail),
             _ => avoided.retain(|rail| *rail != it.rail),
         }
-        let wish = Wish {
+        let spec = PayoutSpec {
             arrive_by: None,
-            ..ordered.wish.clone()
+            ..ordered.spec.clone()
         };
         let Ok(plan) = separated(
             self.planner
-                .route(&wish, it.payee(ordered).clone(), &avoided),
+                .route(&spec, it.payee(ordered).clone(), &avoided),
         )?
         else {
             return Ok(());
@@ -283,7 +283,7 @@ impl Desk<'_, '_> {
         self.begin(
             it.place() * SPAN + number,
             (it.code.clone(), it.source.clone()),
-            &wish,
+            &spec,
             plan,
         )
     }

@@ -1,9 +1,9 @@
 //! The things that clients do with payouts.
 
-use super::{AT_ONCE, Desk};
+use super::{AT_ONCE, ApplyContext};
 use crate::{
     Mutant,
-    command::{Applied, Done, Targets, Wish, conflict, not_found, separated},
+    command::{Applied, Done, Targets, PayoutSpec, conflict, not_found, separated},
     fact::{News, Refused},
     health,
     ids::{self, SPAN},
@@ -18,10 +18,10 @@ use holdfast_tables::{SqlError, params};
 /// The actor at a node without API keys.
 const ANONYMOUS: &str = "anonymous";
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn create(
         &mut self,
-        wishes: Vec<Wish>,
+        specs: Vec<PayoutSpec>,
         list: Option<(String, usize)>,
     ) -> Applied<Done> {
         self.check_clock()?;
@@ -35,24 +35,24 @@ impl Desk<'_, '_> {
         let list = list.as_ref().map(|(list, _)| list.as_str());
         self.course.seen.get_or_insert(self.now);
         let mut done = Done::default();
-        for mut wish in wishes {
-            if let Some(place) = self.planner.known(&wish)? {
+        for mut spec in specs {
+            if let Some(place) = self.planner.known(&spec)? {
                 done.place = place;
                 continue;
             }
-            let plan = self.planner.plan(&wish)?;
-            let id = wish
+            let plan = self.planner.plan(&spec)?;
+            let id = spec
                 .id
                 .get_or_insert_with(|| format!("PO-{}", ids::letters(self.change.new_id())));
             self.change.concerns(list.unwrap_or(id));
             let code = ids::code(id);
-            let source = wish
+            let source = spec
                 .source
                 .clone()
-                .unwrap_or_else(|| Book::Owed.of(wish.currency.code()));
-            wish.payee = plan.payee.clone();
+                .unwrap_or_else(|| Book::Owed.of(spec.currency.code()));
+            spec.payee = plan.payee.clone();
             let ordered = Ordered {
-                wish,
+                spec,
                 maker: self.actor.clone(),
                 list: None,
             };
@@ -61,7 +61,7 @@ impl Desk<'_, '_> {
             done.place = self
                 .change
                 .insert(sql, params![code, list, source, json(&ordered)])?;
-            self.begin(done.place * SPAN + 1, (code, source), &ordered.wish, plan)?;
+            self.begin(done.place * SPAN + 1, (code, source), &ordered.spec, plan)?;
             done.count += 1;
         }
         Ok(done)
@@ -72,11 +72,11 @@ impl Desk<'_, '_> {
         &mut self,
         id: i64,
         (code, source): (String, String),
-        wish: &Wish,
+        spec: &PayoutSpec,
         mut plan: Plan,
     ) -> Result<(), SqlError> {
         let maker = (plan.needs > 0).then(|| self.actor.clone());
-        if self.was_forgotten(&code, id, wish.amount)? {
+        if self.was_forgotten(&code, id, spec.amount)? {
             plan.needs = plan.needs.max(1);
         }
         let is_company = plan.payee.company == Some(true);
@@ -88,10 +88,10 @@ impl Desk<'_, '_> {
                 Status::Created
             },
             since: self.now,
-            amount: wish.amount,
+            amount: spec.amount,
             fee: plan.fee,
             needs: plan.needs,
-            earliest: wish.on.map_or(0, Date::number),
+            earliest: spec.on.map_or(0, Date::number),
             // By a clock that is in doubt, the departure could be years away.
             due: Some(if self.now == self.clock {
                 plan.slot.departs
@@ -103,7 +103,7 @@ impl Desk<'_, '_> {
             trace: None,
             marks: Mark::Counts as i64,
             more: More {
-                payee: (plan.payee != wish.payee).then_some(plan.payee),
+                payee: (plan.payee != spec.payee).then_some(plan.payee),
                 maker,
                 rules: plan.rules,
                 ..More::default()
@@ -156,7 +156,7 @@ impl Desk<'_, '_> {
             return Err(not_found(format!("list `{list}` not found")));
         }
         self.change.concerns(list);
-        let (mut done, mut refusal) = (Done::default(), None);
+        let (mut done, mut rejection) = (Done::default(), None);
         for place in places {
             let counts =
                 select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
@@ -164,11 +164,11 @@ impl Desk<'_, '_> {
             done.place = place;
             match separated(act(self, attempt))? {
                 Ok(has_changed) => done.count += u32::from(has_changed),
-                Err(why) => (done.left, refusal) = (done.left + 1, refusal.or(Some(why))),
+                Err(why) => (done.left, rejection) = (done.left + 1, rejection.or(Some(why))),
             }
         }
         // The reason is worth more than a count of nothing.
-        match refusal {
+        match rejection {
             Some(why) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
                 Err(conflict(why.words()))
             }
@@ -293,11 +293,11 @@ impl Desk<'_, '_> {
                 attempts.len()
             )));
         }
-        let wish = store::ordered(self.tables(), last.place())?.wish;
-        let again = Wish {
-            rail: rail.or(wish.rail.clone()),
+        let spec = store::ordered(self.tables(), last.place())?.spec;
+        let again = PayoutSpec {
+            rail: rail.or(spec.rail.clone()),
             arrive_by: None,
-            ..wish.clone()
+            ..spec.clone()
         };
         let plan = self.planner.plan(&again)?;
         last.unmark(Mark::Counts);
@@ -305,7 +305,7 @@ impl Desk<'_, '_> {
         self.begin(
             last.place() * SPAN + number,
             (last.code, last.source),
-            &wish,
+            &spec,
             plan,
         )?;
         Ok(true)

@@ -1,6 +1,6 @@
 //! The wrong state transitions of planted bugs.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     Mutant,
     fact::News,
@@ -10,7 +10,7 @@ use crate::{
 use holdfast_planted::planted;
 use holdfast_tables::SqlError;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Applies a status from the bank incorrectly, if a bug is planted for it. Returns whether it did.
     pub(super) fn apply_planted_bug(
         &mut self,

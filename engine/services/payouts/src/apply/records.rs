@@ -1,6 +1,6 @@
 //! Changes of records.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     command::{Applied, conflict, invalid, not_found},
     rails::{MAX_RECORDS, Terms},
@@ -28,7 +28,7 @@ fn lacking(lack: Option<&str>) -> Applied {
     lack.map_or(Ok(()), |lack| Err(invalid(lack)))
 }
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     pub(super) fn put(
         &mut self,
         kind: &str,

@@ -1,6 +1,6 @@
 //! Keeps restored tables from sending again what has left since their backup was taken.
 
-use super::Desk;
+use super::ApplyContext;
 use crate::{
     course::DAY,
     fact::About,
@@ -15,7 +15,7 @@ const SKIPPED_TRACES: i64 = 1_000_000;
 /// The most days by which a file leaves before its banking day, as before a long weekend.
 const DAYS_AHEAD: i64 = 5;
 
-impl Desk<'_, '_> {
+impl ApplyContext<'_, '_> {
     /// Pauses, and puts the files that had not left in doubt. No copy of them is moved until an operator says so.
     pub(super) fn restored(&mut self) -> Result<(), SqlError> {
         (self.course.is_restored, self.course.was_restored) = (true, true);

@@ -45,8 +45,8 @@ impl Draft {
             .and_then(|it| it.file)
             .filter(|_| file.recalls.is_some());
         let item = |mut attempt: Attempt| {
-            let wish = store::ordered(tables, attempt.place())?.wish;
-            let payee = attempt.more.payee.take().unwrap_or(wish.payee);
+            let spec = store::ordered(tables, attempt.place())?.spec;
+            let payee = attempt.more.payee.take().unwrap_or(spec.payee);
             let payee = if file.scheme.is_ach() {
                 store::corrected(tables, payee)?
             } else {
@@ -55,7 +55,7 @@ impl Draft {
             Ok(Item {
                 attempt,
                 payee,
-                reference: wish.reference,
+                reference: spec.reference,
             })
         };
         let items = attempts

@@ -6,7 +6,7 @@
 use super::{column, json};
 use crate::{
     check::Hold,
-    command::{Applied, Wish, not_found},
+    command::{Applied, PayoutSpec, not_found},
     ids::{self, SPAN},
     types::{Payee, Reason, RecallState, Status},
 };
@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 /// A payout as it was ordered, with its id and its payee.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Ordered {
-    pub wish: Wish,
+    #[serde(rename = "wish")]
+    pub spec: PayoutSpec,
     pub maker: String,
     #[serde(skip)]
     pub list: Option<String>,
@@ -25,7 +26,7 @@ pub(crate) struct Ordered {
 impl Ordered {
     /// Returns true for a row of a list that had no id, and has got a hash of its content.
     pub fn has_derived_id(&self) -> bool {
-        self.list.is_some() && self.wish.id.as_ref().is_some_and(|id| id.starts_with("L-"))
+        self.list.is_some() && self.spec.id.as_ref().is_some_and(|id| id.starts_with("L-"))
     }
 }
 
@@ -186,7 +187,7 @@ impl Attempt {
     }
 
     pub fn payee<'a>(&'a self, ordered: &'a Ordered) -> &'a Payee {
-        self.more.payee.as_ref().unwrap_or(&ordered.wish.payee)
+        self.more.payee.as_ref().unwrap_or(&ordered.spec.payee)
     }
 
     fn more(&self) -> Option<String> {

@@ -1,6 +1,6 @@
 //! Books the entries in their order, thousands at a time.
 
-use super::{Books, Hands, Movement, Phase, again_if, words};
+use super::{Books, WorkerContext, Movement, Phase, again_if, words};
 use crate::{
     command::Order,
     course::Course,
@@ -16,20 +16,20 @@ const SUBJECT: &str = "booking in the ledger";
 /// The most entries in one request to the ledger.
 const AT_ONCE: i64 = 4_000;
 
-pub(super) async fn run(hands: Hands) {
+pub(super) async fn run(context: WorkerContext) {
     let mut booking = Booking {
-        hands: &hands,
-        books: &*hands.books,
+        context: &context,
+        books: &*context.books,
         opened: BTreeSet::new(),
         is_reviewed: false,
     };
-    hands
-        .run(hands.on_leader("payouts-booking"), SUBJECT, &mut booking)
+    context
+        .run(context.on_leader("payouts-booking"), SUBJECT, &mut booking)
         .await;
 }
 
 struct Booking<'a> {
-    hands: &'a Hands,
+    context: &'a WorkerContext,
     books: &'a dyn Books,
     opened: BTreeSet<String>,
     is_reviewed: bool,
@@ -50,7 +50,7 @@ impl Booking<'_> {
         if !self.is_reviewed {
             self.review().await?;
         }
-        let (after, entries) = read(&self.hands.backend, Consistency::Stale, |tables| {
+        let (after, entries) = read(&self.context.backend, Consistency::Stale, |tables| {
             let after = Course::read(tables)?.booked;
             Ok((after, store::entries(tables, after, AT_ONCE)?))
         })
@@ -81,7 +81,7 @@ impl Booking<'_> {
             .into_iter()
             .zip(statuses)
             .filter_map(|(sequence, status)| Some((sequence, status?.to_owned())));
-        self.hands
+        self.context
             .proposer()
             .propose(Order::Booked {
                 after,
@@ -94,7 +94,7 @@ impl Booking<'_> {
 
     /// Has all entries booked again if the ledger lacks the last one: it was lost, or restored to an earlier state than the tables.
     async fn review(&mut self) -> Result<(), Problem> {
-        let last = read(&self.hands.backend, Consistency::Linearizable, |tables| {
+        let last = read(&self.context.backend, Consistency::Linearizable, |tables| {
             let sql = "SELECT sequence FROM payouts_entries WHERE sequence <= ?1 AND NOT is_refused ORDER BY sequence DESC LIMIT 1";
             let last: Option<i64> =
                 tables.first(sql, [Course::read(tables)?.booked], |row| row.get(0))?;
@@ -110,7 +110,7 @@ impl Booking<'_> {
                 "the ledger is missing payout entries: rebooking all of them"
             );
             self.opened.clear();
-            self.hands.proposer().propose(Order::BookAgain).await?;
+            self.context.proposer().propose(Order::BookAgain).await?;
         }
         self.is_reviewed = true;
         Ok(())

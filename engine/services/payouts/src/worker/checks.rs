@@ -1,6 +1,6 @@
 //! The parts of the [check](crate::check) that happen outside the tables: enabling it, and looking up reservations.
 
-use super::{Books, Hands, ReservationState};
+use super::{Books, WorkerContext, ReservationState};
 use crate::{
     command::{Order, Reservations},
     course::Course,
@@ -37,8 +37,8 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
 }
 
 /// Enables the checks in a cluster that has made payouts with an older version.
-pub(super) async fn run(hands: Hands) {
-    let backend = &hands.backend;
+pub(super) async fn run(context: WorkerContext) {
+    let backend = &context.backend;
     Schedule::on_leader("payouts-checks", RETRY_INTERVAL)
         .run(
             &backend.host,

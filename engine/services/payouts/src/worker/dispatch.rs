@@ -1,6 +1,6 @@
 //! Cuts the files whose time has come, and writes them.
 
-use super::{Books, Hands, again_if, checks, words};
+use super::{Books, WorkerContext, again_if, checks, words};
 use crate::{
     Mutant,
     apply::AT_ONCE,
@@ -22,12 +22,12 @@ const SUBJECT: &str = "writing files";
 /// The most files that are written between two looks.
 const FILES_AT_ONCE: i64 = 50;
 
-pub(super) async fn run(hands: Hands) {
-    let schedule = hands.on_leader("payouts-dispatch");
-    hands.run(schedule, SUBJECT, &mut Dispatch(&hands)).await;
+pub(super) async fn run(context: WorkerContext) {
+    let schedule = context.on_leader("payouts-dispatch");
+    context.run(schedule, SUBJECT, &mut Dispatch(&context)).await;
 }
 
-struct Dispatch<'a>(&'a Hands);
+struct Dispatch<'a>(&'a WorkerContext);
 
 impl Task for Dispatch<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
@@ -95,12 +95,12 @@ fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result
 }
 
 /// Proposes what has come due. Returns true if that has done anything.
-async fn start_due(hands: &Hands) -> Result<bool, Problem> {
+async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     let (now, is_planted) = (
-        now(&hands.backend.host),
-        planted!(hands.mutant, SilenceIsFailure),
+        now(&context.backend.host),
+        planted!(context.mutant, SilenceIsFailure),
     );
-    let (departing, has_tick) = read(&hands.backend, Consistency::Stale, move |tables| {
+    let (departing, has_tick) = read(&context.backend, Consistency::Stale, move |tables| {
         let course = Course::read(tables)?;
         let (mut departing, mut has_tick) = (Vec::new(), course.is_stale(now));
         for terms in rails::read(tables)?
@@ -120,12 +120,12 @@ async fn start_due(hands: &Hands) -> Result<bool, Problem> {
     .await?;
     let mut count = 0;
     for terms in &departing {
-        count += cut(&hands.proposer(), &*hands.books, terms, now, hands.mutant)
+        count += cut(&context.proposer(), &*context.books, terms, now, context.mutant)
             .await?
             .count;
     }
     if has_tick {
-        count += hands
+        count += context
             .proposer()
             .timed(&Default::default())
             .await?
@@ -137,21 +137,21 @@ async fn start_due(hands: &Hands) -> Result<bool, Problem> {
 }
 
 /// Writes the oldest files that are cut. One that cannot be written does not hold up the others.
-async fn write_files(hands: &Hands) -> Result<bool, String> {
-    let files = read(&hands.backend, Consistency::Stale, |tables| {
+async fn write_files(context: &WorkerContext) -> Result<bool, String> {
+    let files = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)
     });
     let (mut has_written, mut fault) = (false, None);
     for file in files.await.map_err(words)? {
         let (place, id) = (file.place, file.id.clone());
-        let draft = read(&hands.backend, Consistency::Stale, |tables| {
+        let draft = read(&context.backend, Consistency::Stale, |tables| {
             Ok(Draft::read(tables, file)?)
         })
         .await
         .map_err(words)?;
-        match hands.backend.host.blocking(|_| draft.write()).await {
+        match context.backend.host.blocking(|_| draft.write()).await {
             Ok((name, deflated)) => {
-                hands
+                context
                     .proposer()
                     .carry(Order::Written { file: place, name }, deflated)
                     .await

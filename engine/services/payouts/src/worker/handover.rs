@@ -5,7 +5,7 @@
 //! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
 //! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
 
-use super::{BREATH, Hands, LOOK, again_if, drop::Place, unreserved_in_file, words};
+use super::{BREATH, WorkerContext, LOOK, again_if, drop::Place, unreserved_in_file, words};
 use crate::{
     Mutant,
     command::Order,
@@ -36,11 +36,11 @@ pub(super) struct Serves {
     pub others: Vec<String>,
 }
 
-pub(super) async fn run(hands: Hands, instance: String, outbox: Place, serves: Serves) {
+pub(super) async fn run(context: WorkerContext, instance: String, outbox: Place, serves: Serves) {
     let subject = format!("the outbox {outbox}");
-    let random = hands.backend.host.rng(&subject);
+    let random = context.backend.host.rng(&subject);
     let mut handover = Handover {
-        hands: &hands,
+        context: &context,
         subject: &subject,
         outbox,
         serves,
@@ -51,12 +51,12 @@ pub(super) async fn run(hands: Hands, instance: String, outbox: Place, serves: S
     };
     let schedule = Schedule::on_every_node("payouts-outbox", LOOK)
         .instance(&instance)
-        .woken_by(hands.backend.tables.changed(), BREATH);
-    hands.run(schedule, &subject, &mut handover).await;
+        .woken_by(context.backend.tables.changed(), BREATH);
+    context.run(schedule, &subject, &mut handover).await;
 }
 
 struct Handover<'a> {
-    hands: &'a Hands,
+    context: &'a WorkerContext,
     subject: &'a str,
     outbox: Place,
     serves: Serves,
@@ -72,7 +72,7 @@ struct Handover<'a> {
 impl Task for Handover<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let result = self.hands.watched(self.subject, self.look()).await;
+            let result = self.context.watched(self.subject, self.look()).await;
             self.is_ready &= result.is_ok();
             Ok(again_if(result?))
         })
@@ -86,7 +86,7 @@ impl Handover<'_> {
             self.is_ready = true;
         }
         self.retract().await?;
-        let (host, mut seen, mut has_worked) = (&self.hands.backend.host, BTreeMap::new(), false);
+        let (host, mut seen, mut has_worked) = (&self.context.backend.host, BTreeMap::new(), false);
         for state in [FileState::Staged, FileState::Written] {
             let mut after = 0;
             loop {
@@ -105,7 +105,7 @@ impl Handover<'_> {
                             *own == file.account.id
                         });
                     let is_turn =
-                        is_own && (self.hands.leads() || host.now().since(since) >= HEAD_START);
+                        is_own && (self.context.leads() || host.now().since(since) >= HEAD_START);
                     seen.insert(file.place, if is_turn { host.now() } else { since });
                     has_worked |= match state {
                         _ if !is_turn => false,
@@ -121,7 +121,7 @@ impl Handover<'_> {
 
     /// Takes withdrawn files out of the outbox, and their copies.
     async fn retract(&mut self) -> Result<(), String> {
-        let all = read(&self.hands.backend, Consistency::Stale, |tables| {
+        let all = read(&self.context.backend, Consistency::Stale, |tables| {
             Ok(store::note::<Vec<(String, String)>>(
                 tables,
                 store::kind::WITHDRAWN,
@@ -150,8 +150,8 @@ impl Handover<'_> {
 
     /// Reads a page of the files in a state, and whether payouts are paused.
     async fn waiting(&self, state: FileState, after: i64) -> Result<(Vec<FileRow>, bool), String> {
-        let now = now(&self.hands.backend.host);
-        let files = read(&self.hands.backend, Consistency::Stale, move |tables| {
+        let now = now(&self.context.backend.host);
+        let files = read(&self.context.backend, Consistency::Stale, move |tables| {
             Ok((
                 store::files_in(tables, state, after, PAGE)?,
                 Course::read(tables)?.brake(now).is_some(),
@@ -163,23 +163,23 @@ impl Handover<'_> {
     /// Writes a copy, and claims the file for it. Returns true if the claim counts.
     async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
         let place = file.place;
-        let backend = &self.hands.backend;
+        let backend = &self.context.backend;
         let held = backend.read_tables(Consistency::Stale, move |tables| {
             store::held_in_file(tables, place)
         });
         if held.await.map_err(words)?.is_some() {
             return Ok(false);
         }
-        let unreserved = unreserved_in_file(backend, &*self.hands.books, file.id.clone());
+        let unreserved = unreserved_in_file(backend, &*self.context.books, file.id.clone());
         let unreserved = unreserved.await.map_err(words)?;
 
-        let deflated = read(&self.hands.backend, Consistency::Stale, move |tables| {
+        let deflated = read(&self.context.backend, Consistency::Stale, move |tables| {
             Ok(store::content(tables, place)?)
         })
         .await
         .map_err(words)?;
         let bytes = self
-            .hands
+            .context
             .backend
             .host
             .blocking(|_| formats::inflate(&deflated.unwrap_or_default()))
@@ -194,7 +194,7 @@ impl Handover<'_> {
             return Err(why);
         }
         self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
-        if planted!(self.hands.mutant, HandedInOneStep) {
+        if planted!(self.context.mutant, HandedInOneStep) {
             self.outbox
                 .rename(&copy, file.name.as_deref().unwrap_or_default())
                 .await?;
@@ -206,7 +206,7 @@ impl Handover<'_> {
             unreserved,
         };
         let is_claimed = self
-            .hands
+            .context
             .proposer()
             .propose(claim)
             .await
@@ -223,7 +223,7 @@ impl Handover<'_> {
     /// Moves the copy that counts into the outbox. Returns true if it is there now, or has been.
     async fn finish(&self, place: i64) -> Result<bool, String> {
         let file = read(
-            &self.hands.backend,
+            &self.context.backend,
             Consistency::Linearizable,
             move |tables| Ok(store::file(tables, place)?),
         );
@@ -255,7 +255,7 @@ impl Handover<'_> {
         if moved.is_err() && matches!(self.outbox, Place::Folder(..)) {
             return moved;
         }
-        self.hands
+        self.context
             .proposer()
             .propose(Order::HandedOver {
                 file: place,

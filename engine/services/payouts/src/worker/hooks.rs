@@ -1,6 +1,6 @@
 //! Posts events to webhooks: at least once, and those of one payout in their order. Each webhook has a place in the list of events.
 
-use super::{Hands, LOOK, Owned, again_if, words};
+use super::{WorkerContext, LOOK, Owned, again_if, words};
 use crate::{
     command::Order,
     ids,
@@ -34,42 +34,42 @@ fn subject(id: &str) -> String {
 
 /// Starts a task for each new webhook, and stops those of deleted ones.
 pub(super) async fn reconcile(
-    hands: &Hands,
+    context: &WorkerContext,
     client: &Client,
     tasks: &mut BTreeMap<String, Owned>,
 ) -> Result<(), Problem> {
-    let hooks = read(&hands.backend, Consistency::Stale, |tables| {
+    let hooks = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::records::<Webhook>(tables, "", MAX_RECORDS)?)
     });
     let hooks = hooks.await?;
 
     for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id)) {
-        hands.troubles.note(&subject(&gone), Ok(()));
+        context.failures.note(&subject(&gone), Ok(()));
     }
     for Webhook { id, .. } in hooks {
         tasks.entry(id.clone()).or_insert_with(|| {
-            let task = serve(hands.clone(), client.clone(), id);
-            Owned(hands.backend.host.spawn("payouts-webhook", task))
+            let task = serve(context.clone(), client.clone(), id);
+            Owned(context.backend.host.spawn("payouts-webhook", task))
         });
     }
     Ok(())
 }
 
-async fn serve(hands: Hands, client: Client, id: String) {
+async fn serve(context: WorkerContext, client: Client, id: String) {
     let mut task = Delivery {
-        hands: &hands,
+        context: &context,
         client,
         id: &id,
         arrived: BTreeSet::new(),
     };
-    let schedule = hands.on_leader("payouts-webhook").instance(&id);
-    hands
+    let schedule = context.on_leader("payouts-webhook").instance(&id);
+    context
         .run(schedule.backoff(LOOK, MAX_PAUSE), &subject(&id), &mut task)
         .await;
 }
 
 struct Delivery<'a> {
-    hands: &'a Hands,
+    context: &'a WorkerContext,
     client: Client,
     id: &'a str,
     /// Events behind a failed one that have arrived. They are not posted again.
@@ -80,7 +80,7 @@ impl Task for Delivery<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let before = self.arrived.len();
-            match deliver(self.hands, &self.client, self.id, &mut self.arrived).await {
+            match deliver(self.context, &self.client, self.id, &mut self.arrived).await {
                 Ok(has_posted) => Ok(again_if(has_posted)),
                 Err(error) if self.arrived.len() == before => Err(error.into()),
                 Err(error) => Err(TaskError::from(error).retry_after(LOOK)),
@@ -91,13 +91,13 @@ impl Task for Delivery<'_> {
 
 /// Posts a page of events. Returns true if there was one.
 async fn deliver(
-    hands: &Hands,
+    context: &WorkerContext,
     client: &Client,
     id: &str,
     arrived: &mut BTreeSet<i64>,
 ) -> Result<bool, String> {
     let name = id.to_owned();
-    let page = read(&hands.backend, Consistency::Stale, move |tables| {
+    let page = read(&context.backend, Consistency::Stale, move |tables| {
         let (Some(hook), Some(after)) = (
             store::record::<Webhook>(tables, &name)?,
             store::note(tables, kind::DELIVERED, &name)?,
@@ -134,7 +134,7 @@ async fn deliver(
         .find(|event| !arrived.contains(&event.sequence))
         .map_or(last, |missing| missing.sequence - 1);
     if through > after {
-        hands
+        context
             .proposer()
             .propose(Order::Delivered {
                 webhook: id.to_owned(),

@@ -3,7 +3,7 @@
 //! A whole file is first renamed into a folder of ours, since the bank may write the next one under the same name. It leaves that folder
 //! only when all its facts are in the log.
 
-use super::{Hands, LOOK, drop::Place, words};
+use super::{WorkerContext, LOOK, drop::Place, words};
 use crate::{
     Mutant,
     formats::{self, Heard},
@@ -32,21 +32,21 @@ const SELDOM: Duration = Duration::from_secs(5);
 /// The most bytes of a name that are kept.
 const MAX_NAME: usize = 200;
 
-pub(super) async fn run(hands: Hands, instance: String, inbox: Place) {
+pub(super) async fn run(context: WorkerContext, instance: String, inbox: Place) {
     let subject = format!("the inbox {inbox}");
     let mut reader = Inbox {
-        hands: &hands,
+        context: &context,
         subject: &subject,
         inbox,
         unread: BTreeMap::new(),
         is_ready: false,
     };
     let schedule = Schedule::on_every_node("payouts-inbox", SELDOM).instance(&instance);
-    hands.run(schedule, &subject, &mut reader).await;
+    context.run(schedule, &subject, &mut reader).await;
 }
 
 struct Inbox<'a> {
-    hands: &'a Hands,
+    context: &'a WorkerContext,
     subject: &'a str,
     inbox: Place,
     /// The files that cannot be read, each with its hash and the time since which it has had that.
@@ -61,11 +61,11 @@ type Opened = (String, Result<Heard, String>);
 impl Task for Inbox<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let result = self.hands.watched(self.subject, self.look()).await;
+            let result = self.context.watched(self.subject, self.look()).await;
             self.is_ready &= result.is_ok();
 
             // One bad file must not delay the others, so there is no backoff.
-            let is_eager = self.hands.leads() && matches!(self.inbox, Place::Folder(..));
+            let is_eager = self.context.leads() && matches!(self.inbox, Place::Folder(..));
             let delay = if is_eager { LOOK } else { SELDOM };
             result.map_err(|error| TaskError::from(error).retry_after(delay))?;
             Ok(Next::After(delay))
@@ -114,7 +114,7 @@ impl Inbox<'_> {
                 .filter(|(known, _)| *known == hash)
                 .unwrap_or_else(|| (hash, formats::read(&bytes)))
         };
-        Ok(Some(self.hands.backend.host.blocking(open).await))
+        Ok(Some(self.context.backend.host.blocking(open).await))
     }
 
     async fn take(&mut self, name: &str) -> Result<(), String> {
@@ -122,7 +122,7 @@ impl Inbox<'_> {
             return Ok(());
         };
         if heard.is_err() {
-            let now = self.hands.backend.host.now();
+            let now = self.context.backend.host.now();
             let since = self
                 .unread
                 .get(name)
@@ -154,11 +154,11 @@ impl Inbox<'_> {
                 "nothing of it was used: {why}. It lies in the inbox as {target}"
             )],
         });
-        if planted!(self.hands.mutant, AnswerMovedFirst) {
+        if planted!(self.context.mutant, AnswerMovedFirst) {
             self.inbox.rename(&path, &target).await?;
         }
         let answer = self
-            .hands
+            .context
             .proposer()
             .answer(hash, name, heard)
             .await

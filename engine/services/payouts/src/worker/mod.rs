@@ -37,8 +37,8 @@ const BREATH: Duration = Duration::from_millis(10);
 /// The time after which a look that goes on counts as one failure.
 const HANGING: Duration = Duration::from_secs(20);
 /// The longest time for the answer of a webhook, and for a request to a WebDAV server.
-const HOOK_PATIENCE: Duration = Duration::from_secs(15);
-const DAV_PATIENCE: Duration = Duration::from_secs(120);
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(15);
+const DAV_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The ledger, as this service needs it. An error says that the outcome is not known.
 pub trait Books: Send + Sync + 'static {
@@ -113,9 +113,9 @@ pub enum Phase {
 
 /// The failures of one node's worker that go on, by the thing that fails. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Troubles(Arc<Mutex<BTreeMap<String, (String, u32)>>>);
+pub struct WorkerFailures(Arc<Mutex<BTreeMap<String, (String, u32)>>>);
 
-impl Troubles {
+impl WorkerFailures {
     /// A failure is told once it has happened so many times in a row.
     const TOLD_AT: u32 = 3;
 
@@ -148,7 +148,7 @@ pub struct Outside {
     /// The certificates that are trusted.
     pub roots: Roots,
     /// The worker's failures.
-    pub troubles: Troubles,
+    pub troubles: WorkerFailures,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
@@ -169,10 +169,10 @@ pub struct Worker {
 
 /// The things that all of its tasks use.
 #[derive(Clone)]
-struct Hands {
+struct WorkerContext {
     backend: Arc<Backend>,
     books: Arc<dyn Books>,
-    troubles: Troubles,
+    failures: WorkerFailures,
     mutant: Option<Mutant>,
 }
 
@@ -185,28 +185,28 @@ impl Worker {
         let Some(books) = outside.books.clone().filter(|_| outside.section.enabled) else {
             return Ok(None);
         };
-        let client = |addresses, patience| {
+        let client = |addresses, timeout| {
             let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
             let mut config = ClientConfig {
                 addresses,
                 user_agent,
                 ..ClientConfig::default()
             };
-            config.timeouts.total = patience;
+            config.timeouts.total = timeout;
             Client::new(&backend.host, config, &outside.roots).map_err(|error| error.to_string())
         };
         let (webhooks, dav) = (
-            client(outside.addresses, HOOK_PATIENCE)?,
-            client(Addresses::Any, DAV_PATIENCE)?,
+            client(outside.addresses, WEBHOOK_TIMEOUT)?,
+            client(Addresses::Any, DAV_TIMEOUT)?,
         );
-        let hands = Hands {
+        let context = WorkerContext {
             backend: backend.clone(),
             books,
-            troubles: outside.troubles.clone(),
+            failures: outside.troubles.clone(),
             mutant: outside.mutant,
         };
         let starter = Starter {
-            hands,
+            context,
             section: outside.section.clone(),
             dav,
             client: webhooks,
@@ -222,7 +222,7 @@ impl Worker {
 
 /// Starts the other tasks once there is an account, and keeps one for each webhook, so that a slow one delays no other.
 struct Starter {
-    hands: Hands,
+    context: WorkerContext,
     section: PayoutsSection,
     dav: Client,
     client: Client,
@@ -233,7 +233,7 @@ struct Starter {
 impl Task for Starter {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            let backend = self.hands.backend.clone();
+            let backend = self.context.backend.clone();
             if self.tasks.is_empty() {
                 let accounts = read(&backend, Consistency::Stale, |tables| {
                     Ok(store::records::<Account>(tables, "", 1)?)
@@ -244,7 +244,7 @@ impl Task for Starter {
                 self.start_tasks();
             }
 
-            hooks::reconcile(&self.hands, &self.client, &mut self.webhooks).await?;
+            hooks::reconcile(&self.context, &self.client, &mut self.webhooks).await?;
             Ok(Next::Idle)
         })
     }
@@ -252,11 +252,11 @@ impl Task for Starter {
 
 impl Starter {
     fn start_tasks(&mut self) {
-        let (hands, host) = (&self.hands, &self.hands.backend.host);
+        let (context, host) = (&self.context, &self.context.backend.host);
         let mut tasks = vec![
-            host.spawn("payouts-booking", booking::run(hands.clone())),
-            host.spawn("payouts-checks", checks::run(hands.clone())),
-            host.spawn("payouts-dispatch", dispatch::run(hands.clone())),
+            host.spawn("payouts-booking", booking::run(context.clone())),
+            host.spawn("payouts-checks", checks::run(context.clone())),
+            host.spawn("payouts-dispatch", dispatch::run(context.clone())),
         ];
         for (account, place) in self.section.drops() {
             let open = |location: &Option<String>| {
@@ -273,18 +273,18 @@ impl Starter {
                     account,
                     others: self.section.accounts.keys().cloned().collect(),
                 };
-                let task = handover::run(hands.clone(), instance.clone(), outbox, serves);
+                let task = handover::run(context.clone(), instance.clone(), outbox, serves);
                 tasks.push(host.spawn("payouts-outbox", task));
             }
             if let Some(inbox) = open(&place.inbox) {
-                tasks.push(host.spawn("payouts-inbox", inbox::run(hands.clone(), instance, inbox)));
+                tasks.push(host.spawn("payouts-inbox", inbox::run(context.clone(), instance, inbox)));
             }
         }
         self.tasks = tasks.into_iter().map(Owned).collect();
     }
 }
 
-impl Hands {
+impl WorkerContext {
     fn proposer(&self) -> Proposer<'_> {
         Proposer::new(&self.backend, None)
     }
@@ -301,7 +301,7 @@ impl Hands {
     /// Drives a task. Its repeated failures raise an alarm about `subject`.
     async fn run(&self, schedule: Schedule, subject: &str, task: &mut dyn Task) {
         let mut task = Alarmed {
-            troubles: &self.troubles,
+            failures: &self.failures,
             subject,
             task,
         };
@@ -315,15 +315,15 @@ impl Hands {
         loop {
             match self.backend.host.timeout(HANGING, &mut look).await {
                 Ok(outcome) => return outcome,
-                Err(_) => self.troubles.note(subject, Err("it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files".to_owned())),
+                Err(_) => self.failures.note(subject, Err("it has been blocked for a minute or more. Check for a hung disk or server, or a named pipe among its files".to_owned())),
             }
         }
     }
 }
 
-/// A task whose results are noted in the [`Troubles`].
+/// A task whose results are noted in the [`WorkerFailures`].
 struct Alarmed<'a> {
-    troubles: &'a Troubles,
+    failures: &'a WorkerFailures,
     subject: &'a str,
     task: &'a mut dyn Task,
 }
@@ -334,13 +334,13 @@ impl Task for Alarmed<'_> {
             let result = self.task.run().await;
             let message = |error: &TaskError| error.message().to_owned();
             let outcome = result.as_ref().map(drop).map_err(message);
-            self.troubles.note(self.subject, outcome);
+            self.failures.note(self.subject, outcome);
             result
         })
     }
 
     fn end_term(&mut self) {
-        self.troubles.note(self.subject, Ok(()));
+        self.failures.note(self.subject, Ok(()));
         self.task.end_term();
     }
 }

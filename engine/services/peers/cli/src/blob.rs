@@ -25,7 +25,7 @@ use std::{
 };
 
 /// How long a blob may take when nothing else is said.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// How long `blob put` waits for the announcement, and its first and longest pause between two checks.
 const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
 const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
@@ -124,7 +124,7 @@ impl Put {
             let message = format!("{}: {error}", self.file.display());
             io::Error::new(error.kind(), message)
         })?;
-        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let bytes = info.bytes;
         let id = info.id.to_string();
         let stored = match client.put_blob_file(FileContent { path, bytes }).await {
@@ -178,19 +178,19 @@ fn is_standard(file: &Path) -> bool {
 
 impl Get {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let patience = connection.timeout.unwrap_or(PATIENCE);
+        let timeout = connection.timeout.unwrap_or(TIMEOUT);
         let providers = match self.providers.is_empty() {
             true => {
-                let client = connection.client_for(host, Some(PATIENCE)).await?;
+                let client = connection.client_for(host, Some(TIMEOUT)).await?;
                 client.dht_peers(self.id.key()).await?.peers
             }
             false => self.providers,
         };
-        let http = HttpClient::new(host, http_config(patience), &Roots::Bundled);
+        let http = HttpClient::new(host, http_config(timeout), &Roots::Bundled);
         let http = http.map_err(|error| Failure::Invalid(error.to_string()))?;
         let settings = FetchSettings {
             blob_bytes: self.max_bytes,
-            patience,
+            patience: timeout,
             ..FetchSettings::default()
         };
         let scratch = os::scratch_folder()?;
@@ -242,14 +242,14 @@ impl Get {
 }
 
 /// Bytes as they are: a coding would be undone before they are counted.
-fn http_config(patience: Duration) -> ClientConfig {
+fn http_config(timeout: Duration) -> ClientConfig {
     let mut config = ClientConfig {
         accept: "application/octet-stream".to_owned(),
         accept_encoding: String::new(),
         ..ClientConfig::default()
     };
     // There may be another who has it: one that is gone is not waited for long.
-    let silence = (patience / 4).clamp(Duration::from_millis(500), Duration::from_secs(5));
+    let silence = (timeout / 4).clamp(Duration::from_millis(500), Duration::from_secs(5));
     config.timeouts.connect = silence;
     config.timeouts.head = silence;
     config

@@ -213,19 +213,19 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
     } else {
         let mut out = io::stdout().lock();
         writeln!(out, "{}\tstored by {}", reply.target, reply.stored)?;
-        for refusal in &reply.refusals {
-            let what = match refusal.code {
+        for rejection in &reply.refusals {
+            let what = match rejection.code {
                 0 => "no response".to_owned(),
                 301 => "rejected with 301: compare-and-swap mismatch".to_owned(),
                 302 => "rejected with 302: a newer version exists".to_owned(),
                 code => format!("rejected with {code}"),
             };
-            writeln!(out, "{what}\t{}", refusal.nodes)?;
+            writeln!(out, "{what}\t{}", rejection.nodes)?;
         }
     }
-    let refusals = reply.refusals.iter();
-    let outdated = refusals.filter(|refusal| matches!(refusal.code, 301 | 302));
-    let outdated: u64 = outdated.map(|refusal| refusal.nodes).sum();
+    let rejections = reply.refusals.iter();
+    let outdated = rejections.filter(|rejection| matches!(rejection.code, 301 | 302));
+    let outdated: u64 = outdated.map(|rejection| rejection.nodes).sum();
     match reply.stored {
         stored if stored < outdated => Err(Failure::Incomplete("most nodes have a different version than expected: omit --sequence to replace the newest version".to_owned())),
         0 => Err(Failure::Incomplete("not stored by any node: `engine dht status` shows this node's contacts".to_owned())),

@@ -16,7 +16,7 @@ use http::{Response, StatusCode};
 use std::collections::BTreeSet;
 use types::{
     DhtAnnounceRequest, DhtFamily, DhtItemReply, DhtKeptReply, DhtLookupReply, DhtNodesReply,
-    DhtPeersReply, DhtPutRequest, DhtRefusal, DhtSample, DhtSamplesReply, DhtSigned,
+    DhtPeersReply, DhtPutRequest, DhtRejection, DhtSample, DhtSamplesReply, DhtSigned,
     DhtStatusReply, DhtStoredReply,
 };
 
@@ -265,11 +265,11 @@ fn signed(signed: DhtSigned) -> Result<SignedPut, Problem> {
 }
 
 fn stored_reply(outcome: &Outcome) -> DhtStoredReply {
-    let mut refusals: Vec<DhtRefusal> = Vec::new();
+    let mut rejections: Vec<DhtRejection> = Vec::new();
     for (code, nodes) in outcome.reports.iter().flat_map(|report| &report.refusals) {
-        match refusals.iter_mut().find(|known| known.code == *code) {
+        match rejections.iter_mut().find(|known| known.code == *code) {
             Some(known) => known.nodes += u64::from(*nodes),
-            None => refusals.push(DhtRefusal {
+            None => rejections.push(DhtRejection {
                 code: *code,
                 nodes: u64::from(*nodes),
             }),
@@ -278,7 +278,7 @@ fn stored_reply(outcome: &Outcome) -> DhtStoredReply {
     DhtStoredReply {
         target: outcome.target,
         stored: outcome.stored().into(),
-        refusals,
+        refusals: rejections,
     }
 }
 
@@ -294,7 +294,7 @@ fn unfound(error: DhtError) -> Problem {
     problem(error, Asked::ToFind)
 }
 
-/// Turns the error of a store into a refusal.
+/// Converts the error of a store into a problem.
 pub fn unstored(error: DhtError) -> Problem {
     problem(error, Asked::ToStore)
 }

@@ -96,11 +96,11 @@ const SALT: Parameter = Parameter::query(
     Kind::Text,
     "The salt of a mutable item, percent-encoded.",
 );
-/// Refusals of any DHT operation: the DHT is disabled, or the node is overloaded.
+/// Problem kinds of any DHT operation: the DHT is disabled, or the node is overloaded.
 pub const NONE: &[P] = &[P::NotFound, P::Overloaded, P::Unavailable];
-/// Refusals of a lookup.
+/// Problem kinds of a lookup.
 pub const SEARCHED: &[P] = &[P::ReadTimeout, P::Internal];
-/// Refusals of a store.
+/// Problem kinds of a store.
 pub const STORED: &[P] = &[P::QuotaReached, P::OutcomeUnknown, P::Internal];
 
 const fn read(

@@ -11,6 +11,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, num::NonZeroU16, time::Duration};
 
+pub use crate::compat::types_aliases::*;
+
 /// The node's DHT status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtStatusReply {
@@ -207,12 +209,13 @@ pub struct DhtStoredReply {
     /// The number of nodes that acknowledged the write.
     pub stored: u64,
     /// The nodes that did not store the entry, grouped by error.
-    pub refusals: Vec<DhtRefusal>,
+    pub refusals: Vec<DhtRejection>,
 }
 
 /// The nodes that did not store an entry for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct DhtRefusal {
+#[schemars(rename = "DhtRefusal")]
+pub struct DhtRejection {
     /// The error code (BEP 5, BEP 44): 301 for a compare-and-swap mismatch, 302 if a newer version exists, 0 for no
     /// response.
     pub code: i64,

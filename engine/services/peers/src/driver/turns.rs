@@ -89,7 +89,7 @@ impl Driver {
             true => self.keep_by(now, node, &request),
             false => None,
         };
-        pending.deadline = now.saturating_add(self.patience);
+        pending.deadline = now.saturating_add(self.lookup_timeout);
         if let Err((pending, error)) = self.begin(now, pending, &request) {
             tracing::warn!(node, %error, "failed to start the request on one of the local DHT nodes");
             if let Some(key) = pending.keep {

@@ -152,7 +152,7 @@ fn a_mutable_item_is_signed_by_who_asks() {
     assert_eq!(found.expect("found").text.as_deref(), Some("number 1"));
     let late = put(&request(2, Some(0)));
     assert_eq!(late.stored, 0);
-    assert!(late.refusals.iter().any(|refusal| refusal.code == 301));
+    assert!(late.refusals.iter().any(|rejection| rejection.code == 301));
     // A forged one is refused by the node that is asked.
     let mut forged = request(3, None);
     forged.text = forged.value.take().map(|_| "another".to_owned());

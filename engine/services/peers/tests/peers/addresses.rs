@@ -15,8 +15,8 @@ use std::{
 
 /// Addresses of the host.
 const ADDRESSES: u8 = 3;
-/// A network of strangers.
-const STRANGERS: usize = 20;
+/// The size of a network of unrelated nodes.
+const OTHER_NODES: usize = 20;
 /// How long after one address another asks for the same, at least, less what timers are early by.
 const SPACING: Duration = Duration::from_millis(1_990);
 
@@ -37,15 +37,15 @@ fn addresses(home: &DhtHandle) -> Vec<SocketAddr> {
     all.flatten().collect()
 }
 
-/// Strangers who have met the host at its first address, and know of no other.
-fn strangers(world: &World, home: &DhtHandle) -> DhtHandle {
-    let strangers = world.network(STRANGERS, false);
-    strangers.join(vec![addresses(home)[0]]).expect("they run");
+/// Starts unrelated nodes that know the host only by its first address.
+fn other_nodes(world: &World, home: &DhtHandle) -> DhtHandle {
+    let other_nodes = world.network(OTHER_NODES, false);
+    other_nodes.join(vec![addresses(home)[0]]).expect("they run");
     world.wait_for("the host knows strangers", || async {
         let status = home.status().await.expect("it runs");
         status.nodes[0].families[0].table.good >= 8
     });
-    strangers
+    other_nodes
 }
 
 /// Asks somebody, and hears who answers from where.
@@ -67,8 +67,8 @@ fn ask(socket: &UdpSocket, to: SocketAddr, call: Call<'_>) -> (SocketAddr, Vec<u
 
 fn socket() -> UdpSocket {
     let socket = UdpSocket::bind("127.0.6.100:0").expect("loopback has ports");
-    let patience = Some(Duration::from_secs(20));
-    socket.set_read_timeout(patience).expect("it can be set");
+    let timeout = Some(Duration::from_secs(20));
+    socket.set_read_timeout(timeout).expect("it can be set");
     socket
 }
 
@@ -133,7 +133,7 @@ fn answers_and_tokens_are_of_the_address_that_was_asked() {
 fn a_peer_is_announced_from_each_address_one_after_another() {
     let world = World::new();
     let home = home(&world);
-    let strangers = strangers(&world, &home);
+    let other_nodes = other_nodes(&world, &home);
     let info_hash = Id::new([7; 20]);
     let request = Request::Announce {
         info_hash,
@@ -157,7 +157,7 @@ fn a_peer_is_announced_from_each_address_one_after_another() {
         reports.iter().all(|report| report.stored == 8),
         "{reports:?}"
     );
-    let found = world.within(strangers.get_peers(11, info_hash));
+    let found = world.within(other_nodes.get_peers(11, info_hash));
     let expected: Vec<SocketAddr> = addresses(&home)
         .into_iter()
         .map(|address| SocketAddr::new(address.ip(), 4_242))
@@ -179,7 +179,7 @@ fn a_peer_is_announced_from_each_address_one_after_another() {
 fn an_item_is_put_through_an_address_that_others_answer() {
     let world = World::new();
     let home = home(&world);
-    let strangers = strangers(&world, &home);
+    let other_nodes = other_nodes(&world, &home);
     for number in 0..12 {
         let text = format!("item {number}");
         let item = NewItem::immutable(NewItem::text(text.as_bytes())).expect("an item");
@@ -189,11 +189,11 @@ fn an_item_is_put_through_an_address_that_others_answer() {
         // Two of three know nobody.
         assert_eq!((put.reports.len(), put.stored()), (1, 8));
         assert_eq!(put.reports[0].node, 0);
-        let got = world.within(strangers.get(3, target, b"")).expect("ends");
+        let got = world.within(other_nodes.get(3, target, b"")).expect("ends");
         assert!(got.item.is_some());
     }
     // When others answer them, it is their turn, too.
-    let first = strangers.addresses(0)[0].expect("in IPv4");
+    let first = other_nodes.addresses(0)[0].expect("in IPv4");
     home.join(vec![first]).expect("it runs");
     world.wait_for("every address is answered", || async {
         let status = home.status().await.expect("it runs");
@@ -214,7 +214,7 @@ fn an_item_is_put_through_an_address_that_others_answer() {
 fn what_is_kept_through_several_addresses_is_listed_and_forgotten() {
     let world = World::new();
     let home = home(&world);
-    let _strangers = strangers(&world, &home);
+    let _other_nodes = other_nodes(&world, &home);
     let info_hash = Id::new([9; 20]);
     let request = Request::Announce {
         info_hash,
@@ -250,7 +250,7 @@ fn what_is_kept_through_several_addresses_is_listed_and_forgotten() {
 fn turns_end_when_it_is_forgotten_and_not_when_nobody_waits() {
     let world = World::new();
     let home = home(&world);
-    let _strangers = strangers(&world, &home);
+    let _other_nodes = other_nodes(&world, &home);
     let keep = |info_hash| {
         let home = home.clone();
         let request = Request::Announce {

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 /// How long anything is waited for: far longer than anything takes.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A runtime, and a host whose files go away.
 pub struct World {
@@ -45,13 +45,13 @@ impl World {
     }
 
     pub fn within<T>(&self, future: impl Future<Output = T>) -> T {
-        let timed = self.host.timeout(PATIENCE, future);
+        let timed = self.host.timeout(TIMEOUT, future);
         self.runtime.block_on(timed).expect("in time")
     }
 
     /// Waits until something is the case.
     pub fn wait_for<F: Future<Output = bool>>(&self, what: &str, mut check: impl FnMut() -> F) {
-        let end = self.host.now().saturating_add(PATIENCE);
+        let end = self.host.now().saturating_add(TIMEOUT);
         while !self.within(check()) {
             assert!(self.host.now() < end, "in vain: {what}");
             self.runtime

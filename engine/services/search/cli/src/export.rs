@@ -1,6 +1,6 @@
 //! `engine search export`
 
-use super::{PATIENCE, progress};
+use super::{TIMEOUT, progress};
 use bytes::Bytes;
 use clap::Args;
 use data_encoding::BASE64;
@@ -79,7 +79,7 @@ struct Hit {
 
 impl Export {
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let mut indexes = if self.indexes.is_empty() {
             client.ask::<List>(&ListRequest {}).await?.indexes
         } else {
@@ -124,7 +124,7 @@ impl Export {
             url.port_or_known_default().unwrap_or_default()
         );
         let mut config = ClientConfig::new(vec![endpoint]);
-        config.attempt_timeout = PATIENCE;
+        config.attempt_timeout = TIMEOUT;
         if url.scheme() == "https" {
             let tls =
                 TlsConnector::from_pem(host, &read_credential(host, &self.target_ca_file).await?);

@@ -1,6 +1,6 @@
 //! `engine search index`
 
-use super::{PATIENCE, progress};
+use super::{TIMEOUT, progress};
 use clap::Args;
 use holdfast_api::{ProblemKind, Typed, percent_encode};
 use holdfast_cli::{
@@ -28,7 +28,7 @@ use std::{
 
 /// The bytes of documents in one request, unless a single one has more.
 const BATCH_BYTES: usize = 1 << 20;
-/// The number of refusals that are printed.
+/// The number of rejections that are printed.
 const TOLD: u64 = 100;
 
 /// Add documents from files or directories to an index
@@ -81,7 +81,7 @@ impl Index {
                     .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))?,
             );
         }
-        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let known = Known {
             index: self.index.clone(),
             fields: self.open(&client).await?.fields,
@@ -133,7 +133,7 @@ impl Index {
             definition: None,
         };
         let index = match client.ask::<Create>(&request).await {
-            Err(error) if error.refusal() == Some(ProblemKind::WrongStatus) => {
+            Err(error) if error.problem_kind() == Some(ProblemKind::WrongStatus) => {
                 self.show(client).await?
             }
             created => created?,
@@ -282,7 +282,7 @@ impl Import<'_> {
                 self.written.created += reply.created;
                 self.written.replaced += reply.replaced;
             }
-            Err(error) if error.refusal() == Some(ProblemKind::TooLarge) && places.len() == 1 => {
+            Err(error) if error.problem_kind() == Some(ProblemKind::TooLarge) && places.len() == 1 => {
                 self.refuse(&places[0], &error.to_string())
             }
             Err(error) => {

@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use std::{process::ExitCode, time::Duration};
 
 /// The time that a node may take for a batch of documents.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
 pub enum Search {

@@ -1,9 +1,9 @@
 //! Writes and reads documents by their ids.
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_api::{
-    Asked, HandlerResult, Problem, ProblemKind, operations,
+    RequestContext, HandlerResult, Problem, ProblemKind, operations,
     table::{Operation, Reply},
 };
 use holdfast_fulltext::{Action, Effect, Write, options::text_of};
@@ -118,7 +118,7 @@ operations! {
         .verb("delete", &[]);
 }
 
-async fn writes(asked: Asked<'_>, request: WritesRequest) -> HandlerResult<WritesReply> {
+async fn writes(asked: RequestContext<'_>, request: WritesRequest) -> HandlerResult<WritesReply> {
     let puts = request
         .put
         .into_iter()
@@ -141,12 +141,12 @@ async fn writes(asked: Asked<'_>, request: WritesRequest) -> HandlerResult<Write
                 reply.replaced += u64::from(written.effect == Effect::Updated);
                 reply.deleted += u64::from(written.effect == Effect::Deleted);
             }
-            Err(Refusal::Index(error)) => reply.refused.push(Refused {
+            Err(SearchError::Index(error)) => reply.refused.push(Refused {
                 place,
                 reason: error.message,
             }),
-            Err(Refusal::Node(problem)) if reply.version.is_none() => return Err(problem),
-            Err(Refusal::Node(problem)) => {
+            Err(SearchError::Node(problem)) if reply.version.is_none() => return Err(problem),
+            Err(SearchError::Node(problem)) => {
                 return Err(Problem::new(
                     ProblemKind::OutcomeUnknown,
                     format!("the outcome is known only for the first {place} writes: {problem}"),
@@ -182,7 +182,7 @@ pub struct DocumentReply {
     pub document: Box<RawValue>,
 }
 
-async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
     let (reach, id) = (reach(&asked)?, request.id.clone());
     let view = reach.view(&request.index, request.version).await?;
     let found = reach
@@ -207,7 +207,7 @@ pub struct DocumentRequest {
     pub id: String,
 }
 
-async fn delete(asked: Asked<'_>, request: DocumentRequest) -> HandlerResult<()> {
+async fn delete(asked: RequestContext<'_>, request: DocumentRequest) -> HandlerResult<()> {
     let write = Write {
         index: request.index,
         id: Some(request.id),

@@ -1,9 +1,9 @@
 //! Creates, describes and deletes indexes.
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
-use crate::handle::{Reach, Refusal};
+use crate::handle::{Reach, SearchError};
 use holdfast_api::{
-    Asked, HandlerResult,
+    RequestContext, HandlerResult,
     call::decode,
     operations, show,
     table::{Operation, Reply},
@@ -62,7 +62,7 @@ impl IndexReply {
         }
     }
 
-    async fn named(reach: Reach<'_>, name: &str) -> Result<IndexReply, Refusal> {
+    async fn named(reach: Reach<'_>, name: &str) -> Result<IndexReply, SearchError> {
         match &reach.describe(name, Absent::Refused).await?[..] {
             [] => Err(Error::no_index(name).into()),
             [info] => Ok(IndexReply::of(info)),
@@ -126,7 +126,7 @@ operations! {
         .verb("drop", &[]);
 }
 
-async fn handle_show(asked: Asked<'_>, request: IndexRequest) -> HandlerResult<IndexReply> {
+async fn handle_show(asked: RequestContext<'_>, request: IndexRequest) -> HandlerResult<IndexReply> {
     Ok(IndexReply::named(reach(&asked)?, &request.index)
         .await?
         .into())
@@ -163,7 +163,7 @@ pub struct ListReply {
     pub indexes: Vec<IndexReply>,
 }
 
-async fn list(asked: Asked<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListReply> {
     let all = reach(&asked)?.describe("*", Absent::Skipped).await?;
     Ok(ListReply {
         indexes: all.iter().map(IndexReply::of).collect(),
@@ -195,7 +195,7 @@ pub struct CreateRequest {
     pub definition: Option<String>,
 }
 
-async fn create(asked: Asked<'_>, request: CreateRequest) -> HandlerResult<IndexReply> {
+async fn create(asked: RequestContext<'_>, request: CreateRequest) -> HandlerResult<IndexReply> {
     let mut definition: Value = decode(request.definition.as_deref().unwrap_or("{}").as_bytes())?;
     if let (Some(language), settings @ (Value::Null | Value::Object(_))) =
         (request.language, &mut definition["settings"])
@@ -207,7 +207,7 @@ async fn create(asked: Asked<'_>, request: CreateRequest) -> HandlerResult<Index
     Ok(IndexReply::named(reach, &request.index).await?.into())
 }
 
-async fn handle_drop(asked: Asked<'_>, request: IndexRequest) -> HandlerResult<()> {
+async fn handle_drop(asked: RequestContext<'_>, request: IndexRequest) -> HandlerResult<()> {
     reach(&asked)?
         .propose(Command::Drop(vec![request.index]))
         .await?;

@@ -11,7 +11,7 @@ pub use documents::{
     WritesRequest,
 };
 use holdfast_api::{
-    Asked, Problem, ProblemKind as P, Scope, backend::READ, table::Service, typed_paths,
+    RequestContext, Problem, ProblemKind as P, Scope, backend::READ, table::Service, typed_paths,
 };
 pub use indexes::{
     Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,
@@ -41,7 +41,7 @@ pub(crate) const WRITES: Scope = Scope::new("search:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::OutcomeUnknown], READ];
 
-fn reach<'a>(asked: &Asked<'a>) -> Result<Reach<'a>, Problem> {
+fn reach<'a>(asked: &RequestContext<'a>) -> Result<Reach<'a>, Problem> {
     Reach::new(asked.backend, asked.parts)
 }
 

@@ -7,7 +7,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_api::{
-    Asked, Consistency, HandlerResult, Problem, ProblemKind, operations, table::Operation,
+    RequestContext, Consistency, HandlerResult, Problem, ProblemKind, operations, table::Operation,
 };
 use holdfast_fulltext::{
     Asking, By, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing, Page,
@@ -144,7 +144,7 @@ operations! {
         show: show_find;
 }
 
-async fn find(asked: Asked<'_>, request: FindRequest) -> HandlerResult<FindReply> {
+async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<FindReply> {
     let reach = Reach {
         consistency: request.consistency,
         ..reach(&asked)?

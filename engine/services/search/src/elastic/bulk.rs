@@ -5,7 +5,7 @@ use super::{
     documents::{Change, describe, if_version},
     reply::Object,
 };
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_fulltext::{Error, Write, WriteOptions, Written, options::Options};
 use serde_json::Value;
 
@@ -123,7 +123,7 @@ fn read(
     }
 }
 
-fn answer(items: Vec<Item>, results: Vec<Result<Written, Refusal>>) -> Object {
+fn answer(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Object {
     let (mut results, mut answers, mut has_errors) = (results.into_iter(), Vec::new(), false);
     for item in items {
         let result = item.fault.map_or_else(
@@ -133,14 +133,14 @@ fn answer(items: Vec<Item>, results: Vec<Result<Written, Refusal>>) -> Object {
         has_errors |= result.is_err();
         let answer = match result.map(|written| describe(&written)) {
             Ok((status, answer)) => answer.with("status", status),
-            Err(Refusal::Index(error)) => Object::naming(&item.index, item.id).refusing(
+            Err(SearchError::Index(error)) => Object::naming(&item.index, item.id).refusing(
                 &Error {
                     message: format!("line {}: {error}", item.line),
                     ..error
                 }
                 .into(),
             ),
-            Err(refusal) => Object::naming(&item.index, item.id).refusing(&refusal),
+            Err(rejection) => Object::naming(&item.index, item.id).refusing(&rejection),
         };
         answers.push(Object::default().raw(item.verb, answer.json()));
     }
@@ -163,8 +163,8 @@ pub(super) async fn bulk(request: &Request<'_>) -> Answer {
         .blocking(move |_| read(&body, index.as_deref(), routing.as_deref()))
         .await?;
     let results = request.reach.write_with(writes).await;
-    if let Some(Err(refusal @ Refusal::Node(_))) = results.first() {
-        return Err(refusal.clone());
+    if let Some(Err(rejection @ SearchError::Node(_))) = results.first() {
+        return Err(rejection.clone());
     }
     Ok(host
         .blocking(move |_| answer(items, results))

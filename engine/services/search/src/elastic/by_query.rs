@@ -1,7 +1,7 @@
 //! Deletes, indexes again or copies the documents that match a query when the request begins.
 
 use super::{Answer, Reply, Request, hits::read_selection, query, reply::Object};
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_fulltext::{
     Action, Address, Effect, Error, ErrorKind, Search, Write, WriteOptions,
     options::{Options, text_of},
@@ -144,10 +144,10 @@ struct Tally {
 }
 
 impl Tally {
-    fn add(&mut self, job: &Job, result: Result<Effect, Refusal>, named: Object) {
+    fn add(&mut self, job: &Job, result: Result<Effect, SearchError>, named: Object) {
         let is_conflict = matches!(
             result,
-            Err(Refusal::Index(Error {
+            Err(SearchError::Index(Error {
                 kind: ErrorKind::Conflict,
                 ..
             }))
@@ -159,8 +159,8 @@ impl Tally {
             Ok(Effect::Deleted) => self.deleted += 1,
             Ok(_) => self.updated += 1,
             Err(_) if is_conflict && job.goes_on_after_conflicts => {}
-            Err(refusal) => {
-                let (status, cause) = super::reply::describe(&refusal);
+            Err(rejection) => {
+                let (status, cause) = super::reply::describe(&rejection);
                 self.status = self.status.max(status);
                 self.failures
                     .push(named.with("cause", cause).with("status", status));

@@ -5,7 +5,7 @@ use super::{
     hits::{Budget, MAX_HITS, read_selection},
     reply::Object,
 };
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_fulltext::{
     Action, Document, Effect, Error, ErrorKind, Write, WriteOptions, Written,
     options::Options,
@@ -207,7 +207,7 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
     })
 }
 
-async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Document>), Refusal> {
+async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Document>), SearchError> {
     let (name, id) = (request.names().to_owned(), id.to_owned());
     let (index, document) = request
         .reach
@@ -324,7 +324,7 @@ pub(super) async fn get_many(request: &Request<'_>) -> Answer {
                     view.get(id)?.as_ref(),
                     selection.as_ref(),
                 )),
-                Err(refusal) => Ok(Object::naming(index, id).refusing(refusal)),
+                Err(rejection) => Ok(Object::naming(index, id).refusing(rejection)),
             });
         answers.collect::<Result<Vec<_>, _>>()
     });

@@ -17,7 +17,7 @@ mod suggest;
 
 use crate::{
     api::{READS, WRITES},
-    handle::Refusal,
+    handle::SearchError,
 };
 pub(crate) use hits::{Budget, MAX_HITS, key_text};
 use holdfast_api::table::{
@@ -32,7 +32,7 @@ use request::Request;
 
 const ROOT: &str = "/elasticsearch";
 
-type Answer = Result<Reply, Refusal>;
+type Answer = Result<Reply, SearchError>;
 
 const fn operation(method: Method, effect: Effect) -> Operation {
     let (id, scope) = match effect {
@@ -115,7 +115,7 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
         };
         let request = match Request::read(&mut call, &parameters).await {
             Ok(request) => request,
-            Err(refusal) => return Ok(Reply::refusing(&refusal).into_response()),
+            Err(rejection) => return Ok(Reply::refusing(&rejection).into_response()),
         };
         let method = if call.head.method == Method::HEAD {
             "GET"
@@ -146,7 +146,7 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             .into()),
         };
         let reply = answer.map_or_else(
-            |refusal| Reply::refusing(&refusal),
+            |rejection| Reply::refusing(&rejection),
             |reply| reply.filtered(&filter_path),
         );
         Ok(if is_pretty { reply.indented() } else { reply }.into_response())

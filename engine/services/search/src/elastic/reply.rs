@@ -1,6 +1,6 @@
 //! Writes answers and errors.
 
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
 use holdfast_fulltext::{ErrorKind, source::Selection};
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
@@ -44,8 +44,8 @@ impl Object {
     }
 
     /// Adds the members `error` and `status`.
-    pub fn refusing(self, refusal: &Refusal) -> Object {
-        let (status, error) = describe(refusal);
+    pub fn refusing(self, rejection: &SearchError) -> Object {
+        let (status, error) = describe(rejection);
         self.with("error", error).with("status", status)
     }
 
@@ -60,10 +60,10 @@ impl Object {
 }
 
 /// Returns the status and the error object.
-pub(super) fn describe(refusal: &Refusal) -> (u16, Value) {
-    let error = match refusal {
-        Refusal::Index(error) => error,
-        Refusal::Node(problem) => {
+pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
+    let error = match rejection {
+        SearchError::Index(error) => error,
+        SearchError::Node(problem) => {
             let (status, kind) = match problem.kind.status().as_u16() {
                 _ if problem.kind == ProblemKind::Overloaded => {
                     (429, "es_rejected_execution_exception")
@@ -123,10 +123,10 @@ impl Reply {
         Reply { status: 200, body }
     }
 
-    pub fn refusing(refusal: &Refusal) -> Reply {
-        let (status, cause) = describe(refusal);
-        let mut error = match refusal {
-            Refusal::Index(error) if error.kind == ErrorKind::Syntax => json!({
+    pub fn refusing(rejection: &SearchError) -> Reply {
+        let (status, cause) = describe(rejection);
+        let mut error = match rejection {
+            SearchError::Index(error) if error.kind == ErrorKind::Syntax => json!({
                 "type": "search_phase_execution_exception", "reason": "all shards failed", "phase": "query", "grouped": true,
                 "failed_shards": [{"shard": 0, "index": error.index, "node": "holdfast", "reason": cause}],
             }),

@@ -1,7 +1,7 @@
 //! Reads the path, the parameters and the body of a request.
 
 use super::{Parameters, ROOT};
-use crate::handle::{Reach, Refusal};
+use crate::handle::{Reach, SearchError};
 use holdfast_api::{Problem, ProblemKind, percent_decode, table::Call};
 use holdfast_fulltext::{Absent, Error, options::Options, source::check_unique_names};
 use holdfast_host::Moment;
@@ -43,7 +43,7 @@ pub(super) struct Request<'a> {
     began: Moment,
 }
 
-async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, Refusal> {
+async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchError> {
     let backend = call.backend;
     let mut bytes: Vec<u8> = call
         .body
@@ -115,7 +115,7 @@ impl<'a> Request<'a> {
     pub async fn read<'c: 'a>(
         call: &mut Call<'c>,
         parameters: &'a Parameters,
-    ) -> Result<Request<'a>, Refusal> {
+    ) -> Result<Request<'a>, SearchError> {
         let (reach, uri) = (Reach::new(call.backend, call.parts)?, &call.head.uri);
         let text = |bytes: bytes::Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let segments = uri.path()[ROOT.len()..]
@@ -156,7 +156,7 @@ impl<'a> Request<'a> {
     }
 
     /// Applies the parameters that say how patterns of indexes are expanded.
-    pub async fn check(&self) -> Result<(), Refusal> {
+    pub async fn check(&self) -> Result<(), SearchError> {
         let has_pattern = self.names().contains('*') || self.names() == "_all";
         if let Some(states) = self.parameter("expand_wildcards").filter(|_| has_pattern) {
             check_expansion(states)?;
@@ -179,7 +179,7 @@ impl<'a> Request<'a> {
     }
 
     /// The named indexes for a command, which rejects absent ones: without them if `ignore_unavailable` says so.
-    pub async fn present_names(&self) -> Result<String, Refusal> {
+    pub async fn present_names(&self) -> Result<String, SearchError> {
         if self.absent() == Absent::Refused {
             return Ok(self.names().to_owned());
         }

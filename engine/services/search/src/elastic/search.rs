@@ -8,7 +8,7 @@ use super::{
     request::{check_expansion, object},
     suggest,
 };
-use crate::handle::Refusal;
+use crate::handle::SearchError;
 use holdfast_fulltext::{
     Absent, Command, Error, ErrorKind, Key, Search, View,
     date::duration,
@@ -129,7 +129,7 @@ impl Progress {
         mut self,
         request: &Request<'_>,
         views: Vec<Arc<View>>,
-    ) -> Result<(Object, Progress), Refusal> {
+    ) -> Result<(Object, Progress), SearchError> {
         let (answer, progress) = request
             .reach
             .search(move || Ok((self.next_page(&views)?, self)))
@@ -152,12 +152,12 @@ fn pin_named(id: &str) -> Result<u64, String> {
         .map_err(|_| format!("[{id}] is not a valid scroll or point-in-time id"))
 }
 
-async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, Refusal> {
+async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, SearchError> {
     let names = request.present_names().await?;
     Ok(request.reach.propose(Command::Pin(names, keep)).await?.pins[0])
 }
 
-async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), Refusal> {
+async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), SearchError> {
     let found = request
         .reach
         .look(move |store, disk| store.pinned(disk, pin))
@@ -214,7 +214,7 @@ impl Target {
     }
 }
 
-async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Object, Refusal> {
+async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Object, SearchError> {
     let progress = Progress::new(request, body);
     let point = progress.body["pit"].clone();
     if point.is_null() {
@@ -377,7 +377,7 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
         let target = Target::of_header(request, header)?;
         let answer = once(request, &target, object(body)?).await;
         answers.push(budget.spend(answer.map_or_else(
-            |refusal| Object::default().refusing(&refusal),
+            |rejection| Object::default().refusing(&rejection),
             |answer| answer.with("status", 200),
         ))?);
     }

@@ -14,9 +14,9 @@ const MAX_PATHS: usize = 10_000;
 
 pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     let named: BTreeSet<String> = records(text).filter_map(|(_, index)| index).collect();
-    let (mut doubts, wanted) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
+    let (mut warnings, wanted) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
     if wanted.is_some() {
-        doubts.push(format!(
+        warnings.push(format!(
             "the file contains indexes {}; only the documents of {index} are imported",
             Vec::from_iter(named).join(", ")
         ));
@@ -28,7 +28,7 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
         .flatten()
         .find(|(_, json)| is_list(json))
     {
-        doubts.push(format!(
+        warnings.push(format!(
             "the file is indexed as one document; to index each item of [{name}] separately, save only that list"
         ));
     }
@@ -39,7 +39,7 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     };
     Records {
         mappings: mappings(taken(wanted.clone())),
-        doubts,
+        doubts: warnings,
         records: Box::new(taken(wanted)),
     }
 }

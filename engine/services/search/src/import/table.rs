@@ -70,7 +70,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
         .titles
         .iter()
         .map(|line| format!("skipped line {line}: treated as a title above the header"));
-    let doubts = titles
+    let warnings = titles
         .chain(columns.iter().filter_map(Column::doubt))
         .collect();
     let records = body(header).map(move |row| {
@@ -86,7 +86,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
     });
     Records {
         mappings,
-        doubts,
+        doubts: warnings,
         records: Box::new(records),
     }
 }

@@ -1,6 +1,6 @@
 //! Files as people save them.
 
-use crate::Dice;
+use crate::Random;
 use holdfast_search::import::{Format, Known, decode};
 use serde_json::{Value, json};
 
@@ -142,11 +142,11 @@ fn any_text_gives_documents_or_lines() {
         "\u{feff}",
         "2026-01-31",
     ];
-    let mut dice = Dice::new();
+    let mut random = Random::new();
     for _ in 0..5000 {
-        let text = dice.text(&pieces, 16);
+        let text = random.text(&pieces, 16);
         let lines = text.split(['\n', '\r']).count() as u64;
-        let all = read(dice.pick(&["a.csv", "a.json", "a.html"]), text.as_bytes());
+        let all = read(random.pick(&["a.csv", "a.json", "a.html"]), text.as_bytes());
         assert!(
             crate::items(&all)
                 .iter()

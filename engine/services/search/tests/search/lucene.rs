@@ -1,6 +1,6 @@
 //! Queries, patterns and scores beside Lucene's own, and the ranking on Cranfield.
 
-use crate::{Dice, elastic, items, put_all, text};
+use crate::{Random, elastic, items, put_all, text};
 use holdfast_fixtures::{Engine, public, skip};
 use holdfast_search::{
     fulltext::{
@@ -90,13 +90,13 @@ fn random_queries_print_as_lucene_prints_them() {
         .chain(words.clone())
         .chain(["\t", "\u{3000}"])
         .collect();
-    let (mut dice, index) = (
-        Dice::new(),
+    let (mut random, index) = (
+        Random::new(),
         Definition::new(&Value::Null, &Value::Null).expect("it is empty"),
     );
     let case = |number: usize| {
         let (query, name) = (
-            dice.text(
+            random.text(
                 if number.is_multiple_of(4) {
                     &words
                 } else {
@@ -104,15 +104,15 @@ fn random_queries_print_as_lucene_prints_them() {
                 },
                 10,
             ),
-            dice.pick(&["simple", "whitespace", "standard"]),
+            random.pick(&["simple", "whitespace", "standard"]),
         );
         let (syntax, operator) = (
-            dice.pick(&[Syntax::Classic, Syntax::Classic, Syntax::Simple]),
-            dice.pick(&[Operator::Or, Operator::And]),
+            random.pick(&[Syntax::Classic, Syntax::Classic, Syntax::Simple]),
+            random.pick(&[Operator::Or, Operator::And]),
         );
         let (analyzer, leading_wildcards) = (
             index.analyzer(&name.into()).expect("it is built in"),
-            dice.pick(&[true, false]),
+            random.pick(&[true, false]),
         );
         let parsed = Parser {
             syntax,
@@ -155,9 +155,9 @@ fn random_regular_expressions_match_as_in_lucene() {
         "", "a", "b", "aa", "ab", "ba", "abab", "a1", "a.", "é", "aé", "0", "1", "01", "09", "11",
         "12", "13", "011",
     ];
-    let mut dice = Dice::new();
+    let mut random = Random::new();
     let case = |_| {
-        let text = dice.text(&pieces, 6);
+        let text = random.text(&pieces, 6);
         let matching = |mut pattern: Pattern| {
             format!(
                 "[{}]",

@@ -91,11 +91,11 @@ fn text(value: &Value) -> &str {
 }
 
 /// Draws the same in every run.
-struct Dice(TestRng);
+struct Random(TestRng);
 
-impl Dice {
-    fn new() -> Dice {
-        Dice(TestRng::deterministic_rng(RngAlgorithm::ChaCha))
+impl Random {
+    fn new() -> Random {
+        Random(TestRng::deterministic_rng(RngAlgorithm::ChaCha))
     }
 
     fn below(&mut self, bound: usize) -> usize {

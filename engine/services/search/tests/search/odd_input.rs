@@ -1,30 +1,30 @@
 //! Good requests with odd values in random places. A panic would stop the node, and one in a command would stop all replicas.
 
-use crate::{Dice, call, elastic, items};
+use crate::{Random, call, elastic, items};
 use holdfast_fixtures::Engine;
 use serde_json::Value;
 
 /// Returns a value with one of its parts replaced, renamed or left out.
-fn spoilt(value: &Value, odd: &[Value], dice: &mut Dice) -> Value {
+fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
     let mut value = value.clone();
     match &mut value {
-        _ if dice.below(12) == 0 => return dice.pick(odd),
+        _ if random.below(12) == 0 => return random.pick(odd),
         Value::Array(items) if !items.is_empty() => {
-            let place = dice.below(items.len());
-            items[place] = spoilt(&items[place], odd, dice);
+            let place = random.below(items.len());
+            items[place] = spoilt(&items[place], odd, random);
         }
         Value::Object(members) if !members.is_empty() => {
-            let name = dice.pick(&members.keys().cloned().collect::<Vec<_>>());
+            let name = random.pick(&members.keys().cloned().collect::<Vec<_>>());
             let member = members.remove(&name).expect("it was picked");
-            members.extend(match dice.below(10) {
-                0 => dice
+            members.extend(match random.below(10) {
+                0 => random
                     .pick(odd)
                     .as_str()
                     .map(|name| (name.to_owned(), member)),
-                _ => Some((name, spoilt(&member, odd, dice))),
+                _ => Some((name, spoilt(&member, odd, random))),
             });
         }
-        _ => return dice.pick(odd),
+        _ => return random.pick(odd),
     }
     value
 }
@@ -34,9 +34,9 @@ fn odd_requests_are_answered_or_refused() {
     let Some(mut node) = Engine::start("search-odd") else {
         return;
     };
-    let (samples, mut dice): (Value, _) = (
+    let (samples, mut random): (Value, _) = (
         include_str!("odd_input.json").parse().expect("JSON"),
-        Dice::new(),
+        Random::new(),
     );
     let (definition, document, searches) = (
         &samples["definition"],
@@ -51,7 +51,7 @@ fn odd_requests_are_answered_or_refused() {
     let mut taken = 0;
     for round in 0..150 {
         let mut send = |method, path: &str, good: &Value| {
-            let body = spoilt(good, items(&samples["odd"]), &mut dice).to_string();
+            let body = spoilt(good, items(&samples["odd"]), &mut random).to_string();
             let (status, answer) = call(
                 &node,
                 method,

@@ -1,6 +1,6 @@
 //! Documents with odd Unicode, written through each write path and read through every read path.
 
-use crate::{Dice, call, elastic, items, text};
+use crate::{Random, call, elastic, items, text};
 use holdfast_api::percent_encode;
 use holdfast_fixtures::Engine;
 use serde_json::{Value, json};
@@ -42,21 +42,21 @@ const WRITE_PATHS: usize = 7;
 /// By id.
 type Documents = BTreeMap<String, Value>;
 
-fn document(dice: &mut Dice) -> Value {
+fn document(random: &mut Random) -> Value {
     let body = format!(
         "{} needle {}",
-        dice.text(&PIECES, 12),
-        dice.text(&PIECES, 12)
+        random.text(&PIECES, 12),
+        random.text(&PIECES, 12)
     );
     let name = format!(
         "x{}",
-        dice.text(&["İ", "😀", " y", "\"", "\\", "\u{2028}"], 2)
+        random.text(&["İ", "😀", " y", "\"", "\\", "\u{2028}"], 2)
     );
     json!({
         "text": body,
-        "key": dice.text(&PIECES, 2),
-        "number": dice.pick(&[0, -1, i64::MAX, i64::MIN]),
-        "extra": {name: [dice.text(&PIECES, 3), null]},
+        "key": random.text(&PIECES, 2),
+        "number": random.pick(&[0, -1, i64::MAX, i64::MIN]),
+        "extra": {name: [random.text(&PIECES, 3), null]},
     })
 }
 
@@ -248,17 +248,17 @@ fn what_any_path_writes_every_path_reads() {
         json!({"settings": {"analysis.analyzer.folded": folded}, "mappings": {"properties": fields}}),
     );
 
-    let mut dice = Dice::new();
+    let mut random = Random::new();
     let mut written = Documents::new();
     for number in 0..6 * WRITE_PATHS {
-        let id = format!("{number}-{}", dice.text(&PIECES, 3));
-        let document = document(&mut dice);
+        let id = format!("{number}-{}", random.text(&PIECES, 3));
+        let document = document(&mut random);
         let source = document.to_string();
         write(
             &node,
             number % WRITE_PATHS,
             &id,
-            &dice.pick(&[escaped(&source), source]),
+            &random.pick(&[escaped(&source), source]),
         );
         written.insert(id, document);
     }

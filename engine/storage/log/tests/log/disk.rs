@@ -1,4 +1,4 @@
-//! A disk in memory that keeps page cache and platter apart and is as unkind as the contract of `Disk` allows.
+//! A disk in memory that separates the page cache from durable state and is as unkind as the contract of `Disk` allows.
 
 use holdfast_host::{Disk, FileId, OpenMode};
 use std::{
@@ -41,7 +41,7 @@ pub enum Cut {
 #[derive(Clone, Debug, Default)]
 struct Node {
     cached: Vec<u8>,
-    platter: Vec<u8>,
+    durable: Vec<u8>,
     dirty: BTreeSet<usize>,
 }
 
@@ -112,11 +112,11 @@ impl CrashDisk {
         self.nodes[self.names[path]].cached.clone()
     }
 
-    /// Changes what is on the platter behind everybody's back.
+    /// Changes the durable state directly, bypassing the page cache.
     pub fn edit(&mut self, path: &Path, edit: impl FnOnce(&mut Vec<u8>)) {
         let node = &mut self.nodes[self.names[path]];
         edit(&mut node.cached);
-        node.platter = node.cached.clone();
+        node.durable = node.cached.clone();
         node.dirty.clear();
     }
 
@@ -128,7 +128,7 @@ impl CrashDisk {
     pub fn put_file(&mut self, path: &Path, bytes: Vec<u8>) {
         self.nodes.push(Node {
             cached: bytes.clone(),
-            platter: bytes,
+            durable: bytes,
             dirty: BTreeSet::new(),
         });
         self.names.insert(path.into(), self.nodes.len() - 1);
@@ -159,13 +159,13 @@ impl CrashDisk {
 impl Node {
     fn power_cut(&mut self, cut: Cut, rng: &mut Rng) {
         if cut == Cut::Random {
-            let (old, new) = (self.platter.len() as u64, self.cached.len() as u64);
+            let (old, new) = (self.durable.len() as u64, self.cached.len() as u64);
             let len = match rng.below(3) {
                 0 => old,
                 1 => new,
                 _ => old.min(new) + rng.below(old.abs_diff(new) + 1),
             };
-            let mut bytes = self.platter.clone();
+            let mut bytes = self.durable.clone();
             bytes.resize(len as usize, 0);
             for sector in &self.dirty {
                 let start = (sector * SECTOR).min(bytes.len());
@@ -184,9 +184,9 @@ impl Node {
                     }
                 }
             }
-            self.platter = bytes;
+            self.durable = bytes;
         }
-        self.cached = self.platter.clone();
+        self.cached = self.durable.clone();
         self.dirty.clear();
     }
 
@@ -289,11 +289,11 @@ impl Disk for CrashDisk {
             return Err(io::Error::other("sync failed"));
         }
         let len = node.cached.len();
-        node.platter.resize(len, 0);
+        node.durable.resize(len, 0);
         for sector in std::mem::take(&mut node.dirty) {
             let start = (sector * SECTOR).min(len);
             let end = (start + SECTOR).min(len);
-            node.platter[start..end].copy_from_slice(&node.cached[start..end]);
+            node.durable[start..end].copy_from_slice(&node.cached[start..end]);
         }
         Ok(())
     }

@@ -219,8 +219,8 @@ fn a_failed_sync_poisons() {
     log.abandon(&mut disk);
     assert_eq!(disk.open_files(), 0);
     // Left-overs of other programs are not touched.
-    let stranger = directory().join("README");
-    disk.put_file(&stranger, vec![1]);
+    let unrelated_file = directory().join("README");
+    disk.put_file(&unrelated_file, vec![1]);
     let (_, _, records) = open(&mut disk, options(1 << 20, None)).unwrap();
     assert_eq!(records.len(), 1);
     assert!(

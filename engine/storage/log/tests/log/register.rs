@@ -226,7 +226,7 @@ fn a_failed_sync_poisons_and_what_the_next_open_shows_is_durable() {
         Err(RegisterError::Poisoned)
     ));
     disk.kill();
-    // The page cache has it, and the platter does not.
+    // The page cache has it, but it is not durable.
     let (_, shown) = open(&mut disk, None).unwrap();
     assert_eq!(shown, Some(value(2)));
     disk.power_cut(Cut::LoseAll, &mut Rng(0));

@@ -28,7 +28,7 @@ const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 /// The largest plan accepted, in bytes.
 const MAX_PLAN: usize = 8 << 20;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The CPU time limit of a run, in seconds.
 const RUN_SECONDS: u64 = 30;
 /// The size and length of a run that begins without a seed or a plan.
@@ -90,7 +90,7 @@ async fn speak(host: Host, stream: Stream, explorer: Arc<Explorer>) {
         let explorer = explorer.clone();
         async move { Ok::<_, Infallible>(explorer.answer(request).await) }
     });
-    let io = HostIo::new(&host, stream, Bytes::new(), PATIENCE);
+    let io = HostIo::new(&host, stream, Bytes::new(), TIMEOUT);
     let mut builder = http1::Builder::new();
     // An error is the browser's last word.
     let _ = builder

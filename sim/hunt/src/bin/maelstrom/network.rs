@@ -19,7 +19,7 @@ use std::{
 };
 
 /// The client request timeout.
-const PATIENCE_NS: u64 = 5_000_000_000;
+const TIMEOUT_NS: u64 = 5_000_000_000;
 /// Time allowed for the nodes to converge after the last partition.
 const RECOVERY: Duration = Duration::from_secs(3);
 
@@ -346,7 +346,7 @@ impl Network {
             ended: None,
         });
         self.heap
-            .push(self.now() + PATIENCE_NS, Event::TimeOut(client, number));
+            .push(self.now() + TIMEOUT_NS, Event::TimeOut(client, number));
         let message = Message {
             src: format!("c{}", client + 1),
             dest: node_name(node),

@@ -10,7 +10,7 @@ use holdfast_kademlia::krpc::{
 };
 use holdfast_kademlia::peers::SAMPLE_LIMIT;
 use holdfast_kademlia::{
-    Event, Finished, Id, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES, MAX_SPARES, MAX_UNDER_WAY,
+    Event, Finished, Id, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES, MAX_REPLACEMENTS, MAX_UNDER_WAY,
     Nanos, Node, Outbox, Refused, Request, Sibling,
 };
 use rand_chacha::ChaCha8Rng;
@@ -564,7 +564,7 @@ impl<A: Family> Side<A> {
     pub fn check_forgotten(&self, now: Nanos) {
         assert_eq!(self.node.items().len(), 0, "items did not expire");
         assert_eq!(self.node.peers().torrent_count(), 0, "peers did not expire");
-        assert!(self.node.health(now).spares <= MAX_SPARES);
+        assert!(self.node.health(now).spares <= MAX_REPLACEMENTS);
         assert_eq!(
             self.node.health(now).good,
             0,

@@ -40,7 +40,7 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Begins with nothing. A refusal names the purpose, such as "sorting".
+    /// Starts with no memory reserved. An error names the purpose, such as "sorting".
     pub fn new(purpose: &'static str) -> Reservation {
         Reservation {
             purpose,

@@ -96,12 +96,12 @@ fn plain_join<'a>(
     let unit = |name: &String| {
         let own = exposures.iter().filter(|line| line.unit == *name);
         let first = *own.min_by_key(|line| line.time)?;
-        let is_kin = |line: &Line| {
+        let is_related = |line: &Line| {
             line.unit == *name || (design.plan.cluster.is_some() && line.cluster == first.cluster)
         };
         let is_mixed = exposures
             .iter()
-            .any(|line| is_kin(line) && line.name != first.name);
+            .any(|line| is_related(line) && line.name != first.name);
         let mut ids = BTreeSet::new();
         let events = data
             .events

@@ -1,4 +1,4 @@
-//! Plans as people write them, and their refusals.
+//! Plans as users write them, and their validation errors.
 
 use crate::data::{DAY, Data, plan};
 use holdfast_experiment::{Design, Horizon, Sizing};

@@ -11,24 +11,24 @@ use std::{borrow::Cow, cell::Cell};
 /// Lists of values that conditions refer to, and doubts about these conditions.
 pub(super) struct Groups {
     groups: Map<String, Value>,
-    doubts: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl Groups {
     pub fn new(groups: Map<String, Value>) -> Groups {
         Groups {
             groups,
-            doubts: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
     /// The doubts since the last call.
-    pub fn take_doubts(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.doubts)
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.warnings)
     }
 
     fn doubt(&mut self, reason: String) {
-        self.doubts
+        self.warnings
             .push(format!("a condition never matches: {reason}"));
     }
 
@@ -40,7 +40,7 @@ impl Groups {
             list.cloned()
         });
         if found.is_none() {
-            self.doubts
+            self.warnings
                 .push(format!("group `{id}` not found; it is treated as empty"));
         }
         if found == Some(None) {
@@ -138,7 +138,7 @@ impl Condition {
                     .collect(),
                 None => {
                     groups
-                        .doubts
+                        .warnings
                         .push(format!("`{name}` requires a list of conditions"));
                     vec![Condition::Never]
                 }
@@ -203,7 +203,7 @@ impl Test {
         };
         if pattern.is_inexact() {
             groups
-                .doubts
+                .warnings
                 .push(format!("`{operator}: {wanted}` {INEXACT}"));
         }
         Some(Test::Regex(pattern))

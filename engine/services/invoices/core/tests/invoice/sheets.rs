@@ -167,13 +167,13 @@ fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
     }
 }
 
-/// Checks how the refusal of each text starts and ends.
+/// Checks how the error for each text starts and ends.
 fn assert_refused(cases: &[(&str, &str, &str)]) {
     for (text, start, end) in cases {
-        let refusal = sheet::read(text.as_bytes()).expect_err(text).to_string();
+        let error = sheet::read(text.as_bytes()).expect_err(text).to_string();
         assert!(
-            refusal.starts_with(start) && refusal.ends_with(end),
-            "{refusal}"
+            error.starts_with(start) && error.ends_with(end),
+            "{error}"
         );
     }
 }

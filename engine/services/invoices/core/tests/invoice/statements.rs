@@ -192,7 +192,7 @@ fn ids_stay_as_they_were_stored() {
 }
 
 #[test]
-fn a_refusal_names_the_place_and_the_cause() {
+fn an_error_names_the_location_and_the_cause() {
     for (text, start) in [
         (
             "Date,Amount\n01/02/2027,5.00",
@@ -232,10 +232,10 @@ fn a_refusal_names_the_place_and_the_cause() {
             "line 6: field 61 is invalid: expected a value such as `:61:27",
         ),
     ] {
-        let refusal = statement::read(text.as_bytes())
+        let error = statement::read(text.as_bytes())
             .expect_err(text)
             .to_string();
-        assert!(refusal.starts_with(start), "{refusal}");
+        assert!(error.starts_with(start), "{error}");
     }
 }
 
@@ -263,8 +263,8 @@ fn any_column_may_say_that_money_went_out() {
         "Memo\n2026-12-20,5,Withdrawal\n2026-12-20,6,INV 7",
         "Kind\n2026-12-20,5,Expense\n2026-12-20,-6,Income",
     ] {
-        let refusal = statement::read(format!("Date,Amount,{rest}").as_bytes()).expect_err(rest);
-        assert!(refusal.to_string().contains("column C"), "{refusal}");
+        let error = statement::read(format!("Date,Amount,{rest}").as_bytes()).expect_err(rest);
+        assert!(error.to_string().contains("column C"), "{error}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! The XML in PDFs that others wrote or changed.
 
-use crate::{samples::credit_note, tools::Desk};
+use crate::{samples::credit_note, tools::Scratch};
 use holdfast_paper::{Extras, PaperError, attachment, pdf};
 use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
 use std::{fs, sync::LazyLock};
@@ -21,9 +21,9 @@ fn ours(cii: Option<&str>) -> Vec<u8> {
 
 /// Returns our PDF after qpdf rewrote it with these options.
 fn rewritten(options: &str) -> Option<Vec<u8>> {
-    let desk = Desk::with(&ours(Some(XML)));
-    desk.run(&format!("qpdf {options} in.pdf out.pdf"))?;
-    Some(desk.read("out.pdf"))
+    let scratch = Scratch::with(&ours(Some(XML)));
+    scratch.run(&format!("qpdf {options} in.pdf out.pdf"))?;
+    Some(scratch.read("out.pdf"))
 }
 
 /// Returns a PDF without cross-references whose name tree has this root, which is object 3.
@@ -60,11 +60,11 @@ fn all_public_samples_give_their_xml() {
                 .trim_end()
                 .ends_with("CrossIndustryInvoice>")
         );
-        let desk = Desk::with(&bytes);
-        if desk.run("pdfdetach -saveall in.pdf").is_some() {
+        let scratch = Scratch::with(&bytes);
+        if scratch.run("pdfdetach -saveall in.pdf").is_some() {
             let is_xrechnung = file.file_name() == "XRECHNUNG_Einfach.pdf";
             assert!(
-                xml == desk.read(if is_xrechnung {
+                xml == scratch.read(if is_xrechnung {
                     "xrechnung.xml"
                 } else {
                     "factur-x.xml"

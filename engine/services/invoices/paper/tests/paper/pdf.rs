@@ -2,7 +2,7 @@
 
 use crate::{
     samples::{self, awkward, basis, credit_note, invoice, item, receipt},
-    tools::Desk,
+    tools::Scratch,
 };
 use holdfast_invoice::{Document, Language};
 use holdfast_paper::{Extras, Logo, attachment, pdf};
@@ -22,8 +22,8 @@ fn extras() -> Extras<'static> {
     }
 }
 
-fn print(document: &Document, extras: &Extras<'_>) -> Desk {
-    Desk::with(&pdf(document, extras).expect("a PDF"))
+fn print(document: &Document, extras: &Extras<'_>) -> Scratch {
+    Scratch::with(&pdf(document, extras).expect("a PDF"))
 }
 
 #[track_caller]
@@ -62,9 +62,9 @@ fn qpdf_finds_no_fault() {
 fn the_xml_comes_back_unchanged() {
     let bytes = pdf(&invoice(Language::En), &extras()).expect("a PDF");
     assert_eq!(attachment(&bytes).as_deref(), Ok(XML.as_bytes()));
-    let desk = Desk::with(&bytes);
-    if desk.run("pdfdetach -saveall in.pdf").is_some() {
-        assert_eq!(desk.read("factur-x.xml"), XML.as_bytes());
+    let scratch = Scratch::with(&bytes);
+    if scratch.run("pdfdetach -saveall in.pdf").is_some() {
+        assert_eq!(scratch.read("factur-x.xml"), XML.as_bytes());
     }
 }
 
@@ -178,8 +178,8 @@ fn a_long_table_repeats_its_head_and_loses_no_line() {
 fn awkward_texts_are_printed_in_full_and_within_the_margins() {
     let mut document = awkward();
     document.seller.legal = Some("Legalese ".repeat(2000));
-    let desk = print(&document, &extras());
-    let Some(all) = desk.pages().map(|pages| pages.join(" ")) else {
+    let scratch = print(&document, &extras());
+    let Some(all) = scratch.pages().map(|pages| pages.join(" ")) else {
         return;
     };
     assert_has(
@@ -193,7 +193,7 @@ fn awkward_texts_are_printed_in_full_and_within_the_margins() {
     );
     assert_eq!(all.matches("fills").count(), 200);
     assert_eq!(all.matches("Legalese").count(), 2000);
-    let boxes = desk.run("pdftotext -bbox in.pdf -").expect("it ran before");
+    let boxes = scratch.run("pdftotext -bbox in.pdf -").expect("it ran before");
     for (edge, limit) in [("xMax=\"", 540.0), ("yMax=\"", 820.0)] {
         for rest in boxes.split(edge).skip(1) {
             let (value, _) = rest.split_once('"').expect("a closing quote");
@@ -245,10 +245,10 @@ fn the_qr_code_is_a_sepa_transfer() {
         let mut document = invoice(Language::En);
         document.payment.account_name = Some("Nordwind\nSöhne".to_owned());
         document.payment.reference = reference.map(str::to_owned);
-        let desk = print(&document, &extras());
-        let image = desk.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
+        let scratch = print(&document, &extras());
+        let image = scratch.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
         let scan = "zbarimg --quiet --raw --oneshot --nodbus -Sbinary page.pgm";
-        let Some(text) = image.and_then(|_| desk.run(scan)) else {
+        let Some(text) = image.and_then(|_| scratch.run(scan)) else {
             return;
         };
         assert_eq!(text, format!("{start}{end}"));
@@ -266,10 +266,10 @@ fn the_qr_code_asks_for_the_open_amount() {
             },
         )
     };
-    let desk = with(1_050);
-    let image = desk.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
+    let scratch = with(1_050);
+    let image = scratch.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
     let scan = "zbarimg --quiet --raw --oneshot --nodbus -Sbinary page.pgm";
-    if let Some(text) = image.and_then(|_| desk.run(scan)) {
+    if let Some(text) = image.and_then(|_| scratch.run(scan)) {
         assert_has(&text, &["\nEUR10.50\n"]);
     }
     if let Some(pages) = with(0).pages() {

@@ -4,13 +4,13 @@ use std::{fs, io::ErrorKind, process::Command};
 use tempfile::TempDir;
 
 /// A folder with a PDF named `in.pdf`.
-pub struct Desk(TempDir);
+pub struct Scratch(TempDir);
 
-impl Desk {
-    pub fn with(pdf: &[u8]) -> Desk {
+impl Scratch {
+    pub fn with(pdf: &[u8]) -> Scratch {
         let folder = TempDir::new().expect("a folder");
         fs::write(folder.path().join("in.pdf"), pdf).expect("the PDF is written");
-        Desk(folder)
+        Scratch(folder)
     }
 
     /// Runs a command in the folder and returns its output, or skips the test if the program is missing.

@@ -1,6 +1,6 @@
 //! Requests that are wrong get etcd's own error, and other clients go on.
 
-use crate::server::{PATIENCE, Watch, all_of, ask, get, next, put, subject};
+use crate::server::{TIMEOUT, Watch, all_of, ask, get, next, put, subject};
 use holdfast_etcd::{Call, Code, Error, Message, Method, messages::*};
 use holdfast_http::grpc::{Channel, Status};
 use std::{fmt::Debug, time::Duration};
@@ -154,16 +154,16 @@ async fn wrong_tokens_read_nothing() {
     );
     let other = if token.starts_with('A') { 'B' } else { 'A' };
     for wrong in ["nonsense", "a.1", ".", &format!("{other}{}", &token[1..])] {
-        let stranger = &channel.clone().with("token", wrong);
+        let outsider = &channel.clone().with("token", wrong);
         refused(
-            ask(stranger, Call::RANGE, &get("a")).await,
+            ask(outsider, Call::RANGE, &get("a")).await,
             Error::INVALID_TOKEN,
         );
         refused(
-            ask(stranger, Call::PUT, &put("a", "1")).await,
+            ask(outsider, Call::PUT, &put("a", "1")).await,
             Error::INVALID_TOKEN,
         );
-        let mut watch = Watch::open(stranger).await;
+        let mut watch = Watch::open(outsider).await;
         watch.create(WatchCreateRequest {
             key: "a".into(),
             ..WatchCreateRequest::default()
@@ -227,11 +227,11 @@ async fn a_half_closed_watch_goes_on_and_a_half_closed_renewal_ends() {
         let renewed: LeaseResponse = next(&mut replies).await;
         assert_eq!((renewed.id, renewed.ttl), expected);
     }
-    assert_eq!(timeout(PATIENCE, replies.message()).await, Ok(Ok(None)));
+    assert_eq!(timeout(TIMEOUT, replies.message()).await, Ok(Ok(None)));
 
     let (mut requests, mut replies) = channel.open(Method::Put.path()).await.expect("a stream");
     requests.finish().expect("closed");
-    let end = timeout(PATIENCE, replies.message()).await.expect("it ends");
+    let end = timeout(TIMEOUT, replies.message()).await.expect("it ends");
     end.expect_err("a call without a request fails");
 }
 

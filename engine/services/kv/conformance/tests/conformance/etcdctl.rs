@@ -1,6 +1,6 @@
 //! etcdctl 3.5 and 3.4, unchanged, against three members.
 
-use crate::server::{PATIENCE, Program, Server, distributed};
+use crate::server::{TIMEOUT, Program, Server, distributed};
 use holdfast_fixtures::skip;
 use serde_json::Value;
 use std::{
@@ -30,7 +30,7 @@ struct Running {
 impl Running {
     #[track_caller]
     fn line(&self) -> String {
-        self.lines.recv_timeout(PATIENCE).expect("it prints a line")
+        self.lines.recv_timeout(TIMEOUT).expect("it prints a line")
     }
 
     /// Works like Ctrl-C.
@@ -53,7 +53,7 @@ impl Drop for Running {
 fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(began.elapsed() < TIMEOUT, "waited in vain for {what}");
         thread::sleep(Duration::from_millis(50));
     }
 }

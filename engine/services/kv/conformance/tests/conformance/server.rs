@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
 /// Far longer than anything takes.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path in a variable. Without one, a line says that the test is skipped.
 pub fn named(test: &str, variable: &str) -> Option<PathBuf> {
@@ -108,7 +108,7 @@ impl Program {
                     sleep(Duration::from_millis(50)).await;
                 }
             };
-            timeout(PATIENCE, serves).await.expect("it serves");
+            timeout(TIMEOUT, serves).await.expect("it serves");
         }
         servers
     }
@@ -159,13 +159,13 @@ pub async fn ask<Q: Message, A: Message + Default>(
     request: &Q,
 ) -> Result<A, Status> {
     let answer = channel.call(call.method.path(), &request.encode_to_vec());
-    let answer = timeout(PATIENCE, answer).await.expect("it answers");
+    let answer = timeout(TIMEOUT, answer).await.expect("it answers");
     Ok(A::decode(answer?).expect("the answer decodes"))
 }
 
 /// The next message of a stream that must go on.
 pub async fn next<A: Message + Default>(replies: &mut Replies) -> A {
-    let message = timeout(PATIENCE, replies.message()).await;
+    let message = timeout(TIMEOUT, replies.message()).await;
     let message = message.expect("a message comes").expect("no error");
     A::decode(message.expect("the stream goes on")).expect("the message decodes")
 }

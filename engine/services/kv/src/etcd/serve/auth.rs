@@ -83,7 +83,7 @@ impl Etcd {
             return Err(Error::REQUEST_TOO_LARGE);
         }
         let store = self.current().await?;
-        let (revision, users) = (store.revision(), store.annex.users.clone());
+        let (revision, users) = (store.revision(), store.metadata.users.clone());
         drop(store);
         if method == Method::Authenticate {
             let token = self.log_in(&users, read(request)?).await?;

@@ -200,7 +200,7 @@ impl Etcd {
         let mut found = verified(text, &users);
         if found.is_none() && text.starts_with(BEGIN) {
             // Another member may have issued it for a user that this one does not know yet.
-            users = self.current().await?.annex.users;
+            users = self.current().await?.metadata.users;
             found = verified(text, &users);
         }
         match found {

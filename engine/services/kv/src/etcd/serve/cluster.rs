@@ -1,6 +1,6 @@
 //! The service Cluster, on the members of the replica's group.
 
-use super::{Caller, Etcd, RETRY, VERSION_PATIENCE, unanswered};
+use super::{Caller, Etcd, RETRY, VERSION_TIMEOUT, unanswered};
 use crate::{
     Kv,
     etcd::{
@@ -13,7 +13,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};
-use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus, meet};
+use holdfast_replica::{GroupCommand, MembershipError, MemberRole, MemberStatus, meet};
 
 /// The number of times that a request looks whether something that it has begun is over, [`RETRY`] apart.
 const LOOKS: usize = 40;
@@ -37,7 +37,7 @@ impl Etcd {
         if method == Method::MemberList {
             self.introduce(read(request)?).await?;
         } else {
-            caller.check_admin(&self.current().await?.annex.users)?;
+            caller.check_admin(&self.current().await?.metadata.users)?;
         }
         match method {
             Method::MemberAdd => added = Some(self.add_member(read(request)?).await?),
@@ -91,7 +91,7 @@ impl Etcd {
             return Ok(());
         }
         for _ in 0..LOOKS {
-            let (members, cards) = (self.members().await?, self.local().await?.annex.cards);
+            let (members, cards) = (self.members().await?, self.local().await?.metadata.cards);
             if members.iter().all(|member| cards.contains_key(&member.id)) {
                 break;
             }
@@ -104,7 +104,7 @@ impl Etcd {
         let card = match member.id == self.parts.node {
             true => self.own_card(store),
             false => store
-                .annex
+                .metadata
                 .cards
                 .get(&member.id)
                 .cloned()
@@ -156,7 +156,7 @@ impl Etcd {
         let mut answering = 0;
         for member in voters.iter().filter(|member| member.id != node) {
             let met = host.timeout(
-                VERSION_PATIENCE,
+                VERSION_TIMEOUT,
                 meet(host, own, member.id, &member.address),
             );
             answering += usize::from(member.id == own || matches!(met.await, Ok(Ok(_))));
@@ -186,7 +186,7 @@ impl Etcd {
 
     /// Every new member votes by itself as soon as it has the data. So this only tells whether it does.
     async fn promote(&self, MemberId { id }: MemberId) -> Result<(), Error> {
-        let (members, cards) = (self.members().await?, self.local().await?.annex.cards);
+        let (members, cards) = (self.members().await?, self.local().await?.metadata.cards);
         let member = members.iter().find(|member| member.id == id);
         match member.ok_or(Error::MEMBER_NOT_FOUND)?.role {
             _ if !cards.get(&id).is_some_and(|card| card.was_learner) => {
@@ -203,14 +203,14 @@ impl Etcd {
         for _ in 0..LOOKS {
             return match self.patiently(change).await? {
                 Ok(()) => Ok(()),
-                Err(GroupRefusal::NotAble) => {
+                Err(MembershipError::NotAble) => {
                     self.host.sleep(3 * RETRY).await;
                     continue;
                 }
-                Err(GroupRefusal::Invalid) => Err(Error::MEMBER_BAD_URLS),
-                Err(GroupRefusal::IsMember) => Err(Error::MEMBER_EXISTS),
-                Err(GroupRefusal::NotMember) => Err(Error::MEMBER_NOT_FOUND),
-                Err(GroupRefusal::LastVoter | GroupRefusal::Full) => break,
+                Err(MembershipError::Invalid) => Err(Error::MEMBER_BAD_URLS),
+                Err(MembershipError::IsMember) => Err(Error::MEMBER_EXISTS),
+                Err(MembershipError::NotMember) => Err(Error::MEMBER_NOT_FOUND),
+                Err(MembershipError::LastVoter | MembershipError::Full) => break,
             };
         }
         Err(Error::NOT_ENOUGH_STARTED)

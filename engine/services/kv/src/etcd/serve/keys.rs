@@ -1,6 +1,6 @@
 //! The service KV.
 
-use super::{Caller, Etcd, chores::least_step};
+use super::{Caller, Etcd, background::least_step};
 use crate::{
     EtcdMutant, Kv,
     budget::Budget,
@@ -140,7 +140,7 @@ impl Etcd {
         if caller.identity.is_some() || self.parts.keeper.is_near_quota() {
             Box::pin(self.admit(caller, op)).await?;
         }
-        // A stranger must not fill the log with requests that the store will refuse.
+        // An unauthorized client must not fill the log with requests that the store will refuse.
         if caller.who == Who::Anonymous && self.parts.pulse.is_locked() {
             Box::pin(self.current()).await?.allow_all(&caller.who, op)?;
         }

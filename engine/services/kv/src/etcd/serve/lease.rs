@@ -42,7 +42,7 @@ impl Etcd {
             }
             _ => {
                 let store = self.leases_for(caller).await?;
-                let ids = store.annex.leases.ids(i64::MIN);
+                let ids = store.metadata.leases.ids(i64::MIN);
                 let leases = ids.map(|id| LeaseId { id }).collect();
                 let header = None;
                 self.reply(store.revision(), &LeaseLeasesResponse { header, leases })
@@ -104,7 +104,7 @@ impl Etcd {
     pub(crate) async fn leases_for(&self, caller: &Caller) -> Result<Kv, Error> {
         (caller.check_some(Scope::KV_READ)).or_else(|_| caller.check_some(Scope::KV_WRITE))?;
         let store = self.current().await?;
-        store.annex.users.check_known(&caller.who)?;
+        store.metadata.users.check_known(&caller.who)?;
         Ok(store)
     }
 
@@ -119,7 +119,7 @@ impl Etcd {
             ttl: -1,
             ..LeaseTimeToLiveResponse::default()
         };
-        if let Some(lease) = store.annex.leases.get(request.id) {
+        if let Some(lease) = store.metadata.leases.get(request.id) {
             let now = self.note_leases(&store);
             let left = locked(&self.lessor).left(request.id, now);
             let left = left.map_or(0, |left| left.as_secs());
@@ -144,7 +144,7 @@ impl Etcd {
                 self.host.now().as_nanos()
             },
         );
-        let (mut lessor, leases) = (locked(&self.lessor), &store.annex.leases);
+        let (mut lessor, leases) = (locked(&self.lessor), &store.metadata.leases);
         let leads = self.parts.pulse.leader() == Some(self.parts.node);
         if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
             lessor.overlook(leases)

@@ -219,7 +219,7 @@ impl Etcd {
         &self,
         caller: &Caller,
         request: CampaignRequest,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<(u64, LeaderKey), Error> {
         let CampaignRequest {
             name,
@@ -265,7 +265,7 @@ impl Etcd {
                 own: Some(rev).filter(|created| *created as u64 == revision),
             };
             revision = self
-                .while_allowed(caller, self.wait_for_turn(&won, patience))
+                .while_allowed(caller, self.wait_for_turn(&won, timeout))
                 .await?;
             place.own = None;
         }
@@ -275,9 +275,9 @@ impl Etcd {
     async fn wait_for_turn(
         &self,
         own: &LeaderKey,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<u64, Error> {
-        let mut end = patience.map(|time| self.host.sleep(time));
+        let mut end = timeout.map(|time| self.host.sleep(time));
         let before = RangeRequest {
             sort_order: SortOrder::DESCEND,
             max_create_revision: own.rev - 1,

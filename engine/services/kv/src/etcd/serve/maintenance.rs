@@ -42,7 +42,7 @@ impl Etcd {
             _ => {}
         }
         let store = self.local().await?;
-        caller.check_admin(&store.annex.users)?;
+        caller.check_admin(&store.metadata.users)?;
         let revision = store.revision();
         match method {
             Method::Defragment => {
@@ -98,7 +98,7 @@ impl Etcd {
 
     /// The alarms that clients have raised, and that of the quota. The latter ends with its cause.
     pub(super) fn alarms(&self, store: &Kv) -> Vec<AlarmMember> {
-        let mut all = (*store.annex.alarms).clone();
+        let mut all = (*store.metadata.alarms).clone();
         if (1..=store.size().bytes).contains(&self.parts.keeper.bounds().quota_bytes) {
             all.insert((self.parts.node, AlarmType::NOSPACE.0));
         }
@@ -124,7 +124,7 @@ impl Etcd {
                 .alarms
                 .retain(|one| kinds[0] == kinds[1] || one.alarm == kinds[1]);
         } else if [AlarmType::NOSPACE, AlarmType::CORRUPT].contains(&request.alarm) {
-            caller.check_admin(&store.annex.users)?;
+            caller.check_admin(&store.metadata.users)?;
             let action = Action::Alarm {
                 node: request.member_id,
                 kind: request.alarm.0,

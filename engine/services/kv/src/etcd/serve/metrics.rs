@@ -177,7 +177,7 @@ impl Etcd {
             ("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", streams),
             ("etcd_debugging_mvcc_watcher_total", "Watchers.", watchers),
             ("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are lagging.", behind),
-            ("holdfast_kv_leases", "Leases.", store.annex.leases.len() as u64),
+            ("holdfast_kv_leases", "Leases.", store.metadata.leases.len() as u64),
         ];
         for (name, help, value) in gauges {
             page.gauge(name, help, value as f64);

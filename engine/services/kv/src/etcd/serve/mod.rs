@@ -2,7 +2,7 @@
 
 mod auth;
 mod caller;
-mod chores;
+mod background;
 mod cluster;
 pub(crate) mod gateway;
 mod grpc;
@@ -47,7 +47,7 @@ use tokio::sync::{Notify, mpsc};
 const SINCE_VERSION: u32 = 14;
 const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
 /// The longest time that a member may take to tell its data version.
-const VERSION_PATIENCE: Duration = Duration::from_secs(1);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause before a request that has found no leader is tried again.
 const RETRY: Duration = Duration::from_millis(25);
 
@@ -178,8 +178,8 @@ impl Etcd {
             M::LeaseKeepAlive => return self.keep_alive(caller, requests),
             _ => {}
         }
-        let patience = self.parts.backend.limits.body_timeout;
-        let request = self.host.timeout(patience, requests.only()).await;
+        let timeout = self.parts.backend.limits.body_timeout;
+        let request = self.host.timeout(timeout, requests.only()).await;
         let request = request.map_err(|_| Error::TIMED_OUT)??;
         Ok(Reply::One(match method {
             M::Range => self.range(&caller, read(&request)?).await?,
@@ -287,14 +287,14 @@ impl Etcd {
             return Ok(());
         }
         let _one_at_a_time = self.meeting.lock().await;
-        if self.parts.pulse.is_extended() || self.current().await?.annex.is_used {
+        if self.parts.pulse.is_extended() || self.current().await?.metadata.is_used {
             return Ok(());
         }
         let status = self.parts.replica.status().await.map_err(unanswered)?;
         let members = status.members.into_iter();
         let members = members.map(|member| (member.id, member.address)).collect();
         let host = self.parts.replica.host();
-        if lowest_version(host, self.parts.node, &members, VERSION_PATIENCE).await < SINCE_VERSION {
+        if lowest_version(host, self.parts.node, &members, VERSION_TIMEOUT).await < SINCE_VERSION {
             let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a version \
              that supports them. Start or upgrade all members";
             return Err(Error::new(Error::NOT_CAPABLE.code, text));
@@ -332,7 +332,7 @@ impl Etcd {
 
     /// This node's card, as its configuration has it.
     fn own_card(&self, store: &Kv) -> Card {
-        let known = store.annex.cards.get(&self.parts.node);
+        let known = store.metadata.cards.get(&self.parts.node);
         Card {
             name: self.parts.config.name.clone(),
             client_urls: self.parts.config.client_urls.clone(),

@@ -20,13 +20,13 @@ pub struct Pulse {
     is_locked: Arc<AtomicBool>,
     users: Mutex<Arc<Users>>,
     /// Changes when there may be work in the background.
-    chores: watch::Sender<Chores>,
+    pending_work: watch::Sender<PendingWork>,
     /// Another observer, which is told everything, too.
     next: Option<Arc<dyn Observer<Kv>>>,
 }
 
-/// Whether the annex is used, the last stamp of a lease, and the last compaction.
-type Chores = (bool, u64, Option<u64>);
+/// Whether the metadata is used, the last stamp of a lease, and the last compaction.
+type PendingWork = (bool, u64, Option<u64>);
 
 impl Pulse {
     /// A pulse that passes everything on to `next`.
@@ -39,7 +39,7 @@ impl Pulse {
             is_extended: AtomicBool::new(false),
             is_locked: Arc::default(),
             users: Mutex::default(),
-            chores: watch::Sender::default(),
+            pending_work: watch::Sender::default(),
             next,
         })
     }
@@ -73,8 +73,8 @@ impl Pulse {
         locked(&self.users).clone()
     }
 
-    pub(super) fn chores(&self) -> watch::Receiver<Chores> {
-        self.chores.subscribe()
+    pub(super) fn pending_work(&self) -> watch::Receiver<PendingWork> {
+        self.pending_work.subscribe()
     }
 
     fn note(&self, replica: &Replica<Kv>) {
@@ -92,13 +92,13 @@ impl Pulse {
             return;
         }
         self.applied.store(state.applied(), Ordering::Relaxed);
-        let (store, annex) = (state.machine(), &state.machine().annex);
-        if annex.is_used {
-            *locked(&self.users) = annex.users.clone();
-            self.is_locked.store(annex.users.is_on, Ordering::Relaxed);
+        let (store, metadata) = (state.machine(), &state.machine().metadata);
+        if metadata.is_used {
+            *locked(&self.users) = metadata.users.clone();
+            self.is_locked.store(metadata.users.is_on, Ordering::Relaxed);
             self.is_extended.store(true, Ordering::Relaxed);
-            let chores = (true, annex.leases.last_stamp(), annex.floor);
-            (self.chores).send_if_modified(|known| std::mem::replace(known, chores) != chores);
+            let pending_work = (true, metadata.leases.last_stamp(), metadata.floor);
+            (self.pending_work).send_if_modified(|known| std::mem::replace(known, pending_work) != pending_work);
         }
         self.revision.store(store.revision(), Ordering::Release);
     }

@@ -180,7 +180,7 @@ impl Watchers {
     /// Begins a watcher of `keys`. `now` is the store's revision.
     pub fn create(&mut self, number: u64, keys: KeyRange, request: WatchCreateRequest, now: u64) {
         let is_taken = self.stream(number).watchers.contains_key(&request.watch_id);
-        let refusal = match request.start_revision {
+        let rejection = match request.start_revision {
             ..0 => Some(reason(&Error::COMPACTED)),
             _ if keys.is_empty() => Some("mvcc: watcher range is empty".to_owned()),
             _ if request.watch_id != 0 && is_taken => {
@@ -192,8 +192,8 @@ impl Watchers {
             )),
             _ => None,
         };
-        if let Some(refusal) = refusal {
-            return self.refuse(number, refusal, now);
+        if let Some(rejection) = rejection {
+            return self.refuse(number, rejection, now);
         }
         if self.count == 0 {
             self.revision = now;
@@ -290,7 +290,7 @@ impl Watchers {
 
     /// Gives the current watchers the revisions that are new in `store`.
     pub fn advance(&mut self, store: &Kv) {
-        self.check_rights(&store.annex.users);
+        self.check_rights(&store.metadata.users);
         if store.revision() < self.revision {
             return;
         }

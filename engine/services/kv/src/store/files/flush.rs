@@ -1,7 +1,7 @@
 //! Writes sealed changes into files.
 
 use super::{
-    Older, Sealed, Shelf,
+    Older, Sealed, LatestFiles,
     run::{Courtesy, Draft, Kind, Run, Span, names_in},
     tidy,
 };
@@ -58,25 +58,25 @@ impl Sieve {
     }
 }
 
-/// Writes the sealed changes of a store that no clone has written. The files are durable, and on the shelf.
+/// Writes the sealed changes of a store that no clone has written. The files are durable, and recorded as the family's latest.
 pub(super) fn flush(
     store: &Kv,
     older: &Older,
     disk: &mut dyn Disk,
     folder: &Path,
 ) -> io::Result<()> {
-    let shelf = &older.layers.shelf;
-    let written = shelf.runs().end();
+    let latest = &older.layers.latest;
+    let written = latest.runs().end();
     if written == 0 {
         disk.create_dir(folder)?;
     }
     for sealed in older.sealed().filter(|sealed| sealed.span.last > written) {
-        let keys = write_keys(store, shelf, sealed, disk, folder)?;
+        let keys = write_keys(store, latest, sealed, disk, folder)?;
         let readable = sealed.memory.changes.range(store.compact_revision..);
         let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
         let mut courtesy = Courtesy::default();
         // Clients that have filled the memory must not keep it from being emptied.
-        let has_time = sealed.weight <= shelf.room.file_bytes();
+        let has_time = sealed.weight <= latest.room.file_bytes();
         let changes = older.kept_in(store, sealed, 0).inspect(|(_, changes)| {
             let work = changes
                 .iter()
@@ -84,11 +84,11 @@ pub(super) fn flush(
             courtesy.after(if has_time { work.sum() } else { 0 });
         });
         let content = (marks, changes);
-        let history = write_history(store, shelf, sealed.span, content, disk, folder)?;
+        let history = write_history(store, latest, sealed.span, content, disk, folder)?;
         if !planted!(store.etcd_mutant, EtcdMutant::FolderUnsynced) {
             disk.sync_dir(folder)?;
         }
-        let mut runs = shelf.runs();
+        let mut runs = latest.runs();
         runs.keys.push(keys);
         runs.history.push(history);
     }
@@ -97,7 +97,7 @@ pub(super) fn flush(
 
 fn write_keys(
     store: &Kv,
-    shelf: &Shelf,
+    latest: &LatestFiles,
     sealed: &Sealed,
     disk: &mut dyn Disk,
     folder: &Path,
@@ -108,8 +108,8 @@ fn write_keys(
         .map(|(at, one)| (&one.key[..], Reverse(at), one))
         .collect();
     versions.sort_unstable_by_key(|(key, at, _)| (*key, *at));
-    let name = shelf.name(Kind::Keys, sealed.span);
-    let room = (sealed.memory.keys.len().max(1) as u64, &shelf.room.cache);
+    let name = latest.name(Kind::Keys, sealed.span);
+    let room = (sealed.memory.keys.len().max(1) as u64, &latest.room.cache);
     let mut sieve = Sieve::new(store, sealed.span);
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
         for (key, Reverse(at), change) in versions {
@@ -124,7 +124,7 @@ fn write_keys(
 /// Writes a file of history with these marks and changes.
 pub(super) fn write_history(
     store: &Kv,
-    shelf: &Shelf,
+    latest: &LatestFiles,
     span: Span,
     (marks, changes): (
         impl Iterator<Item = (u64, Vec<Mark>)>,
@@ -133,7 +133,7 @@ pub(super) fn write_history(
     disk: &mut dyn Disk,
     folder: &Path,
 ) -> io::Result<Arc<Run>> {
-    let (name, room) = (shelf.name(Kind::History, span), (0, &shelf.room.cache));
+    let (name, room) = (latest.name(Kind::History, span), (0, &latest.room.cache));
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
         for (at, marks) in marks {
             draft.add_marks(at, &marks)?;

@@ -89,13 +89,13 @@ impl Room {
 
 /// The newest files of a family. Clones of a store write them, and each takes them up when it is [refreshed](StateFiles::refresh).
 #[derive(Debug)]
-struct Shelf {
+struct LatestFiles {
     room: Arc<Room>,
     family: Family,
     runs: Mutex<Runs>,
 }
 
-impl Shelf {
+impl LatestFiles {
     fn runs(&self) -> MutexGuard<'_, Runs> {
         self.runs.lock().expect("no panic under this lock")
     }
@@ -120,7 +120,7 @@ pub(super) struct Sealed {
 
 #[derive(Clone, Debug)]
 struct Layers {
-    shelf: Arc<Shelf>,
+    latest: Arc<LatestFiles>,
     runs: Runs,
     /// They follow the files, the oldest first.
     sealed: Vec<Sealed>,
@@ -138,13 +138,13 @@ pub(super) struct Older {
 
 impl Older {
     fn new(room: &Arc<Room>, family: Family, runs: Runs) -> Older {
-        let shelf = Shelf {
+        let latest = LatestFiles {
             room: room.clone(),
             family,
             runs: Mutex::new(runs.clone()),
         };
         let layers = Layers {
-            shelf: Arc::new(shelf),
+            latest: Arc::new(latest),
             runs,
             sealed: Vec::new(),
         };
@@ -257,14 +257,14 @@ impl Older {
 
     fn refresh(&mut self) {
         let (end, layers) = (self.end(), &self.layers);
-        let mut runs = layers.shelf.runs().clone();
+        let mut runs = layers.latest.runs().clone();
         // A later clone may have written more.
         for kind in [Kind::Keys, Kind::History] {
             runs.of(kind).retain(|run| run.name.span.last <= end);
         }
         let waiting = self.sealed().filter(|one| one.span.last > runs.end());
         let layers = Layers {
-            shelf: layers.shelf.clone(),
+            latest: layers.latest.clone(),
             sealed: waiting.cloned().collect(),
             runs,
         };
@@ -313,7 +313,7 @@ impl Kv {
     /// Whether the changes in memory are to go into files.
     fn is_full(&self) -> bool {
         match (&self.older, &self.room) {
-            (Some(older), _) => self.fresh_bytes > older.layers.shelf.room.file_bytes(),
+            (Some(older), _) => self.fresh_bytes > older.layers.latest.room.file_bytes(),
             (None, Some(room)) => self.counts.version_bytes > room.bytes / 2,
             (None, None) => false,
         }
@@ -357,7 +357,7 @@ impl StateFiles for Kv {
 
     fn wants_snapshot(&self) -> bool {
         // Files lose only what the durable snapshot has forgotten.
-        let frees_much = |older: &Older| older.freed > older.layers.shelf.room.file_bytes();
+        let frees_much = |older: &Older| older.freed > older.layers.latest.room.file_bytes();
         self.is_full() || self.older.as_ref().is_some_and(frees_much) && !self.is_sweeping()
     }
 

@@ -1,4 +1,4 @@
-//! The store in a replica's own snapshot, once it has files: its counts, its annex, and the family of the files.
+//! The store in a replica's own snapshot, once it has files: its counts, its metadata, and the family of the files.
 
 use super::{
     DEFAULT_MEMORY_BYTES, Older, REMEDY, Room,
@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     EtcdMutant, Kv, snapshot,
-    store::{Annex, Counts},
+    store::{Metadata, Counts},
 };
 use bytes::Bytes;
 use holdfast_host::Disk;
@@ -23,13 +23,13 @@ struct Saved {
     counts: Counts,
     family: Family,
     kept: OrdMap<u64, u64>,
-    annex: Annex,
+    metadata: Metadata,
     /// The keys of each lease. Finding them in the files would take a look at all keys.
     leased: Vec<(i64, OrdSet<Bytes>)>,
 }
 
 pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
-    let mut leased = store.annex.leases.all_keys();
+    let mut leased = store.metadata.leases.all_keys();
     if planted!(store.etcd_mutant, EtcdMutant::LeaseKeysNotSaved) {
         leased.clear();
     }
@@ -37,9 +37,9 @@ pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
         revision: store.revision,
         compact_revision: store.compact_revision,
         counts: store.counts,
-        family: older.layers.shelf.family,
+        family: older.layers.latest.family,
         kept: older.kept.clone(),
-        annex: store.annex.clone(),
+        metadata: store.metadata.clone(),
         leased,
     })
 }
@@ -67,11 +67,11 @@ impl Kv {
             ..Older::new(&room, saved.family, runs)
         };
         older.refresh();
-        let mut annex = saved.annex;
-        annex.leases.attach(saved.leased);
+        let mut metadata = saved.metadata;
+        metadata.leases.attach(saved.leased);
         Ok(Kv {
             counts: saved.counts,
-            annex,
+            metadata,
             older: Some(older),
             ..self.empty_at(saved.revision, saved.compact_revision)
         })

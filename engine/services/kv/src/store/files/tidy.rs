@@ -83,7 +83,7 @@ pub(super) fn merge(
     };
     disk.sync_dir(folder)?;
     {
-        let mut shelved = older.layers.shelf.runs();
+        let mut shelved = older.layers.latest.runs();
         let of_kind = shelved.of(merged.name.kind);
         let first = of_kind.partition_point(|run| run.name.span.last <= merged.name.span.after);
         of_kind.splice(first..first + inputs.len(), [merged]);
@@ -101,7 +101,7 @@ fn remove_other_families(
     folder: &Path,
     index: u64,
 ) -> io::Result<bool> {
-    let own = older.map(|older| older.layers.shelf.family);
+    let own = older.map(|older| older.layers.latest.family);
     for name in names_in(disk, folder)? {
         if Some(name.family) != own && name.family.born < index {
             remove(disk, &name.path(folder))?;
@@ -137,7 +137,7 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
     let kept: Vec<u64> = runs.iter().map(|run| older.kept(run.name.span)).collect();
     let is_sparse = |at: &usize| 2 * kept[*at] < runs[*at].file.note();
     let fitting = |first: usize| {
-        let (kept, mut room) = (&kept, older.layers.shelf.room.file_bytes());
+        let (kept, mut room) = (&kept, older.layers.latest.room.file_bytes());
         (first..runs.len()).take_while(move |at| {
             let fits = kept[*at] <= room || *at == first;
             room = room.saturating_sub(kept[*at]);
@@ -168,12 +168,12 @@ fn merge_keys(
     folder: &Path,
     stop: &AtomicBool,
 ) -> io::Result<Arc<Run>> {
-    let (shelf, span) = (&older.layers.shelf, span_of(inputs));
+    let (latest, span) = (&older.layers.latest, span_of(inputs));
     let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
     let (mut merged, mut sieve) = (Merged::new(cursors?), Sieve::new(store, span));
     let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
-    let room = (entries.min(store.counts.versions).max(1), &shelf.room.cache);
-    let name = shelf.name(Kind::Keys, span);
+    let room = (entries.min(store.counts.versions).max(1), &latest.room.cache);
+    let name = latest.name(Kind::Keys, span);
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
         let mut courtesy = Courtesy::default();
         while let Some(entry) = merged.entry() {
@@ -225,7 +225,7 @@ fn merge_history(
     });
     write_history(
         store,
-        &older.layers.shelf,
+        &older.layers.latest,
         span,
         (marks, changes),
         disk,

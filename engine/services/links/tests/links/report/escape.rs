@@ -63,7 +63,7 @@ fn verdict() -> impl Strategy<Value = Option<Verdict>> {
 }
 
 prop_compose! {
-    /// A link whose every text is a stranger's.
+    /// A link whose texts are all untrusted.
     fn link()(
         texts in prop::array::uniform8(text()),
         verdict in verdict(),
@@ -93,7 +93,7 @@ fn links() -> impl Strategy<Value = Vec<LinkResult>> {
 
 fn write(format: Format, results: &[LinkResult]) -> String {
     let mut job = sample::job(results);
-    // The job's own texts come from strangers too.
+    // The job's own texts are untrusted too.
     job.target_domain = results[0].target.clone();
     job.start_urls = vec![results[0].raw.clone()];
     job.failure = Some(results[0].detail.clone());

@@ -1,4 +1,4 @@
-//! Reports, seen from outside: golden files for every format, and what strangers' text may do to them.
+//! Reports, seen from outside: golden files for every format, and what untrusted text may do to them.
 
 mod escape;
 mod golden;

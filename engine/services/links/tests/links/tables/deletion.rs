@@ -1,7 +1,7 @@
 //! A deleted job is out of sight at once, and its rows go in pieces.
 
 use crate::tables::world::{Answer, Web, World, run};
-use holdfast_links::{Command, JobOptions, NewJob, Outcome, Refusal, Status, query};
+use holdfast_links::{Command, JobOptions, NewJob, Outcome, LinksError, Status, query};
 
 const START: &str = "http://site.test/";
 /// What one command removes at most.
@@ -51,7 +51,7 @@ fn a_large_job_goes_in_pieces_and_nobody_sees_the_rest() {
                 .is_empty()
         );
         let again = world.command(&Command::Delete { id, version: None });
-        assert_eq!(again, Err(Refusal::NotFound(id)));
+        assert_eq!(again, Err(LinksError::NotFound(id)));
 
         // A job that begins meanwhile has nothing to do with what is left.
         let other = world.job_of(&new()).id;

@@ -3,7 +3,7 @@
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
 use holdfast_links::{
     CheckJob, Checked, Command, Found, FoundTarget, JobId, LinkResult, Links, MAX_REDIRECTS,
-    Onward, Outcome, Redirect, Refusal, Task, Timings, Verdict, query,
+    Onward, Outcome, Redirect, LinksError, Task, Timings, Verdict, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{End, Reader, Services, SqlError, Tables, TablesOptions};
@@ -131,7 +131,7 @@ impl<'d> World<'d> {
     }
 
     /// Proposes a command.
-    pub fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
+    pub fn command(&mut self, command: &Command) -> Result<Outcome, LinksError> {
         let reply = self.apply(&Call::Service {
             service: "links",
             caller: None,
@@ -139,7 +139,7 @@ impl<'d> World<'d> {
         });
         match reply {
             Reply::Done(outcome) => Ok(postcard::from_bytes(&outcome).expect("an outcome")),
-            Reply::Refused(refusal) => Err(postcard::from_bytes(&refusal).expect("a refusal")),
+            Reply::Refused(rejection) => Err(postcard::from_bytes(&rejection).expect("a refusal")),
             other => panic!("{other:?}"),
         }
     }

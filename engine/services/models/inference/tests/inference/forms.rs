@@ -164,7 +164,7 @@ fn a_wrong_tensor_is_told_with_its_place() {
 
 #[test]
 fn a_wrong_body_is_shown_the_right_form() {
-    let refusal = |body: &str, length| rest::read_request(body.as_bytes(), length).unwrap_err().0;
+    let message = |body: &str, length| rest::read_request(body.as_bytes(), length).unwrap_err().0;
     for body in [
         "",
         "[[1, 2]]",
@@ -174,32 +174,32 @@ fn a_wrong_body_is_shown_the_right_form() {
         r#"{"inputs": {"x": [1]}}"#,
     ] {
         assert!(
-            refusal(body, None).contains(r#"{"name": "x", "datatype": "FP32""#),
+            message(body, None).contains(r#"{"name": "x", "datatype": "FP32""#),
             "{body}"
         );
     }
     let json = r#"{"inputs": [{"name": "x", "datatype": "INT16", "shape": [1], "parameters": {"binary_data_size": 2}}]}"#;
     for (error, told) in [
         (
-            refusal(r#"{"signature_name": "s", "instances": []}"#, None),
+            message(r#"{"signature_name": "s", "instances": []}"#, None),
             "`instances` but no `inputs`",
         ),
-        (refusal("{\n  'inputs': []}", None), "line 2, column 3"),
+        (message("{\n  'inputs': []}", None), "line 2, column 3"),
         (
-            refusal("abcd", Some(0)),
+            message("abcd", Some(0)),
             "raw binary requests are not supported",
         ),
-        (refusal("{}", Some(3)), "only 2 bytes"),
+        (message("{}", Some(3)), "only 2 bytes"),
         (
-            refusal(&format!("{json}ab"), None),
+            message(&format!("{json}ab"), None),
             "requires the Inference-Header-Content-Length header",
         ),
         (
-            refusal(&format!("{json}a"), Some(json.len())),
+            message(&format!("{json}a"), Some(json.len())),
             "only 1 bytes",
         ),
         (
-            refusal(&format!("{json}abc"), Some(json.len())),
+            message(&format!("{json}abc"), Some(json.len())),
             "do not belong to any tensor",
         ),
     ] {

@@ -3,7 +3,7 @@
 use crate::names::Names;
 use holdfast_tensor::{Spec, Tensor};
 
-/// The most names that a refusal lists for one output.
+/// The most names that an error lists for one output.
 const MOST_LISTED: usize = 20;
 
 /// One numeric element of a row of one output.

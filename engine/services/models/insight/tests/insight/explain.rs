@@ -168,7 +168,7 @@ fn a_model_with_a_fixed_first_dimension_runs_row_by_row() {
 }
 
 #[test]
-fn targets_are_found_and_refusals_name_the_cause() {
+fn targets_are_found_and_errors_name_the_cause() {
     let model = Formula::new(|x| 1.0 / x[0]);
     let run = |row: Tensor, background: Tensor, target, budget| {
         explain(&model, &[], &[row], &[background], target, budget)

@@ -7,7 +7,7 @@ use crate::{
     layout,
     values::{self, floats, from_floats, ints, orders, singles, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Tensor, ModelError};
 use std::collections::BTreeMap;
 
 /// Checks that an attribute has one value for all columns, or one for each.
@@ -190,7 +190,7 @@ pub fn one_hot(site: &Site) -> Built {
 }
 
 /// Returns the keys and values of a `LabelEncoder` of any version, or of a `CategoryMapper`.
-fn mapping(node: &Node, from: DataType) -> Result<(Data, Data), Unfit> {
+fn mapping(node: &Node, from: DataType) -> Result<(Data, Data), ModelError> {
     let (texts, numbers) = if node.operator == "CategoryMapper" {
         (node.list("cats_strings")?, node.list("cats_int64s")?)
     } else if node.has("classes_strings") {

@@ -11,7 +11,7 @@ use crate::{
     values,
 };
 use holdfast_planted::planted;
-use holdfast_tensor::{DataType, Tensor, Unfit};
+use holdfast_tensor::{DataType, Tensor, ModelError};
 
 /// The trees that are walked in step.
 const GROUP: usize = 8;
@@ -97,7 +97,7 @@ impl Draft {
     }
 
     /// Returns the longest walk from each branch, or refuses a cycle.
-    fn depths(&self) -> Result<Vec<usize>, Unfit> {
+    fn depths(&self) -> Result<Vec<usize>, ModelError> {
         let children = |at: usize| {
             let Branch { yes, no, .. } = self.branches[at];
             [yes, no].into_iter().filter_map(|child| match child {
@@ -238,13 +238,13 @@ impl Forest {
         targets: usize,
         aggregate: Aggregate,
         site: &Site,
-    ) -> Result<Forest, Unfit> {
+    ) -> Result<Forest, ModelError> {
         let input = site.input(0, Types::Numbers)?;
         if draft.base.len() > targets {
             return malformed("there are more base values than scores");
         }
         let paid = site.budget.reserve(&[targets]);
-        paid.map_err(|fault| Unfit::Unsupported(fault.text()))?;
+        paid.map_err(|fault| ModelError::Unsupported(fault.text()))?;
         draft.base.resize(targets, 0.0);
         draft.separate_missing();
         draft.votes.sort_by_key(|(leaf, _)| *leaf);
@@ -441,7 +441,7 @@ impl Forest {
     }
 }
 
-fn groups(draft: &Draft) -> Result<Vec<Group>, Unfit> {
+fn groups(draft: &Draft) -> Result<Vec<Group>, ModelError> {
     let depths = draft.depths()?;
     let depth = |root: &Child| match root {
         Child::Branch(at) => depths[*at as usize],

@@ -7,9 +7,9 @@ use crate::{
     kernel::{Built, Call, Kernel, Site, Types, malformed},
     values::singles,
 };
-use holdfast_tensor::{DataType, Unfit};
+use holdfast_tensor::{DataType, ModelError};
 
-fn weights(site: &Site, outputs: usize) -> Result<Dense, Unfit> {
+fn weights(site: &Site, outputs: usize) -> Result<Dense, ModelError> {
     site.input(0, Types::Numbers)?;
     let (all, bias) = (
         site.node.list("coefficients")?,
@@ -24,7 +24,7 @@ fn weights(site: &Site, outputs: usize) -> Result<Dense, Unfit> {
     let inputs = all.len() / outputs;
     let weight = |input: usize, output: usize| all[output * inputs + input];
     let mut dense = Dense::new((inputs, outputs), &weight, site.setting, site.budget)
-        .map_err(|fault| Unfit::Unsupported(fault.text()))?;
+        .map_err(|fault| ModelError::Unsupported(fault.text()))?;
     dense.set_bias(&bias);
     Ok(dense)
 }

@@ -10,7 +10,7 @@ mod trees;
 pub use scores::logistic;
 
 use crate::{budget::Fault, file::Node, kernel::Builder};
-use holdfast_tensor::{Data, Tensor, Unfit};
+use holdfast_tensor::{Data, Tensor, ModelError};
 
 /// Returns the function that loads an operator.
 pub fn find(operator: &str) -> Option<Builder> {
@@ -36,7 +36,7 @@ pub fn find(operator: &str) -> Option<Builder> {
 }
 
 /// Returns the classes of a classifier or a `ZipMap`. There is at least one.
-pub fn labels(node: &Node) -> Result<Data, Unfit> {
+pub fn labels(node: &Node) -> Result<Data, ModelError> {
     node.first_list(&[
         "classlabels_strings",
         "classlabels_int64s",
@@ -45,7 +45,7 @@ pub fn labels(node: &Node) -> Result<Data, Unfit> {
 }
 
 /// Returns how many scores a classifier gives for a row. Support vectors without probabilities give one for each pair.
-pub fn score_count(node: &Node, classes: usize) -> Result<usize, Unfit> {
+pub fn score_count(node: &Node, classes: usize) -> Result<usize, ModelError> {
     let has_vectors = node.ints("vectors_per_class")?.iter().any(|n| *n > 0);
     Ok(
         match classes > 2 && has_vectors && node.list("prob_a")?.is_empty() {

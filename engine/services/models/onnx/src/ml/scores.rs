@@ -7,7 +7,7 @@ use crate::{
     layout, ops,
     values::{from_floats, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Tensor, ModelError};
 use std::f64::consts::{PI, SQRT_2};
 
 /// The logistic function.
@@ -45,7 +45,7 @@ pub enum Transform {
 
 impl Transform {
     /// Reads the attribute, which is a name, or a number in `TreeEnsemble`.
-    pub fn of(node: &Node) -> Result<Transform, Unfit> {
+    pub fn of(node: &Node) -> Result<Transform, ModelError> {
         let name = node.text("post_transform").unwrap_or_default();
         Ok(match (name, node.int("post_transform").unwrap_or(0)) {
             (b"NONE", _) | (b"", 0) => Transform::None,
@@ -84,7 +84,7 @@ pub struct Classes {
 
 impl Classes {
     /// Reads them from a node.
-    pub fn of(node: &Node) -> Result<Classes, Unfit> {
+    pub fn of(node: &Node) -> Result<Classes, ModelError> {
         Ok(Classes {
             labels: super::labels(node)?,
             transform: Transform::of(node)?,

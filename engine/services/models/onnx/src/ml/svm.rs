@@ -7,7 +7,7 @@ use crate::{
     kernel::{Built, Call, Kernel, Site, Types, malformed},
     values::floats,
 };
-use holdfast_tensor::{DataType, Tensor, Unfit};
+use holdfast_tensor::{DataType, Tensor, ModelError};
 
 /// The most rounds of the search for probabilities.
 const MAX_ROUNDS: usize = 100;
@@ -31,7 +31,7 @@ struct Vectors {
 
 impl Vectors {
     /// Reads `count` support vectors; with none, the coefficients are `planes` vectors of a linear model.
-    fn of(site: &Site, count: usize, planes: usize) -> Result<Vectors, Unfit> {
+    fn of(site: &Site, count: usize, planes: usize) -> Result<Vectors, ModelError> {
         site.input(0, Types::Numbers)?;
         let node = site.node;
         let form = match node.text("kernel_type").filter(|_| count > 0) {
@@ -102,7 +102,7 @@ fn dot(a: &[f64], b: &[f64]) -> f64 {
     a.iter().zip(b).fold(0.0, |sum, (a, b)| sum + a * b)
 }
 
-fn first_rho(node: &Node) -> Result<f64, Unfit> {
+fn first_rho(node: &Node) -> Result<f64, ModelError> {
     let rho = node.floats("rho")?;
     rho.first()
         .copied()

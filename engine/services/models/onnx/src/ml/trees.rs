@@ -10,7 +10,7 @@ use crate::{
     kernel::{Built, Kernel, Site, Types, malformed},
 };
 use holdfast_planted::planted;
-use holdfast_tensor::{DataType, Unfit};
+use holdfast_tensor::{DataType, ModelError};
 use std::collections::BTreeSet;
 
 /// The most scores of a row.
@@ -28,29 +28,29 @@ const TESTS: [(&[u8], Test); 6] = [
 /// The number of `BRANCH_MEMBER`.
 const MEMBER: i64 = 6;
 
-fn sized<T>(name: &str, list: Vec<T>, count: usize) -> Result<Vec<T>, Unfit> {
+fn sized<T>(name: &str, list: Vec<T>, count: usize) -> Result<Vec<T>, ModelError> {
     match list.len() {
         found if found == count => Ok(list),
         found => malformed(format!("`{name}` has {found} elements instead of {count}")),
     }
 }
 
-fn ints(node: &Node, name: &str, count: usize) -> Result<Vec<i64>, Unfit> {
+fn ints(node: &Node, name: &str, count: usize) -> Result<Vec<i64>, ModelError> {
     sized(name, node.ints(name)?, count)
 }
 
-fn floats(node: &Node, name: &str, count: usize) -> Result<Vec<f64>, Unfit> {
+fn floats(node: &Node, name: &str, count: usize) -> Result<Vec<f64>, ModelError> {
     sized(name, node.floats(name)?, count)
 }
 
 /// Returns for each node whether a missing value takes its true branch.
-fn takes_missing(node: &Node, count: usize) -> Result<Vec<bool>, Unfit> {
+fn takes_missing(node: &Node, count: usize) -> Result<Vec<bool>, ModelError> {
     let mut all = node.ints("nodes_missing_value_tracks_true")?;
     all.resize(count, 0);
     Ok(all.into_iter().map(|one| one != 0).collect())
 }
 
-fn below(value: i64, end: usize, what: &str) -> Result<u32, Unfit> {
+fn below(value: i64, end: usize, what: &str) -> Result<u32, ModelError> {
     match u32::try_from(value) {
         Ok(value) if (value as usize) < end => Ok(value),
         _ => malformed(format!("{what} {value} does not exist")),
@@ -61,7 +61,7 @@ fn below(value: i64, end: usize, what: &str) -> Result<u32, Unfit> {
 struct Ids(Vec<((i64, i64), usize)>);
 
 impl Ids {
-    fn new(trees: &[i64], ids: Vec<i64>) -> Result<Ids, Unfit> {
+    fn new(trees: &[i64], ids: Vec<i64>) -> Result<Ids, ModelError> {
         let mut all: Vec<_> = trees.iter().copied().zip(ids).zip(0..).collect();
         all.sort_unstable();
         match all.windows(2).find(|pair| pair[0].0 == pair[1].0) {
@@ -70,7 +70,7 @@ impl Ids {
         }
     }
 
-    fn find(&self, tree: i64, id: i64) -> Result<usize, Unfit> {
+    fn find(&self, tree: i64, id: i64) -> Result<usize, ModelError> {
         match self.0.binary_search_by_key(&(tree, id), |one| one.0) {
             Ok(at) => Ok(self.0[at].1),
             Err(_) => malformed(format!("tree {tree} has no node {id}")),
@@ -79,7 +79,7 @@ impl Ids {
 }
 
 /// Reads the trees of the older operators, whose lists hold branches and leaves alike. `prefix` names the votes.
-fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, Unfit> {
+fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelError> {
     let trees = node.ints("nodes_treeids")?;
     let count = trees.len();
     let ids = Ids::new(&trees, ints(node, "nodes_nodeids", count)?)?;
@@ -142,7 +142,7 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, Unfit>
 }
 
 /// Reads the trees of `TreeEnsemble`, which lists branches and leaves apart.
-fn read_branches(node: &Node, targets: usize) -> Result<Draft, Unfit> {
+fn read_branches(node: &Node, targets: usize) -> Result<Draft, ModelError> {
     let (mut draft, weights) = (Draft::default(), node.floats("leaf_weights")?);
     draft.leaves = weights.len();
     let aims = ints(node, "leaf_targetids", draft.leaves)?;
@@ -152,7 +152,7 @@ fn read_branches(node: &Node, targets: usize) -> Result<Draft, Unfit> {
     }
     let modes = node.ints("nodes_modes")?;
     let count = modes.len();
-    let side = |side: &str| -> Result<Vec<Child>, Unfit> {
+    let side = |side: &str| -> Result<Vec<Child>, ModelError> {
         let ids = ints(node, &format!("nodes_{side}nodeids"), count)?;
         let child = |(id, is_leaf)| match is_leaf {
             0 => below(id, count, "node").map(Child::Branch),
@@ -204,7 +204,7 @@ fn read_branches(node: &Node, targets: usize) -> Result<Draft, Unfit> {
     Ok(draft)
 }
 
-fn aggregate(node: &Node) -> Result<Aggregate, Unfit> {
+fn aggregate(node: &Node) -> Result<Aggregate, ModelError> {
     let name = node.text("aggregate_function").unwrap_or_default();
     Ok(match (name, node.int("aggregate_function").unwrap_or(1)) {
         (b"AVERAGE", _) | (b"", 0) => Aggregate::Average,
@@ -215,7 +215,7 @@ fn aggregate(node: &Node) -> Result<Aggregate, Unfit> {
     })
 }
 
-fn targets(node: &Node) -> Result<usize, Unfit> {
+fn targets(node: &Node) -> Result<usize, ModelError> {
     match node.int("n_targets").unwrap_or(1) {
         count @ 1..=MAX_TARGETS => Ok(count as usize),
         count => malformed(format!("invalid number of targets: {count}")),

@@ -8,7 +8,7 @@ use crate::{
     ml::logistic,
     values::{self, floats, from_floats, from_ints, ints, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Tensor, ModelError};
 use std::{
     borrow::Cow,
     cmp::Ordering,
@@ -205,7 +205,7 @@ fn power(base: i64, exponent: i64) -> Option<i64> {
 }
 
 /// Refuses the broadcasting of operator sets before 7, which could align shapes anywhere.
-fn refuse_old_broadcast(site: &Site) -> Result<(), Unfit> {
+fn refuse_old_broadcast(site: &Site) -> Result<(), ModelError> {
     match site.node.flag("broadcast") && site.node.has("axis") {
         true => unsupported("broadcasting along an axis"),
         false => Ok(()),

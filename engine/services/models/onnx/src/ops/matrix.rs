@@ -9,7 +9,7 @@ use crate::{
     values::{floats, from_floats, from_ints, ints, tensor},
 };
 use fearless_simd::dispatch;
-use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Tensor, ModelError};
 use std::borrow::Cow;
 
 /// The rows, the shared dimension and the columns of a product.
@@ -103,7 +103,7 @@ fn product(a: &Tensor, b: &Tensor, setting: Setting, budget: &Budget) -> Result<
 }
 
 /// Packs the second input, if it is a constant matrix of `f32`.
-fn packed(site: &Site) -> Result<Option<Dense>, Unfit> {
+fn packed(site: &Site) -> Result<Option<Dense>, ModelError> {
     let constant = site.constant(1).map(|b| (b.shape(), b.data()));
     let Some((&[rows, columns], Data::F32(all))) = constant else {
         return Ok(None);
@@ -116,7 +116,7 @@ fn packed(site: &Site) -> Result<Option<Dense>, Unfit> {
     let dense = Dense::new(sizes, &weight, site.setting, site.budget);
     dense
         .map(Some)
-        .map_err(|fault| Unfit::Unsupported(fault.text()))
+        .map_err(|fault| ModelError::Unsupported(fault.text()))
 }
 
 fn dense_kernel(dense: Dense) -> Kernel {

@@ -2,9 +2,9 @@
 
 use crate::{cases, writer::*};
 use holdfast_onnx::{Exact, describe};
-use holdfast_tensor::{Data, Runtime, Tensor, Unfit};
+use holdfast_tensor::{Data, Runtime, Tensor, ModelError};
 
-fn refusal(file: &[u8]) -> Unfit {
+fn error_of(file: &[u8]) -> ModelError {
     Exact::default().load(file).err().expect("a refusal")
 }
 
@@ -24,14 +24,14 @@ fn other_files_are_named() {
         (b"version https://git-lfs.github.com/spec/v1\n", "Git LFS"),
         (b"a,b\n1,2\n", "not an ONNX model"),
     ] {
-        let Err(Unfit::Malformed(why)) = describe(file) else {
+        let Err(ModelError::Malformed(why)) = describe(file) else {
             panic!("{told} is not refused as malformed");
         };
         assert!(
             why.contains(told) && why.contains("converted to ONNX"),
             "{why}"
         );
-        assert_eq!(refusal(file), Unfit::Malformed(why));
+        assert_eq!(error_of(file), ModelError::Malformed(why));
     }
     assert!((0..whole.len()).all(|end| describe(&whole[..end]).is_err()));
 }
@@ -55,7 +55,7 @@ fn a_model_that_cannot_run_is_described() {
     assert_eq!(said.operators[1], ("ai.onnx.ml.CastMap".into(), "0".into()));
     let (operator, node) = said.operators[0].clone();
     assert_eq!((&*operator, &*node), ("If", "`choice`"));
-    assert_eq!(refusal(&file.concat()), Unfit::Operator { operator, node });
+    assert_eq!(error_of(&file.concat()), ModelError::Operator { operator, node });
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn deep_networks_are_left_to_another_runtime() {
     };
     for name in cases::FOREIGN {
         let file = std::fs::read(folder.join(format!("{name}.onnx"))).unwrap();
-        let Unfit::Operator { operator, node } = refusal(&file) else {
+        let ModelError::Operator { operator, node } = error_of(&file) else {
             panic!("{name} is not refused for an operator");
         };
         assert!(
@@ -138,7 +138,7 @@ fn what_cannot_run_is_refused_at_load() {
             "in one file",
         ),
     ] {
-        let why = refusal(&model(&parts)).to_string();
+        let why = error_of(&model(&parts)).to_string();
         assert!(why.contains(told), "{why}");
     }
 }

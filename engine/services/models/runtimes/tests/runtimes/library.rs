@@ -8,9 +8,9 @@ use std::path::Path;
 fn wrong_places_are_refused() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     for place in ["absent.so", "Cargo.toml", "src", "/dev/null"] {
-        let refusal = OnnxRuntime::open(&package.join(place), 1).unwrap_err();
-        assert!(refusal.contains(place), "{refusal}");
-        assert!(refusal.contains("pip install onnxruntime"), "{refusal}");
+        let error = OnnxRuntime::open(&package.join(place), 1).unwrap_err();
+        assert!(error.contains(place), "{error}");
+        assert!(error.contains("pip install onnxruntime"), "{error}");
     }
 }
 
@@ -30,6 +30,6 @@ fn a_library_that_is_cut_short_is_refused() {
     let program = std::fs::read(std::env::current_exe().unwrap()).unwrap();
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libonnxruntime.so");
     std::fs::write(&file, &program[..100_000]).unwrap();
-    let refusal = OnnxRuntime::open(&file, 1).unwrap_err();
-    assert!(refusal.contains("is truncated"), "{refusal}");
+    let error = OnnxRuntime::open(&file, 1).unwrap_err();
+    assert!(error.contains("is truncated"), "{error}");
 }

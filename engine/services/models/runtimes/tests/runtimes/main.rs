@@ -7,7 +7,7 @@
 mod files;
 mod library;
 mod references;
-mod refusals;
+mod load_errors;
 mod types;
 
 use holdfast_runtimes::{OnnxRuntime, Rten};

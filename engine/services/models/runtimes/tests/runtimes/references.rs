@@ -2,7 +2,7 @@
 
 use crate::{list, onnxruntime, runtimes};
 use holdfast_runtimes::Rten;
-use holdfast_tensor::{Data, DataType, Model, Runtime, Spec, Tensor, Unfit};
+use holdfast_tensor::{Data, DataType, Model, Runtime, Spec, Tensor, ModelError};
 use serde_json::Value;
 use std::{fs, thread};
 
@@ -95,9 +95,9 @@ fn onnx_runtime_runs_the_classical_models() {
 fn rten_refuses_the_classical_models() {
     for name in CLASSICAL {
         let Some((file, _)) = read(name) else { return };
-        let refusal = Rten::new(1).load(&file).err().unwrap();
-        let is_named = matches!(&refusal, Unfit::Operator { operator, .. } if operator.starts_with("ai.onnx.ml."));
-        assert!(is_named, "{name}: {refusal:?}");
+        let error = Rten::new(1).load(&file).err().unwrap();
+        let is_named = matches!(&error, ModelError::Operator { operator, .. } if operator.starts_with("ai.onnx.ml."));
+        assert!(is_named, "{name}: {error:?}");
     }
 }
 
@@ -169,8 +169,8 @@ fn a_file_that_is_cut_short_is_malformed() {
     };
     for runtime in runtimes() {
         for length in [0, 1, 100, file.len() / 2, file.len() - 1] {
-            let refusal = runtime.load(&file[..length]).err();
-            assert!(matches!(refusal, Some(Unfit::Malformed(_))), "{refusal:?}");
+            let error = runtime.load(&file[..length]).err();
+            assert!(matches!(error, Some(ModelError::Malformed(_))), "{error:?}");
         }
     }
 }

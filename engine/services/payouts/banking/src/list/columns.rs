@@ -165,7 +165,7 @@ impl<'a> Columns<'a> {
         })
     }
 
-    fn refusal(&self, column: usize, cause: impl AsRef<str>) -> SheetError {
+    fn column_error(&self, column: usize, cause: impl AsRef<str>) -> SheetError {
         self.table.error(&self.table.header, column, cause)
     }
 
@@ -215,10 +215,10 @@ impl<'a> Columns<'a> {
         };
         let left = contenders(&found, taxes);
         let (role, amount) = left[0];
-        let mut rivals: Vec<usize> = left[1..].iter().map(|(_, column)| *column).collect();
+        let mut alternatives: Vec<usize> = left[1..].iter().map(|(_, column)| *column).collect();
         let deductions = self.take(Deduction);
         if !matches!(role, ToPay | Due | NetPay | Net) {
-            rivals.extend(
+            alternatives.extend(
                 self.unknown(names_amount)
                     .chain(deductions)
                     .filter(has_numbers),
@@ -237,12 +237,12 @@ impl<'a> Columns<'a> {
                     .any(|row| row.get(*other) != row.get(amount))
         };
         let balance = self.other_balance(role, amount);
-        if let Some(rival) = rivals.into_iter().find(differs).or(balance) {
+        if let Some(alternative) = alternatives.into_iter().find(differs).or(balance) {
             let name = &table.header.cells[amount];
-            return Err(self.refusal(rival, format!("makes it ambiguous whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
+            return Err(self.column_error(alternative, format!("makes it ambiguous whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
         }
         if role == Net && has_vat || role == Gross && is_payroll {
-            return Err(self.refusal(amount, format!("may be the amount before taxes: {ADVICE}")));
+            return Err(self.column_error(amount, format!("may be the amount before taxes: {ADVICE}")));
         }
         self.amount = amount;
         Ok(())
@@ -279,7 +279,7 @@ impl<'a> Columns<'a> {
             .unknown(|header| key(header).contains("iban"))
             .find(has_ibans);
         if let Some(column) = other_iban.filter(|_| !iban_is_named && !account_is_named) {
-            return Err(self.refusal(
+            return Err(self.column_error(
                 column,
                 "also contains IBANs: remove it, or name the correct column `Recipient IBAN`",
             ));
@@ -294,7 +294,7 @@ impl<'a> Columns<'a> {
                 .flat_map(|role| self.all(*role))
                 .any(|party| !self.is_constant(*party))
         {
-            return Err(self.refusal(column, "is the same for all recipients, so it may be your own account: name it `Payer account` or `Recipient account`"));
+            return Err(self.column_error(column, "is the same for all recipients, so it may be your own account: name it `Payer account` or `Recipient account`"));
         }
         Ok(())
     }
@@ -393,7 +393,7 @@ impl<'a> Columns<'a> {
                 self.retain(role, |_, column| column == best);
             } else if let Some(other) = others.iter().find(conflicts) {
                 let name = &self.table.header.cells[best];
-                return Err(self.refusal(
+                return Err(self.column_error(
                     *other,
                     format!(
                         "means the same as `{name}`, but has different values: remove one of them"

@@ -3,7 +3,7 @@
 use super::{
     Row,
     columns::{Columns, cell},
-    doubts::is_garbled,
+    heuristics::is_garbled,
     words::{Role, Word, is_credit},
 };
 use crate::{

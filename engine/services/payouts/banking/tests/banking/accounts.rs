@@ -50,7 +50,7 @@ fn numbers_get_their_normal_form() {
 }
 
 #[test]
-fn a_refusal_names_its_cause() {
+fn an_error_names_its_cause() {
     for (result, cause) in [
         (bic("COBADEF"), "8 or 11"),
         (bic("COBAQQFF"), "country code, not QQ"),

@@ -107,9 +107,9 @@ fn one_payment_is_followed_from_its_order_to_its_return() {
     assert_eq!((&recall.refs, &recall.reason.code), (&refs, &some("DUPL")));
     assert_eq!((&back.refs, &back.reason.code), (&refs, &some("FOCR")));
     assert_eq!((back.returned, back.date), (euros(50_000), ordered.date));
-    let refusal = &items!(Resolutions, file(9))[0];
+    let rejection = &items!(Resolutions, file(9))[0];
     assert_eq!(
-        (refusal.verdict, &refusal.reason.code),
+        (rejection.verdict, &rejection.reason.code),
         (Verdict::Refused, &some("CUST"))
     );
     let statement = &items!(Statements, file(11))[0];

@@ -80,7 +80,7 @@ impl Interval {
 impl Aggregation<'_> {
     pub(super) fn histogram(&self) -> Result<Value, Error> {
         let (source, interval) = (self.source()?, Interval::read(self.kind, &self.options)?);
-        let (zone, mut buckets, mut unfit) = (
+        let (zone, mut buckets, mut invalid) = (
             &source.context.zone,
             BTreeMap::<i64, Vec<Address>>::new(),
             None,
@@ -88,10 +88,10 @@ impl Aggregation<'_> {
         self.numbers(&source, |address, number| {
             match interval.bucket(number, zone) {
                 Some(bucket) => add_once(buckets.entry(bucket).or_default(), address),
-                None => unfit = Some(number),
+                None => invalid = Some(number),
             }
         })?;
-        if let Some(number) = unfit {
+        if let Some(number) = invalid {
             return Err(format!(
                 "value {number:e} of [{}] is out of range for this interval",
                 source.name

@@ -38,14 +38,14 @@ impl Pair {
             return;
         }
         self.enable().await;
-        self.dice.is_guarded = true;
+        self.generator.is_guarded = true;
         let root = self.log_in(&credentials(ROOT, "secret")).await;
         let root = root.expect("root logs in");
         let mut sessions = BTreeMap::new();
         while self.goes_on(until) {
-            let name = self.dice.pick(&USERS);
+            let name = self.generator.pick(&USERS);
             self.channels = sessions.get(name).unwrap_or(&anonymous).clone();
-            match self.dice.below(20) {
+            match self.generator.below(20) {
                 0..6 => {
                     self.channels = root.clone();
                     self.manage().await;
@@ -65,11 +65,11 @@ impl Pair {
             .await;
         self.both(Call::AUTH_DISABLE, &Empty {}).await;
         self.channels = anonymous;
-        self.dice.is_guarded = false;
+        self.generator.is_guarded = false;
     }
 
     fn password(&mut self) -> &'static str {
-        self.dice
+        self.generator
             .pick(&["usual", "usual", "usual", "usual", "öther"])
     }
 
@@ -102,7 +102,7 @@ impl Pair {
     }
 
     async fn manage(&mut self) {
-        match self.dice.below(21) {
+        match self.generator.below(21) {
             0 => self.both(Call::AUTH_STATUS, &Empty {}).await,
             1..11 => self.manage_user().await,
             _ => self.manage_role().await,
@@ -111,13 +111,13 @@ impl Pair {
 
     async fn manage_user(&mut self) {
         let (name, role): (String, String) =
-            (self.dice.pick(&USERS).into(), self.dice.pick(&ROLES).into());
+            (self.generator.pick(&USERS).into(), self.generator.pick(&ROLES).into());
         let password = self.password().into();
-        match self.dice.below(20) {
+        match self.generator.below(20) {
             0..5 => {
-                let no_password = self.dice.one_in(4);
+                let no_password = self.generator.one_in(4);
                 let options = self
-                    .dice
+                    .generator
                     .seldom(2, |_| Some(UserAddOptions { no_password }));
                 self.both(
                     Call::USER_ADD,
@@ -131,7 +131,7 @@ impl Pair {
                 .await;
             }
             // etcd takes this for a client without a token that asks about itself. We ask it for a token.
-            5..8 if self.dice.is_guarded && name.is_empty() => {}
+            5..8 if self.generator.is_guarded && name.is_empty() => {}
             5..8 => self.both(Call::USER_GET, &Name { name }).await,
             8 => self.both(Call::USER_LIST, &Empty {}).await,
             9 => self.both(Call::USER_DELETE, &Name { name }).await,
@@ -164,16 +164,16 @@ impl Pair {
     }
 
     async fn manage_role(&mut self) {
-        let role = self.dice.pick(&ROLES).into();
-        let (key, range_end) = self.dice.pick(&RANGES);
+        let role = self.generator.pick(&ROLES).into();
+        let (key, range_end) = self.generator.pick(&RANGES);
         let (key, range_end) = (key.into(), range_end.into());
-        match self.dice.below(22) {
+        match self.generator.below(22) {
             0..4 => self.both(Call::ROLE_ADD, &Name { name: role }).await,
             4..7 => self.both(Call::ROLE_GET, &RoleName { role }).await,
             7 => self.both(Call::ROLE_LIST, &Empty {}).await,
             8 => self.both(Call::ROLE_DELETE, &RoleName { role }).await,
             9..19 => {
-                let perm_type = PermissionType(self.dice.pick(&[0, 1, 2, 2]));
+                let perm_type = PermissionType(self.generator.pick(&[0, 1, 2, 2]));
                 let perm = Some(Permission {
                     perm_type,
                     key,

@@ -8,10 +8,10 @@ const LONGEST: i64 = 9_000_000_000;
 
 impl Pair {
     pub(super) async fn use_leases(&mut self) {
-        let id = self.dice.lease();
-        match self.dice.below(12) {
+        let id = self.generator.lease();
+        match self.generator.below(12) {
             0..4 => {
-                let ttl = self.dice.pick(&[3_600, 86_400, 1 << 30, LONGEST + 1]);
+                let ttl = self.generator.pick(&[3_600, 86_400, 1 << 30, LONGEST + 1]);
                 self.both(Call::LEASE_GRANT, &LeaseGrantRequest { ttl, id })
                     .await;
             }
@@ -27,7 +27,7 @@ impl Pair {
             _ => {
                 let request = LeaseTimeToLiveRequest {
                     id,
-                    keys: !self.dice.one_in(4),
+                    keys: !self.generator.one_in(4),
                 };
                 let _ = self
                     .both_with(Call::LEASE_TIME_TO_LIVE, &request, settle)

@@ -1,13 +1,13 @@
 //! Sends the same random operations to the real etcd and to our node, and compares every field of every reply.
 
 mod auth;
-mod dice;
+mod generator;
 mod leases;
 mod normal;
 mod watches;
 
 use crate::server::{Program, ask, get};
-use dice::Dice;
+use generator::Generator;
 use holdfast_etcd::{Call, Code, Error, Message, messages::*};
 use holdfast_http::grpc::{Channel, Status};
 use normal::Reply;
@@ -26,7 +26,7 @@ const BETWEEN_WATCHES: usize = 500;
 /// etcd and our node, in this order, which have got the same requests so far.
 struct Pair {
     channels: [Channel; 2],
-    dice: Dice,
+    generator: Generator,
     operations: usize,
     events: usize,
     errors: BTreeSet<String>,
@@ -36,7 +36,7 @@ struct Pair {
 impl Pair {
     fn compare<T: Debug + PartialEq>(&mut self, request: &dyn Debug, etcd: &T, ours: &T) {
         if etcd != ours {
-            let (at, compacted) = (self.operations, self.dice.compacted);
+            let (at, compacted) = (self.operations, self.generator.compacted);
             self.differences.push(format!(
                 "operation {at}, compacted at {compacted}: {request:?}\n  etcd: {etcd:?}\n  ours: {ours:?}"
             ));
@@ -67,7 +67,7 @@ impl Pair {
         self.operations += 1;
         self.compare(&(call.method, request), &etcd, &ours);
         match etcd.as_mut().map(Reply::header) {
-            Ok(Some(header)) => self.dice.revision = self.dice.revision.max(header.revision),
+            Ok(Some(header)) => self.generator.revision = self.generator.revision.max(header.revision),
             Ok(None) => {}
             Err(status) => drop(self.errors.insert(status.message.clone())),
         }
@@ -80,21 +80,21 @@ impl Pair {
 
     /// One operation on keys.
     async fn use_keys(&mut self) {
-        match self.dice.below(100) {
+        match self.generator.below(100) {
             0..30 => {
-                let request = self.dice.range();
+                let request = self.generator.range();
                 let _ = self.both_with(Call::RANGE, &request, normal::range).await;
             }
             30..62 => {
-                let request = self.dice.put();
+                let request = self.generator.put();
                 self.both(Call::PUT, &request).await;
             }
             62..68 => {
-                let request = self.dice.delete();
+                let request = self.generator.delete();
                 self.both(Call::DELETE_RANGE, &request).await;
             }
             _ => {
-                let request = self.dice.transaction();
+                let request = self.generator.transaction();
                 let _ = self
                     .both_with(Call::TXN, &request, normal::transaction)
                     .await;
@@ -103,7 +103,7 @@ impl Pair {
     }
 
     async fn use_keys_or_leases(&mut self) {
-        match self.dice.one_in(10) {
+        match self.generator.one_in(10) {
             true => self.use_leases().await,
             false => self.use_keys().await,
         }
@@ -111,15 +111,15 @@ impl Pair {
 
     async fn compact(&mut self) {
         let request = CompactionRequest {
-            revision: self.dice.revision(),
-            physical: self.dice.one_in(4),
+            revision: self.generator.revision(),
+            physical: self.generator.one_in(4),
         };
         if self
             .both_with(Call::COMPACT, &request, |_, _| {})
             .await
             .is_ok()
         {
-            self.dice.compacted = request.revision;
+            self.generator.compacted = request.revision;
         }
     }
 
@@ -134,7 +134,7 @@ impl Pair {
             if self.operations >= watched + BETWEEN_WATCHES {
                 watched = self.operations;
                 self.watch().await;
-            } else if self.dice.one_in(150) {
+            } else if self.generator.one_in(150) {
                 self.compact().await;
             } else {
                 self.use_keys_or_leases().await;
@@ -154,7 +154,7 @@ async fn run_pair(programs: &[Program; 2], seed: u64) -> BTreeSet<String> {
     let (etcd, ours) = tokio::join!(biased; programs[0].start(1), programs[1].start(1));
     let mut pair = Pair {
         channels: [etcd[0].connect().await, ours[0].connect().await],
-        dice: Dice::new(seed),
+        generator: Generator::new(seed),
         operations: 0,
         events: 0,
         errors: BTreeSet::new(),
@@ -163,7 +163,7 @@ async fn run_pair(programs: &[Program; 2], seed: u64) -> BTreeSet<String> {
     pair.run(OPERATIONS / PAIRS).await;
     let differences = pair.differences.join("\n");
     assert!(differences.is_empty(), "seed {seed}:\n{differences}");
-    let (operations, revision, events) = (pair.operations, pair.dice.revision, pair.events);
+    let (operations, revision, events) = (pair.operations, pair.generator.revision, pair.events);
     println!("seed {seed}: {operations} operations, {revision} revisions, {events} events");
     assert!(operations >= OPERATIONS / PAIRS && revision > 5_000 && events > 5_000);
     pair.errors

@@ -3,7 +3,7 @@
 
 use super::{
     Pair,
-    dice::{Dice, OPEN},
+    generator::{Generator, OPEN},
     normal,
 };
 use crate::server::{Watch, all_of, put};
@@ -29,7 +29,7 @@ impl Told {
         let mut response = self.watch.next().await;
         normal::header(&mut response.header);
         if response.created {
-            settle_refusal(&mut response);
+            normalize_rejection(&mut response);
             self.created.push(response);
         } else if response.canceled {
             self.ends.insert(response.watch_id, response);
@@ -79,7 +79,7 @@ impl Told {
 }
 
 /// We refuse a watcher as etcd 3.5.13 does. etcd 3.5.1 echoes its id, and calls each fault of a token a denied permission.
-fn settle_refusal(response: &mut WatchResponse) {
+fn normalize_rejection(response: &mut WatchResponse) {
     let reasons = [
         Error::PERMISSION_DENIED,
         Error::INVALID_TOKEN,
@@ -97,25 +97,25 @@ fn revision(event: &Event) -> i64 {
     event.kv.as_ref().map_or(0, |pair| pair.mod_revision)
 }
 
-fn request(dice: &mut Dice) -> WatchCreateRequest {
-    let (key, range_end) = dice.span();
-    let filters = dice.seldom(2, |dice| {
-        dice.several(2, |dice| FilterType(dice.below(3) as i32))
+fn request(generator: &mut Generator) -> WatchCreateRequest {
+    let (key, range_end) = generator.span();
+    let filters = generator.seldom(2, |generator| {
+        generator.several(2, |generator| FilterType(generator.below(3) as i32))
     });
     // A watcher must begin before the last changes of its round. Versions of etcd differ on negative revisions.
-    let mut start_revision = dice.revision().clamp(0, dice.revision + 2);
+    let mut start_revision = generator.revision().clamp(0, generator.revision + 2);
     // Nothing tells when a watcher that filters everything has noticed a compaction.
     if filters.contains(&FilterType::NOPUT) && filters.contains(&FilterType::NODELETE) {
-        start_revision = start_revision.max(dice.compacted);
+        start_revision = start_revision.max(generator.compacted);
     }
     WatchCreateRequest {
         key,
         range_end,
         start_revision,
         filters,
-        prev_kv: dice.one_in(2),
-        watch_id: dice.seldom(4, |dice| dice.below(WATCHERS as i64)),
-        fragment: dice.one_in(4),
+        prev_kv: generator.one_in(2),
+        watch_id: generator.seldom(4, |generator| generator.below(WATCHERS as i64)),
+        fragment: generator.one_in(4),
         progress_notify: false,
     }
 }
@@ -123,7 +123,7 @@ fn request(dice: &mut Dice) -> WatchCreateRequest {
 impl Pair {
     /// Nothing is compacted during a round: etcd looks up previous values only when it sends an event.
     pub(super) async fn watch(&mut self) {
-        let requests: Vec<_> = (0..WATCHERS).map(|_| request(&mut self.dice)).collect();
+        let requests: Vec<_> = (0..WATCHERS).map(|_| request(&mut self.generator)).collect();
         let (mut etcd, mut ours) = (
             self.create(0, &requests).await,
             self.create(1, &requests).await,
@@ -135,12 +135,12 @@ impl Pair {
         if !self.differences.is_empty() {
             return;
         }
-        etcd.finish(&requests, self.dice.revision).await;
-        ours.finish(&requests, self.dice.revision).await;
+        etcd.finish(&requests, self.generator.revision).await;
+        ours.finish(&requests, self.generator.revision).await;
         for (at, request) in requests.iter().enumerate() {
             self.operations += 1;
             self.compare(request, &etcd.created[at], &ours.created[at]);
-            let (id, compacted) = (etcd.created[at].watch_id, self.dice.compacted);
+            let (id, compacted) = (etcd.created[at].watch_id, self.generator.compacted);
             self.compare(request, &etcd.ends.get(&id), &ours.ends.get(&id));
             let (etcd, ours) = (etcd.events_of(id, compacted), ours.events_of(id, compacted));
             let same = etcd
@@ -192,7 +192,7 @@ impl Pair {
     pub(super) async fn try_to_watch(&mut self) {
         let requests = [WatchCreateRequest {
             start_revision: 0,
-            ..request(&mut self.dice)
+            ..request(&mut self.generator)
         }];
         // For an open range, etcd 3.5.1 checks only the permission for its first key.
         if requests[0].range_end == OPEN {

@@ -153,9 +153,9 @@ impl Model {
             (amount, _) => amount,
         };
         let transfer = Transfer { amount, ..*new };
-        let refusal =
+        let rejection =
             misfit(&transfer, &pending).or_else(|| self.obstacle(&transfer, &pending, now));
-        refusal.map_or(Ok(()), Err)?;
+        rejection.map_or(Ok(()), Err)?;
         let or = |own: u128, other: u128| if own == 0 { other } else { own };
         Ok(Transfer {
             debit_account_id: pending.debit_account_id,

@@ -1,0 +1,113 @@
+//! Groups that are bootstrapped by their first write. They do not exist in a cluster that never uses their services.
+
+use crate::{groups::Starter, replica::VERSION_TIMEOUT};
+use holdfast_api::{GroupCreator, Problem, ProblemKind, backend::unread};
+use holdfast_host::BoxFuture;
+use holdfast_replica::{GroupCommand, meet};
+
+/// Bootstraps a group on the first write to its service.
+#[derive(Clone)]
+pub(crate) struct GroupBootstrap {
+    pub starter: Starter,
+    /// The name of the group, and of its service in messages.
+    pub name: &'static str,
+    /// The data version that introduced the group.
+    pub since: u32,
+}
+
+impl GroupBootstrap {
+    /// Waits until the cluster has the group. Returns false if the node stops first.
+    pub async fn is_founded_later(&self) -> bool {
+        let mut cluster = self.starter.first.cluster();
+        let founded = cluster.wait_for(|cluster| cluster.groups.contains_key(self.name));
+        founded.await.is_ok()
+    }
+
+    fn is_known(&self) -> bool {
+        self.starter
+            .first
+            .cluster()
+            .borrow()
+            .groups
+            .contains_key(self.name)
+    }
+
+    /// Returns the reachable members. The others join the group when they come back.
+    async fn initial_members(&self) -> Result<Vec<u64>, String> {
+        let Starter {
+            first, settings, ..
+        } = &self.starter;
+        let host = first.host();
+        let (own, members, mut initial_members) = (
+            settings.raft.id,
+            first.cluster().borrow().members.clone(),
+            Vec::new(),
+        );
+        for (member, address) in &members {
+            if *member != own {
+                match host
+                    .timeout(VERSION_TIMEOUT, meet(host, own, *member, address))
+                    .await
+                {
+                    Ok(Ok(met)) if met.version < self.since => {
+                        return Err(format!(
+                            "node {member} runs a version that does not support it"
+                        ));
+                    }
+                    Ok(Ok(_)) => {}
+                    _ => continue,
+                }
+            }
+            initial_members.push(*member);
+        }
+        let standing = *first.disk().standing().borrow();
+        match initial_members.len() * 2 > members.len()
+            && (standing.is_upgraded || initial_members.len() == members.len())
+        {
+            true => Ok(initial_members),
+            false => Err(format!(
+                "only {} of {} members are reachable and run a version that supports it",
+                initial_members.len(),
+                members.len()
+            )),
+        }
+    }
+}
+
+impl GroupCreator for GroupBootstrap {
+    fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>> {
+        Box::pin(async {
+            Ok(self.is_known()
+                || self
+                    .starter
+                    .first
+                    .has_group(self.name)
+                    .await
+                    .map_err(unread)?)
+        })
+    }
+
+    fn found(&self) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(async {
+            if self.is_founded().await? {
+                return Ok(());
+            }
+            let refused = |why: String| {
+                Problem::new(
+                    ProblemKind::Unavailable,
+                    format!("{} cannot start yet: {why}", self.name),
+                )
+            };
+            let command = GroupCommand::Found {
+                name: self.name.to_owned(),
+                founders: self.initial_members().await.map_err(refused)?,
+            };
+            self.starter
+                .first
+                .change_group(command)
+                .await
+                .map_err(unread)?
+                .map_err(|rejection| refused(rejection.to_string()))
+        })
+    }
+}

@@ -1,0 +1,226 @@
+//! A node's background maintenance: it compacts the store, reloads certificates, gives up leadership when the disk
+//! hangs, and raises alarms.
+
+mod alarms;
+mod split_brain;
+
+pub(crate) use alarms::Reading;
+
+use crate::{
+    Catalog, Mutant,
+    config::Config,
+    credentials::Credentials,
+    groups::{Groups, Starter},
+    supervision,
+    wire::Alarm,
+};
+use alarms::SLOW_WRITE;
+use holdfast_api::{
+    lifecycle::{HealthCheck, Lifecycle},
+    metrics::Page,
+};
+use holdfast_host::{Host, Supervisor, race::both};
+use holdfast_kv::{Kv, api::Keeper};
+use holdfast_planted::planted;
+use holdfast_replica::{Consistency, ReplicaHandle};
+use split_brain::SplitBrainDetector;
+use std::{
+    convert::Infallible,
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+/// The names of the node's own alarms, each with whether it is logged here. The replica logs the others when they
+/// occur.
+pub(crate) const ALARMS: [(&str, bool); 11] = [
+    ("no-leader", false),
+    ("member-down", false),
+    ("member-behind", true),
+    ("service-off", true),
+    ("service-stopped", true),
+    ("slow-disk", false),
+    ("disk-space", true),
+    ("quota-near", true),
+    ("quota", true),
+    ("certificate", true),
+    ("other-cluster", true),
+];
+/// Interval between checks of the certificate files and the alarms.
+const LOOK: Duration = Duration::from_secs(2);
+/// A disk counts as hung if a log write has been in flight for this long.
+const HUNG: Duration = Duration::from_secs(5);
+/// Interval between checks for a hung disk.
+const LOOK_AT_DISK: Duration = Duration::from_secs(1);
+
+/// The parts of a node that need background maintenance. Clones share state.
+#[derive(Clone)]
+pub struct Maintenance {
+    pub host: Host,
+    pub replica: ReplicaHandle<Kv>,
+    pub groups: Groups,
+    pub keeper: Keeper,
+    pub credentials: Credentials,
+    /// The data directory.
+    pub data: PathBuf,
+    pub mutant: Option<Mutant>,
+    pub catalog: &'static Catalog,
+    /// The running services, in start order.
+    services: Arc<Mutex<Vec<Arc<dyn Lifecycle>>>>,
+    split_brain: SplitBrainDetector,
+}
+
+impl Maintenance {
+    pub fn new(
+        starter: &Starter,
+        config: &Config,
+        catalog: &'static Catalog,
+        credentials: Credentials,
+        mutant: Option<Mutant>,
+    ) -> Maintenance {
+        Maintenance {
+            host: starter.host.clone(),
+            replica: starter.first.clone(),
+            groups: starter.groups.clone(),
+            keeper: Keeper::new(&starter.host, starter.first.clone(), config.kv),
+            credentials,
+            data: config.node.data.clone(),
+            mutant,
+            catalog,
+            services: Arc::default(),
+            split_brain: SplitBrainDetector::new(config),
+        }
+    }
+
+    /// Registers a started service for health checks and shutdown.
+    pub fn register(&self, service: Arc<dyn Lifecycle>) {
+        self.services().push(service);
+    }
+
+    fn services(&self) -> MutexGuard<'_, Vec<Arc<dyn Lifecycle>>> {
+        self.services.lock().expect("no panic under this lock")
+    }
+
+    /// Closes the services' own listeners and waits for their requests in flight.
+    pub async fn drain(&self, timeout: Duration) {
+        let services = self.services().clone();
+        for service in services {
+            service.drain(timeout).await;
+        }
+    }
+
+    /// Stops the services in reverse start order.
+    pub async fn shutdown(&self, timeout: Duration) {
+        let services = std::mem::take(&mut *self.services());
+        for service in services.iter().rev() {
+            supervision::call(&self.host, service.name(), service.shutdown(timeout)).await;
+        }
+    }
+
+    pub async fn run(self) -> Infallible {
+        let compaction = Box::pin(async {
+            self.keeper.run().await;
+        });
+        let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
+        both(compaction, both(self.watch(), self.watch_disk())).await;
+        unreachable!("the maintenance loop never ends")
+    }
+
+    /// Gives up leadership while the disk hangs. This is a separate loop because it must never wait for that disk.
+    async fn watch_disk(&self) {
+        let mut hung = false;
+        loop {
+            self.host.sleep(LOOK_AT_DISK).await;
+            let writing_for = self.replica.writing_for();
+            let hangs = writing_for >= HUNG;
+            if hangs && !hung {
+                tracing::warn!(alarm = "slow-disk", "{}", alarms::stalled(writing_for));
+            }
+            if hangs && !planted!(self.mutant, HungLeaderStays) {
+                self.replica.give_way();
+            }
+            hung = hangs;
+        }
+    }
+
+    async fn watch(&self) {
+        let mut raised: Vec<Alarm> = Vec::new();
+        loop {
+            self.host.sleep(LOOK).await;
+            if !planted!(self.mutant, FilesReadOnce) {
+                self.credentials.renew().await;
+            }
+            self.split_brain.look(&self.replica).await;
+            let mut now = self.read(None).await.alarms();
+            now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
+            // Compare other alarms by name only, because their text contains numbers that change.
+            let is_in = |all: &[Alarm], one: &Alarm| {
+                all.iter().any(|other| {
+                    other == one || other.name == one.name && one.name != "certificate"
+                })
+            };
+            for alarm in now.iter().filter(|alarm| !is_in(&raised, alarm)) {
+                tracing::warn!(alarm = alarm.name, "{}", alarm.detail);
+            }
+            for alarm in raised.iter().filter(|alarm| !is_in(&now, alarm)) {
+                tracing::info!(alarm = alarm.name, "alarm cleared");
+            }
+            raised = now;
+        }
+    }
+
+    /// Runs the health check of each service that is not stopped, and returns their alarms.
+    async fn check_services(
+        &self,
+        disk_timeout: Option<Duration>,
+        mut page: Option<&mut Page>,
+    ) -> Vec<Alarm> {
+        let services = self.services().clone();
+        let mut alarms = Vec::new();
+        for service in services {
+            let mut check = HealthCheck::new(&self.host, disk_timeout, page.as_deref_mut());
+            supervision::call(&self.host, service.name(), service.check(&mut check)).await;
+            alarms.extend(check.into_alarms().into_iter().map(|detail| Alarm {
+                name: format!("{}-stuck", service.name()),
+                detail,
+            }));
+        }
+        alarms
+    }
+
+    /// Reads the state from which alarms and metrics are computed. Services write their own metrics to `page`.
+    pub(crate) async fn read(&self, page: Option<&mut Page>) -> Reading {
+        let main = self.replica.status().await.ok();
+        let groups = self.groups.status().await;
+        let store = self.replica.read(Consistency::Stale).await;
+        let (size, data) = (store.map(|store| store.size()), self.data.clone());
+        let writing_for = self.replica.writing_for();
+        // A hung disk may block this call too, and the alarm must still be reported.
+        let free_bytes = match writing_for < SLOW_WRITE {
+            true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
+            false => None,
+        };
+        let disk_timeout = (writing_for < SLOW_WRITE).then_some(SLOW_WRITE);
+        let services = self.check_services(disk_timeout, page).await;
+        let cluster = self.replica.cluster().borrow().clone();
+        Reading {
+            services,
+            stopped: self
+                .host
+                .supervisor()
+                .map(Supervisor::stopped)
+                .unwrap_or_default(),
+            now: self.host.now(),
+            main,
+            groups,
+            switched_off: self.groups.switched_off(&cluster),
+            size: size.unwrap_or_default(),
+            quota: self.keeper.bounds().quota_bytes,
+            free_bytes,
+            writing_for,
+            peers_refused: self.credentials.peers_refused(),
+            credentials: self.credentials.warnings(),
+            conflicting_peers: self.split_brain.found(),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Detects peers that run as another cluster of the same name, for example after a restore on each of them.
+
+use crate::{config::Config, lineage::same_cluster_check, replica::VERSION_TIMEOUT};
+use holdfast_kv::Kv;
+use holdfast_replica::{SameClusterCheck, Met, ReplicaHandle, meet};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+/// The peers in a node's configuration, and those among them that run in another cluster. Clones share the results.
+#[derive(Clone)]
+pub(crate) struct SplitBrainDetector {
+    peers: Arc<BTreeMap<u64, String>>,
+    same_cluster_check: SameClusterCheck,
+    found: Arc<Mutex<Vec<u64>>>,
+}
+
+impl SplitBrainDetector {
+    pub fn new(config: &Config) -> SplitBrainDetector {
+        let mut peers = config.members();
+        peers.remove(&config.node.id);
+        SplitBrainDetector {
+            peers: Arc::new(peers),
+            same_cluster_check: same_cluster_check(config),
+            found: Arc::default(),
+        }
+    }
+
+    /// Probes the peers if this node is the only member of its cluster, because it then has no other contact with them.
+    pub async fn look(&self, replica: &ReplicaHandle<Kv>) {
+        let (host, own) = (replica.host(), *replica.disk().standing().borrow());
+        let is_conflicting = |met: &Met| {
+            let has_other_data = met.is_alone || met.birth != 0 && met.birth != own.birth;
+            (self.same_cluster_check)(met) && met.has_leader && has_other_data
+        };
+        let mut found = Vec::new();
+        for (peer, address) in self.peers.iter().filter(|_| own.is_alone && own.leads) {
+            let met = host.timeout(VERSION_TIMEOUT, meet(host, own.id, *peer, address));
+            if matches!(met.await, Ok(Ok(met)) if is_conflicting(&met)) {
+                found.push(*peer);
+            }
+        }
+        *self.lock() = found;
+    }
+
+    /// Returns the IDs of the peers that were in another cluster at the last check.
+    pub fn found(&self) -> Vec<u64> {
+        self.lock().clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.found.lock().expect("no panic under this lock")
+    }
+}

@@ -1,0 +1,23 @@
+//! Deprecated aliases for released names.
+
+use crate::Members;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `GroupRecord`")]
+pub use crate::members::GroupRecord as Founding;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `MembershipError`")]
+pub use crate::members::MembershipError as GroupRefusal;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SameClusterCheck`")]
+pub use crate::start::SameClusterCheck as Kin;
+
+impl Members {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `cluster_id`")]
+    pub fn birth(&self) -> u64 {
+        self.cluster_id()
+    }
+}

@@ -1,0 +1,50 @@
+//! A generic error for services whose clients need only an error kind and a message.
+
+use crate::{Fault, SqlError};
+use serde::{Deserialize, Serialize};
+
+/// The reason that a command was rejected, with a message for the client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CommandError {
+    /// The command refers to something that does not exist.
+    NotFound(String),
+    /// The command is invalid, on its own or in combination with the stored records.
+    Invalid(String),
+    /// The command conflicts with the current state.
+    Conflict(String),
+}
+
+impl CommandError {
+    /// Returns the message.
+    pub fn words(self) -> String {
+        let (CommandError::NotFound(words) | CommandError::Invalid(words) | CommandError::Conflict(words)) = self;
+        words
+    }
+}
+
+/// The result of one step of a command.
+pub type Applied<T = ()> = Result<T, Fault<CommandError>>;
+
+/// Rejects the command with [`CommandError::NotFound`].
+pub fn not_found(words: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::NotFound(words.into()))
+}
+
+/// Rejects the command with [`CommandError::Invalid`].
+pub fn invalid(words: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::Invalid(words.into()))
+}
+
+/// Rejects the command with [`CommandError::Conflict`].
+pub fn conflict(words: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::Conflict(words.into()))
+}
+
+/// Separates a rejection from an SQL error.
+pub fn separated<T>(applied: Applied<T>) -> Result<Result<T, CommandError>, SqlError> {
+    match applied {
+        Ok(value) => Ok(Ok(value)),
+        Err(Fault::Refused(rejection)) => Ok(Err(rejection)),
+        Err(Fault::Sql(error)) => Err(error),
+    }
+}

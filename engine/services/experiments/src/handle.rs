@@ -1,0 +1,241 @@
+//! The parts of the service that one node has beside the tables, and the analysis of stored rows.
+
+use crate::{Experiments, FlagTables, record::Record, witness::Pending};
+use holdfast_api::{Backend, Problem, ProblemKind as P, units};
+use holdfast_experiment::{EVENTS, EXPOSURES, Exposed, Horizon, Join, Mutant, Report, events::Row};
+use holdfast_host::BoxFuture;
+use serde::Deserialize;
+use std::{
+    collections::BTreeMap,
+    ops::Deref,
+    sync::{Arc, Mutex},
+};
+
+/// `[experiments]`. Events are stored in the column store, so experiments require `columns.enabled`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ExperimentsSection {
+    /// Whether this node evaluates guardrails when it is the leader. Must be the same on all members.
+    pub enabled: bool,
+    /// The maximum size of an uploaded file of exposures or events.
+    #[serde(deserialize_with = "units::bytes")]
+    pub upload_bytes: u64,
+}
+
+impl Default for ExperimentsSection {
+    fn default() -> Self {
+        ExperimentsSection {
+            enabled: true,
+            upload_bytes: 128 << 20,
+        }
+    }
+}
+
+/// A table of the column store.
+#[derive(Clone, Copy, Debug)]
+pub struct Table {
+    /// Its name.
+    pub name: &'static str,
+    /// Its columns, in the order of the rows that are added.
+    pub columns: &'static [&'static str],
+    /// The statement that makes it.
+    pub create: &'static str,
+}
+
+impl Table {
+    pub(crate) const EXPOSURES: Table = Table {
+        name: EXPOSURES,
+        columns: &["experiment", "occurred_at", "unit", "variant", "cluster_id"],
+        create: "CREATE TABLE IF NOT EXISTS experiment_exposures (experiment text NOT NULL, occurred_at timestamptz NOT NULL, \
+                 unit text NOT NULL, variant text NOT NULL, cluster_id text) ORDER BY (experiment, occurred_at)",
+    };
+    pub(crate) const EVENTS: Table = Table {
+        name: EVENTS,
+        columns: &["event", "occurred_at", "unit", "value", "id"],
+        create: "CREATE TABLE IF NOT EXISTS experiment_events (event text NOT NULL, occurred_at timestamptz NOT NULL, \
+                 unit text NOT NULL, value double precision, id text) ORDER BY (event, occurred_at)",
+    };
+}
+
+/// An analysis that takes the rows of a query.
+pub enum Reading {
+    /// It takes exposures.
+    Exposures(Exposed),
+    /// It takes events.
+    Events(Join),
+}
+
+impl Reading {
+    /// Takes a row: its time, and its unit, name, and cluster or id, and its value.
+    ///
+    /// # Errors
+    /// If somebody has put an exposure into the table that does not fit the plan.
+    pub fn take(
+        &mut self,
+        time: i64,
+        [unit, name, further]: [Option<&str>; 3],
+        value: Option<f64>,
+    ) -> Result<(), String> {
+        let Some((unit, name)) = unit.zip(name) else {
+            return Ok(());
+        };
+        let row = Row {
+            line: 0,
+            time,
+            unit,
+            name,
+            value,
+            id: further,
+            experiment: None,
+            cluster: further,
+        };
+        match self {
+            Reading::Exposures(exposed) => exposed
+                .take(&row)
+                .map_err(|why| format!("invalid row in {EXPOSURES}: {why}")),
+            Reading::Events(join) => {
+                join.take(&row);
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the memory that it holds.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Reading::Exposures(exposed) => exposed.bytes(),
+            Reading::Events(join) => join.bytes(),
+        }
+    }
+}
+
+/// The place of exposures and events.
+pub trait Store: Send + Sync {
+    /// Adds rows in CSV to a table, in one transaction.
+    fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>>;
+    /// Gives the rows of a query to an analysis. It sees all rows that were acknowledged.
+    fn scan<'a>(
+        &'a self,
+        query: &'a str,
+        reading: Box<Reading>,
+    ) -> BoxFuture<'a, Result<Box<Reading>, Problem>>;
+}
+
+/// Has the node's flags take over the newest change.
+pub struct Refresh(pub Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>);
+
+/// The service at one node. Clones are the same.
+#[derive(Clone)]
+pub struct ExperimentsHandle(Arc<Shared>);
+
+/// See [`ExperimentsHandle`].
+pub struct Shared {
+    pub(crate) backend: Arc<Backend>,
+    pub(crate) section: ExperimentsSection,
+    pub(crate) flags: &'static dyn FlagTables,
+    pub(crate) mutant: Option<Mutant>,
+    pub(crate) pending: Mutex<Pending>,
+    /// Held while exposures from flags are stored.
+    pub(crate) flushing: tokio::sync::Mutex<()>,
+    store: Option<Box<dyn Store>>,
+    /// Held during an analysis, so that their memory does not add up.
+    analysing: tokio::sync::Mutex<()>,
+    warnings: Mutex<BTreeMap<String, String>>,
+}
+
+impl Deref for ExperimentsHandle {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.0
+    }
+}
+
+impl ExperimentsHandle {
+    /// Makes the service of a node. Without a store, it only keeps plans.
+    pub fn new(
+        backend: Arc<Backend>,
+        section: ExperimentsSection,
+        store: Option<Box<dyn Store>>,
+        Experiments { flags, mutant }: Experiments,
+    ) -> ExperimentsHandle {
+        ExperimentsHandle(Arc::new(Shared {
+            backend,
+            section,
+            flags,
+            mutant,
+            store,
+            pending: Mutex::default(),
+            flushing: tokio::sync::Mutex::default(),
+            analysing: tokio::sync::Mutex::default(),
+            warnings: Mutex::default(),
+        }))
+    }
+
+    pub(crate) fn store(&self) -> Result<&dyn Store, Problem> {
+        let lacking = || {
+            Problem::new(
+                P::WrongStatus,
+                "experiments require the column store, which is disabled on this node: set columns.enabled = true",
+            )
+        };
+        self.store.as_deref().ok_or_else(lacking)
+    }
+
+    /// Returns the wall clock, in microseconds since 1970.
+    pub(crate) fn now(&self) -> i64 {
+        (self.backend.host.unix_time().as_nanos() / 1_000).cast_signed()
+    }
+
+    /// Notes that some work fails, or does not any more.
+    pub(crate) fn note(&self, work: &str, failure: Option<String>) {
+        let mut warnings = self.warnings.lock().expect("no panic under this lock");
+        match failure {
+            Some(why) => drop(warnings.insert(work.to_owned(), why)),
+            None => warnings.retain(|known, _| !known.starts_with(work)),
+        }
+    }
+
+    /// Returns a sentence for each work that fails at this node.
+    pub fn warnings(&self) -> Vec<String> {
+        let warnings = self.warnings.lock().expect("no panic under this lock");
+        warnings
+            .iter()
+            .map(|(work, why)| format!("{work} fails: {why}"))
+            .collect()
+    }
+
+    /// Works out the report of an experiment from the rows that are stored now.
+    pub(crate) async fn analyse(&self, record: &Record) -> Result<Report, Problem> {
+        let (store, host, design) = (
+            self.store()?,
+            &self.backend.host,
+            Arc::new(record.design(self.mutant)?),
+        );
+        let _turn = self.analysing.lock().await;
+        let known = self.now() - design.plan.delay.unwrap_or_default().0;
+        let horizon = record
+            .stopped
+            .map_or(Horizon::Running(known), Horizon::Stopped);
+        let (exposures, events) = (design.exposures_query(), design.events_query(horizon));
+        let mut reading = store
+            .scan(
+                &exposures,
+                Box::new(Reading::Exposures(Exposed::new(design, horizon))),
+            )
+            .await?;
+        loop {
+            let step = move |_: &mut dyn holdfast_host::Disk| match *reading {
+                Reading::Exposures(exposed) => Err(Box::new(Reading::Events(exposed.join()))),
+                Reading::Events(mut join) => match join.end_pass() {
+                    true => Err(Box::new(Reading::Events(join))),
+                    false => Ok(join.report()),
+                },
+            };
+            match host.blocking(step).await {
+                Ok(report) => return Ok(report),
+                Err(unfinished) => reading = store.scan(&events, unfinished).await?,
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! The work in the background: a node publishes its card, and the leader expires leases and sweeps compacted versions.
+
+use super::{Etcd, locked};
+use crate::{
+    EtcdMutant, Kv,
+    etcd::{order::Action, users::Who},
+};
+use holdfast_etcd::Error;
+use holdfast_host::{BoxFuture, Moment, race::both};
+use holdfast_planted::planted;
+use holdfast_replica::{
+    StateFiles,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
+use std::time::Duration;
+
+/// The pause between two looks at the leases while they change, and while they do not.
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+const QUIET_PAUSE: Duration = Duration::from_millis(200);
+/// The most leases that expire in one command.
+const EXPIRIES: usize = 256;
+/// The time between two checkpoints of the leases that have more than this left, and the most in one command.
+const CHECKPOINT: Duration = Duration::from_secs(300);
+const CHECKPOINTS: usize = 1024;
+/// The changes that one step of a sweep looks at, and the least pause after it. All other commands wait for a step.
+const SWEEP_CHANGES: u64 = 64;
+/// A store with files only counts what it forgets, so its steps are larger.
+const SWEEP_CHANGES_IN_FILES: u64 = 1024;
+const MOST_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
+const SWEEP_PAUSE: Duration = Duration::from_millis(2);
+
+/// The changes of one step of a sweep while nobody writes.
+pub(super) fn least_step(store: &Kv) -> u64 {
+    match store.has_files() {
+        true => SWEEP_CHANGES_IN_FILES,
+        false => SWEEP_CHANGES,
+    }
+}
+
+impl Etcd {
+    /// Does the work in the background, until the replica stops. It rests until etcd's interface or a lease is first used.
+    pub fn tend(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let publishing = async {
+                if !self.parts.config.publish {
+                    self.until_used().await;
+                }
+                self.ready().await;
+            };
+            let working = async {
+                self.until_used().await;
+                let mut expiry = LeaseExpiry {
+                    etcd: self,
+                    leading_since: None,
+                    checkpointed: self.host.now(),
+                };
+                let mut sweep = Sweep {
+                    etcd: self,
+                    floor: None,
+                    revision: self.parts.pulse.revision(),
+                    is_done: false,
+                };
+                let expiry = self.run_task("etcd-leases", &mut expiry);
+                both(expiry, self.run_task("etcd-sweep", &mut sweep)).await;
+            };
+            both(publishing, working).await;
+        })
+    }
+
+    async fn until_used(&self) {
+        let mut pending_work = self.parts.pulse.pending_work();
+        let used = pending_work.wait_for(|pending_work| pending_work.0).await.map(drop);
+        used.expect("the pulse is held here");
+    }
+
+    /// Completes when the cluster has a leader, and knows this node's name and URLs.
+    pub fn ready(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            while let Err(error) = self.publish().await {
+                tracing::debug!(%error, "failed to publish this node's name and URLs; retrying");
+                self.host.sleep(QUIET_PAUSE).await;
+            }
+        })
+    }
+
+    /// Returns true if the cluster did not have this card before.
+    pub(super) async fn publish(&self) -> Result<bool, Error> {
+        let store = self.current().await?;
+        let (node, card) = (self.parts.node, self.own_card(&store));
+        let is_news = store.metadata.cards.get(&node) != Some(&card);
+        drop(store);
+        if is_news {
+            self.order(&Who::Node, Action::Card { node, card }, &[])
+                .await?;
+        }
+        Ok(is_news)
+    }
+
+    /// The term in which this node leads, if it does.
+    fn leads(&self) -> Option<u64> {
+        let standing = *self.parts.replica.disk().standing().borrow();
+        standing.leads.then_some(standing.term)
+    }
+
+    fn run_task<'a>(&'a self, name: &'static str, task: &'a mut dyn Task) -> BoxFuture<'a, ()> {
+        Schedule::on_every_node(name, QUIET_PAUSE)
+            .woken_by(self.parts.pulse.pending_work(), BUSY_PAUSE)
+            .run(&self.host, &self.parts.replica.disk(), task)
+    }
+
+    /// Takes one step of a sweep, and rests as long as that took.
+    pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
+        let changes = changes.min(MOST_SWEEP_CHANGES) as u32;
+        let began = self.host.now();
+        self.order(&Who::Node, Action::Sweep { changes }, &[])
+            .await?;
+        let took = self.host.now().since(began);
+        self.host.sleep(took.clamp(SWEEP_PAUSE, QUIET_PAUSE)).await;
+        Ok(())
+    }
+}
+
+/// Tracks leases on every node, and expires them on the leader.
+struct LeaseExpiry<'a> {
+    etcd: &'a Etcd,
+    /// The term that this node leads, and when it first noticed that.
+    leading_since: Option<(u64, Moment)>,
+    checkpointed: Moment,
+}
+
+impl Task for LeaseExpiry<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let (etcd, host) = (self.etcd, &self.etcd.host);
+            let store = etcd.local().await?;
+            let (now, leases) = (etcd.note_leases(&store), store.metadata.leases.clone());
+            drop(store);
+
+            self.leading_since = match (etcd.leads(), self.leading_since) {
+                (Some(term), Some((known, since))) if term == known => Some((term, since)),
+                (Some(term), _) => Some((term, host.now())),
+                (None, known) => {
+                    known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
+                }
+            };
+            // Nobody could renew without a leader, so clients get some time to find the new one.
+            let grace = 2 * etcd.parts.election_timeout;
+            let may_expire = self
+                .leading_since
+                .is_some_and(|(_, since)| host.now().since(since) >= grace);
+
+            let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
+            if may_expire && !due.is_empty() {
+                etcd.order(&Who::Node, Action::Expire(due), &[]).await?;
+                return Ok(Next::Now);
+            }
+            if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
+                let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
+                for some in all.chunks(CHECKPOINTS) {
+                    etcd.order(&Who::Node, Action::Checkpoint(some.to_vec()), &[])
+                        .await?;
+                }
+                self.checkpointed = host.now();
+            }
+
+            if leases.len() == 0 {
+                Ok(Next::Within(CHECKPOINT))
+            } else {
+                Ok(Next::Idle)
+            }
+        })
+    }
+}
+
+/// Removes compacted versions in steps that outrun new writes. Only the leader proposes them.
+struct Sweep<'a> {
+    etcd: &'a Etcd,
+    /// The compaction that started the last sweep.
+    floor: Option<u64>,
+    /// The store's revision at the previous step.
+    revision: u64,
+    is_done: bool,
+}
+
+impl Task for Sweep<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let etcd = self.etcd;
+            let floor = etcd.parts.pulse.pending_work().borrow().2;
+            if self.is_done && self.floor != floor {
+                self.floor = floor;
+                self.is_done = false;
+                self.revision = etcd.parts.pulse.revision();
+                // Watchers that are current get the compacted revisions meanwhile.
+                etcd.host.sleep(BUSY_PAUSE).await;
+            }
+            if self.is_done {
+                return Ok(Next::OnWakeup);
+            }
+
+            let store = etcd.local().await?;
+            let since = std::mem::replace(&mut self.revision, store.revision());
+            let changes = least_step(&store) + 2 * store.changes_after(since, MOST_SWEEP_CHANGES);
+            self.is_done = !store.is_sweeping();
+            drop(store);
+
+            if self.is_done {
+                Ok(Next::OnWakeup)
+            } else if etcd.leads().is_some() {
+                etcd.sweep(changes).await?;
+                Ok(Next::Now)
+            } else {
+                Ok(Next::After(QUIET_PAUSE))
+            }
+        })
+    }
+}

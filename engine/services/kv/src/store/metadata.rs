@@ -1,0 +1,99 @@
+//! The state that the store has beside its keys once etcd's interface or a lease has been used.
+
+use super::{Kv, leases::Leases};
+use crate::{EtcdMutant, KvError, etcd::users::Users};
+use holdfast_etcd::Error;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Metadata {
+    /// Whether an [`Order`](crate::etcd::order::Order) was applied. Until then, programs before data version 14 read the snapshots.
+    pub is_used: bool,
+    /// The revision of the last compaction. The versions before it go in later steps.
+    pub floor: Option<u64>,
+    pub leases: Leases,
+    pub users: Arc<Users>,
+    pub cards: Arc<BTreeMap<u64, Card>>,
+    /// The alarms that clients have raised: their members and kinds.
+    pub alarms: Arc<BTreeSet<(u64, i32)>>,
+}
+
+/// The things that etcd's clients are told of a member beside its number.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Card {
+    pub name: String,
+    pub client_urls: Vec<String>,
+    pub has_peer_tls: bool,
+    /// It was added as a learner, so somebody will ask to promote it.
+    pub was_learner: bool,
+}
+
+impl Kv {
+    /// The same store with a planted bug of etcd's interface.
+    #[must_use]
+    pub fn with_etcd_mutant(self, etcd_mutant: Option<EtcdMutant>) -> Self {
+        Kv {
+            etcd_mutant,
+            ..self
+        }
+    }
+
+    /// The revision of the last compaction as etcd tells it: -1 before the first.
+    pub(crate) fn compacted_at(&self) -> i64 {
+        match self.metadata.floor {
+            None if self.compact_revision == 1 => -1,
+            Some(0) if self.compact_revision == 1 => 0,
+            _ => self.compact_revision() as i64,
+        }
+    }
+
+    /// The oldest revision whose changes are all still kept.
+    pub(crate) fn swept_revision(&self) -> u64 {
+        self.compact_revision
+    }
+
+    /// Whether compacted versions wait to be removed.
+    pub fn is_sweeping(&self) -> bool {
+        self.compact_revision < self.compact_revision()
+    }
+
+    /// Compacts at once for readers, and leaves the work to [`sweep`](Kv::sweep).
+    pub(crate) fn raise_floor(&mut self, revision: i64) -> Result<(), Error> {
+        if revision <= self.compacted_at() {
+            return Err(Error::COMPACTED);
+        }
+        if revision as u64 > self.revision {
+            return Err(Error::FUTURE_REVISION);
+        }
+        self.metadata.floor = Some(revision as u64);
+        Ok(())
+    }
+
+    /// Carries out [`KvCommand::Compact`](crate::KvCommand::Compact).
+    pub(super) fn compact_or_raise(&mut self, revision: u64) -> Result<(), KvError> {
+        if !self.metadata.is_used || revision > self.revision {
+            return self.compact(revision);
+        }
+        if revision <= self.compact_revision() {
+            return Err(KvError::Compacted {
+                asked: revision,
+                compact_revision: self.compact_revision(),
+            });
+        }
+        self.metadata.floor = Some(revision);
+        Ok(())
+    }
+
+    /// Removes the compacted versions among about so many changes.
+    pub(crate) fn sweep(&mut self, changes: usize) {
+        if self.is_sweeping() {
+            let step = self.revision_freeing(u64::MAX, 0, changes);
+            let swept = self.compact(step.min(self.compact_revision()));
+            swept.expect("the revision lies between the last step and the floor");
+        }
+    }
+}

@@ -1,0 +1,269 @@
+use crate::{
+    Mutant,
+    answer::{Answer, Entry, Request},
+    frame::{Command, Frame, HEADER_BYTES, Header, Origin, request},
+    operation::{Operation, REGISTER, REGISTER_BYTES},
+    sessions::Eviction,
+};
+use holdfast_host::{BoxFuture, Host, Listener, Stream};
+use holdfast_planted::planted;
+use holdfast_replica::{
+    Cluster, DiskHandle, RequestError,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    sync::watch,
+};
+
+/// The versions of clients that are served: 0.17, whatever its patch level.
+const RELEASES: std::ops::RangeInclusive<u32> = 0x1100..=0x11ff;
+/// Operations from this number on are refused if they are unknown. Others are no client's.
+const FIRST_OPERATION: u8 = 128;
+/// Most connections at a time; a further one is closed at once, and its client tries again.
+const MAX_CONNECTIONS: usize = 1024;
+/// The longest time that a body may take to come, and an answer to be taken.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause after a failure, and the shortest pause between two looks for reservations that ran out.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The ledger's port for TigerBeetle's clients.
+#[derive(Clone)]
+pub struct TigerBeetleServer {
+    /// The world that it lives in.
+    pub host: Host,
+    /// The group's replica, whose disk machine is the [`Books`](crate::Books).
+    pub books: DiskHandle,
+    /// The time at which the next reservation runs out, as [`Books::next_expiry`](crate::Books::next_expiry) tells it.
+    pub next_expiry: watch::Receiver<u64>,
+    /// The members of the cluster.
+    pub members: watch::Receiver<Arc<Cluster>>,
+    /// The cluster's number, as clients are told it.
+    pub cluster: u64,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl TigerBeetleServer {
+    /// Serves clients until the task is aborted, and releases what has run out.
+    pub async fn serve(self, mut listener: Listener) {
+        let expiry = self.clone();
+        self.host.spawn("ledger-expiry", async move {
+            expiry.end_reservations().await;
+        });
+        let open = Arc::new(AtomicUsize::new(0));
+        loop {
+            let (stream, from) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept a connection to the ledger");
+                    self.host.sleep(PAUSE).await;
+                    continue;
+                }
+            };
+            if open.fetch_add(1, Ordering::Relaxed) >= MAX_CONNECTIONS {
+                open.fetch_sub(1, Ordering::Relaxed);
+                tracing::warn!(%from, "too many connections to the ledger");
+                continue;
+            }
+            let (server, open) = (self.clone(), open.clone());
+            self.host.spawn("ledger-client", async move {
+                let end = server.talk(stream).await;
+                tracing::debug!(%from, ?end, "ledger client disconnected");
+                open.fetch_sub(1, Ordering::Relaxed);
+            });
+        }
+    }
+
+    /// Answers one client after the other frame, until it goes or cannot be understood.
+    async fn talk(&self, mut stream: Stream) -> io::Result<()> {
+        let mut body = Vec::new();
+        loop {
+            let mut head = [0; HEADER_BYTES];
+            stream.read_exact(&mut head).await?;
+            let Some(header) = Header::parse(head, self.cluster) else {
+                return Ok(());
+            };
+            body.resize(header.body_bytes(), 0);
+            let read = stream.read_exact(&mut body);
+            let read = self.host.timeout(TIMEOUT, read).await;
+            read.map_err(|_| io::ErrorKind::TimedOut)??;
+            if !header.fits(&body) {
+                return Ok(());
+            }
+            let answer = match header.command() {
+                ping if ping == Command::Ping as u8 => Ok(Some(self.pong(&header))),
+                asks if asks == Command::Request as u8 => self.answer(&header, &body).await,
+                _ => return Ok(()),
+            };
+            let answer = match answer {
+                Ok(Some(answer)) => answer,
+                // It asks again after a while.
+                Ok(None) => continue,
+                Err(RequestError::Stopped) => return Ok(()),
+                Err(_) => continue,
+            };
+            let written = self.host.timeout(TIMEOUT, stream.write_all(&answer)).await;
+            written.map_err(|_| io::ErrorKind::TimedOut)??;
+        }
+    }
+
+    /// Tells where answers come from. Clients turn to the node that the view names.
+    fn origin(&self) -> Origin {
+        let standing = *self.books.standing().borrow();
+        let members = self.members.borrow();
+        let leader = members
+            .members
+            .keys()
+            .position(|id| Some(*id) == standing.leader);
+        let leader = leader.unwrap_or(0);
+        Origin {
+            cluster: self.cluster,
+            view: (standing.term * members.members.len() as u64 + leader as u64) as u32,
+            leader: leader as u8,
+        }
+    }
+
+    fn pong(&self, ping: &Header) -> Vec<u8> {
+        let mut pong = Frame::new(self.origin(), Command::Pong, ping.release());
+        pong.put(128, &ping.number(144).to_le_bytes());
+        pong.with(&[])
+    }
+
+    async fn answer(&self, header: &Header, body: &[u8]) -> Result<Option<Vec<u8>>, RequestError> {
+        let request = Request {
+            client: header.long(request::CLIENT),
+            release: header.release(),
+            session: header.number(request::SESSION),
+            number: header.word(request::NUMBER),
+            checksum: header.checksum(),
+            parent: header.long(request::PARENT),
+            operation: header.byte(request::OPERATION),
+            body,
+        };
+        if request.client == 0 || !header.is_clean(&request::UNUSED) {
+            return Ok(None);
+        }
+        let answer = match eviction(&request) {
+            Some(reason) => Answer::Evicted(reason),
+            None if request.operation < FIRST_OPERATION && request.operation != REGISTER => {
+                Answer::Nothing
+            }
+            None => self.ask(&request).await?,
+        };
+        let origin = self.origin();
+        Ok(match answer {
+            Answer::Nothing => None,
+            Answer::Evicted(reason) => {
+                let mut frame = Frame::new(origin, Command::Eviction, request.release);
+                frame.put(128, &request.client.to_le_bytes());
+                frame.put(255, &[reason as u8]);
+                Some(frame.with(&[]))
+            }
+            Answer::Reply {
+                commit,
+                timestamp,
+                body,
+            } => {
+                let mut frame = Frame::new(origin, Command::Reply, request.release);
+                frame.put(128, &request.checksum.to_le_bytes());
+                frame.put(160, &request.checksum.to_le_bytes());
+                frame.put(192, &request.client.to_le_bytes());
+                frame.put(208, &commit.to_le_bytes());
+                frame.put(216, &commit.to_le_bytes());
+                frame.put(224, &timestamp.to_le_bytes());
+                frame.put(232, &request.number.to_le_bytes());
+                frame.put(236, &[request.operation]);
+                Some(frame.with(&body))
+            }
+        })
+    }
+
+    /// Replicates a request. While there is no leader it waits, as clients expect.
+    async fn ask(&self, request: &Request<'_>) -> Result<Answer, RequestError> {
+        let entry = Entry::Request(request.clone()).encode();
+        let until = self.host.now().saturating_add(TIMEOUT);
+        loop {
+            match self.books.propose(entry.clone()).await {
+                Ok((_, answer)) => {
+                    return Ok(postcard::from_bytes(&answer).expect("answers decode"));
+                }
+                Err(RequestError::Stopped) => return Err(RequestError::Stopped),
+                Err(error) if self.host.now() >= until => return Err(error),
+                // Carried out or not: a second time changes nothing.
+                Err(_) => self.host.sleep(PAUSE).await,
+            }
+        }
+    }
+
+    /// Releases the amounts of reservations that have run out, while this node leads. [`serve`](Self::serve) does it, too.
+    pub async fn end_reservations(self) {
+        let mut task = Expiry {
+            server: &self,
+            has_led: false,
+        };
+        Schedule::on_leader("ledger-expiry", PAUSE)
+            .woken_by(self.next_expiry.clone(), Duration::ZERO)
+            .run(&self.host, &self.books, &mut task)
+            .await;
+    }
+}
+
+/// Releases reservations that have timed out.
+struct Expiry<'a> {
+    server: &'a TigerBeetleServer,
+    has_led: bool,
+}
+
+impl Task for Expiry<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let server = self.server;
+            let next = *server.next_expiry.borrow();
+            if next == 0 || self.has_led && planted!(server.mutant, ExpiryNotTakenUp) {
+                return Ok(Next::OnWakeup);
+            }
+
+            let now = server.host.unix_time().as_nanos();
+            if next > now {
+                return Ok(Next::Within(Duration::from_nanos(next - now).max(PAUSE)));
+            }
+            server.books.propose(Entry::Expire.encode()).await?;
+            Ok(Next::Now)
+        })
+    }
+
+    fn end_term(&mut self) {
+        self.has_led = true;
+    }
+}
+
+/// The reason to refuse a request before anybody is asked.
+fn eviction(request: &Request<'_>) -> Option<Eviction> {
+    if request.release < *RELEASES.start() {
+        return Some(Eviction::ReleaseTooLow);
+    }
+    if request.release > *RELEASES.end() {
+        return Some(Eviction::ReleaseTooHigh);
+    }
+    if request.operation == REGISTER {
+        let is_good = request.body.len() == REGISTER_BYTES;
+        return (!is_good).then_some(Eviction::InvalidBodySize);
+    }
+    match Operation::from_number(request.operation) {
+        None if request.operation >= FIRST_OPERATION => Some(Eviction::InvalidOperation),
+        None => None,
+        Some(operation) => {
+            let is_good = operation.batches(request.body).is_some();
+            (!is_good).then_some(Eviction::InvalidBody)
+        }
+    }
+}

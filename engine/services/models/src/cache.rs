@@ -1,0 +1,435 @@
+//! The models that a node has in memory, and how it follows the tables.
+
+use crate::{
+    Model, Mutant, Version, VersionStats, admit::Runtimes, lock, record::no_model, runner::Runner,
+    store::Store, tally::Tally,
+};
+use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_flags::bucket::{Algorithm, Salted};
+use holdfast_planted::planted;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::{OnceCell, watch};
+
+/// The most versions without a role or an alias that stay in memory.
+const SPARE_VERSIONS: usize = 4;
+/// The pause after a failure to read the tables or to load a version. It doubles up to the second value.
+const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
+
+/// One revision of a model, with its routed versions loaded. A request uses one from its beginning to its end.
+pub(crate) struct Served {
+    pub model: Model,
+    pub runners: BTreeMap<u64, Arc<Runner>>,
+    /// The routed versions that this node cannot load, and why.
+    pub faults: BTreeMap<u64, String>,
+    /// Place units for the canary and for the shadow. Each version draws anew, so the same units do not try them all.
+    pub salts: [Salted; 2],
+}
+
+/// Why a version is not in memory.
+enum Unloaded {
+    /// This node lacks its runtime, or has a damaged copy.
+    Unloadable(String),
+    /// The tables could not be read, or the version was deleted.
+    Unread(Problem),
+}
+
+impl From<Problem> for Unloaded {
+    fn from(problem: Problem) -> Self {
+        Unloaded::Unread(problem)
+    }
+}
+
+fn unavailable(why: String) -> Problem {
+    Problem::new(ProblemKind::Unavailable, why)
+}
+
+#[derive(Default)]
+struct Slot {
+    runner: Arc<OnceCell<Arc<Runner>>>,
+    /// Orders the slots by their last use.
+    used: u64,
+}
+
+#[derive(Default)]
+struct State {
+    served: BTreeMap<String, Arc<Served>>,
+    slots: BTreeMap<(String, u64), Slot>,
+    uses: u64,
+    tallies: BTreeMap<(String, u64), Arc<Tally>>,
+    /// The revisions that are yet to be served, and why the last try has failed.
+    pending: BTreeMap<String, (u64, Option<String>)>,
+    has_read: bool,
+    /// True once the models that were there at the start have been loaded.
+    has_started: bool,
+}
+
+pub(crate) struct ModelCache {
+    pub store: Store,
+    pub runtimes: Runtimes,
+    pub mutant: Option<Mutant>,
+    load_time: Duration,
+    state: Mutex<State>,
+}
+
+impl ModelCache {
+    pub fn new(
+        store: Store,
+        runtimes: Runtimes,
+        load_time: Duration,
+        mutant: Option<Mutant>,
+    ) -> ModelCache {
+        ModelCache {
+            store,
+            runtimes,
+            mutant,
+            load_time,
+            state: Mutex::default(),
+        }
+    }
+
+    /// The revision of a model that this node serves.
+    pub fn served(&self, name: &str) -> Option<Arc<Served>> {
+        lock(&self.state).served.get(name).cloned()
+    }
+
+    /// Finds a model in memory if `suffices` takes it. Otherwise it asks the cluster, since the client may know more than this node.
+    pub async fn find(
+        &self,
+        name: &str,
+        suffices: impl Fn(&Model) -> bool,
+    ) -> Result<Arc<Served>, Problem> {
+        let known = self
+            .served(name)
+            .filter(|served| !served.model.is_deleted() && suffices(&served.model));
+        if let Some(served) = known {
+            return Ok(served);
+        }
+        let served = Box::pin(async { self.adopt(self.store.model(name).await?).await }).await?;
+        match served.model.is_deleted() {
+            true => Err(no_model(name)),
+            false => Ok(served),
+        }
+    }
+
+    /// Returns a version of a served model. One without a role or an alias may have to be loaded.
+    pub async fn runner(&self, served: &Served, number: u64) -> Result<Arc<Runner>, Problem> {
+        if let Some(runner) = served.runners.get(&number) {
+            return Ok(runner.clone());
+        }
+        let name = &served.model.name;
+        let why = match served.faults.get(&number) {
+            Some(why) => why.clone(),
+            None => {
+                let loaded = Box::pin(self.load(name, number)).await;
+                lock(&self.state).evict();
+                match loaded {
+                    Ok(runner) => return Ok(runner),
+                    Err(Unloaded::Unread(problem)) => return Err(problem),
+                    Err(Unloaded::Unloadable(why)) => why,
+                }
+            }
+        };
+        self.tally(name, number).refused(ProblemKind::Unavailable);
+        Err(unavailable(why))
+    }
+
+    /// Loads a version, whatever its role. Returns `None` if this node lacks its runtime or has a damaged copy.
+    pub async fn try_load(&self, name: &str, number: u64) -> Result<Option<Arc<Runner>>, Problem> {
+        let loaded = Box::pin(self.load(name, number)).await;
+        lock(&self.state).evict();
+        match loaded {
+            Ok(runner) => Ok(Some(runner)),
+            Err(Unloaded::Unloadable(_)) => Ok(None),
+            Err(Unloaded::Unread(problem)) => Err(problem),
+        }
+    }
+
+    fn tally(&self, name: &str, number: u64) -> Arc<Tally> {
+        let tallies = &mut lock(&self.state).tallies;
+        tallies
+            .entry((name.to_owned(), number))
+            .or_default()
+            .clone()
+    }
+
+    fn slot(&self, name: &str, number: u64) -> Arc<OnceCell<Arc<Runner>>> {
+        let state = &mut *lock(&self.state);
+        let slot = state.slots.entry((name.to_owned(), number)).or_default();
+        state.uses += 1;
+        slot.used = state.uses;
+        slot.runner.clone()
+    }
+
+    fn ready(
+        &self,
+        name: &str,
+        version: Version,
+        model: Box<dyn holdfast_tensor::Model>,
+    ) -> Arc<Runner> {
+        let tally = self.tally(name, version.number);
+        Arc::new(Runner::new(
+            &self.store.backend.host,
+            version,
+            model,
+            tally,
+            self.mutant,
+        ))
+    }
+
+    /// Keeps a version that this node has just checked, so that it need not load it again.
+    pub fn keep(&self, name: &str, version: Version, model: Box<dyn holdfast_tensor::Model>) {
+        // The follower may have been faster.
+        let _ = self
+            .slot(name, version.number)
+            .set(self.ready(name, version, model));
+    }
+
+    async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
+        let (slot, host) = (self.slot(name, number), &self.store.backend.host);
+        let unloadable = |why: &str| {
+            Unloaded::Unloadable(format!(
+                "version {number} of `{name}` cannot be loaded: {why}"
+            ))
+        };
+        let loaded = slot.get_or_try_init(async || {
+            let (began, version) = (host.now(), self.store.version(name, number).await?);
+            self.runtimes.named(&version.runtime).map_err(|why| unloadable(&why))?;
+            let file = self.store.get(&version.file).await?;
+            let file = file.ok_or_else(|| unloadable("this node's copy of the file is corrupt; add the same file again with --no-traffic"))?;
+            if !self.load_time.is_zero() {
+                host.sleep(self.load_time).await;
+            }
+            let runtimes = self.runtimes.clone();
+            let (model, version) = host.blocking(move |_| (runtimes.warm(&version, &file), version)).await;
+            let model = model.map_err(|why| unloadable(&why))?;
+            tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
+            Ok(self.ready(name, version, model))
+        });
+        loaded.await.cloned()
+    }
+
+    /// Loads and warms up the versions that a revision routes to, and then switches to it in one step. Returns that revision or a newer one.
+    ///
+    /// It switches without the versions that this node cannot load, unless that would end a live version that still exists.
+    pub async fn adopt(&self, model: Model) -> Result<Arc<Served>, Problem> {
+        let old = self.served(&model.name);
+        let is_done = |old: &&Arc<Served>| {
+            old.model.revision > model.revision
+                || (old.model.revision == model.revision && old.faults.is_empty())
+        };
+        if let Some(old) = old.as_ref().filter(is_done) {
+            return Ok(old.clone());
+        }
+        let (mut runners, mut faults) = (BTreeMap::new(), BTreeMap::new());
+        for number in model.routed().into_iter().filter(|_| !model.is_unloaded) {
+            match self.load(&model.name, number).await {
+                Ok(runner) => drop(runners.insert(number, runner)),
+                Err(Unloaded::Unloadable(why)) => drop(faults.insert(number, why)),
+                Err(Unloaded::Unread(problem)) => return Err(problem),
+            }
+        }
+        let working =
+            old.and_then(|old| old.model.live.filter(|live| old.runners.contains_key(live)));
+        if let (Some(working), Some(why)) = (working, model.live.and_then(|live| faults.get(&live)))
+            && model.versions.contains(&working)
+        {
+            return Err(unavailable(format!(
+                "{why}. This node continues to serve version {working}"
+            )));
+        }
+        let salts = [model.canary, model.shadow].map(|share| {
+            let salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
+            Salted::new(Algorithm::Murmur3, &salt)
+        });
+        let (name, new) = (
+            model.name.clone(),
+            Arc::new(Served {
+                model,
+                runners,
+                faults,
+                salts,
+            }),
+        );
+        let mut state = lock(&self.state);
+        let is_newer = state.served.get(&name).is_none_or(|old| {
+            (old.model.revision, old.runners.len()) < (new.model.revision, new.runners.len())
+                || planted!(self.mutant, OlderRoutesInstalled)
+        });
+        if is_newer {
+            tracing::info!(
+                model = name,
+                revision = new.model.revision,
+                live = new.model.live,
+                "switched to a new model revision"
+            );
+            state.served.insert(name.clone(), new);
+        }
+        let served = state.served[&name].clone();
+        if served.faults.is_empty()
+            && state
+                .pending
+                .get(&name)
+                .is_some_and(|(wanted, _)| *wanted <= served.model.revision)
+        {
+            state.pending.remove(&name);
+        }
+        state.evict();
+        Ok(served)
+    }
+
+    /// Serves each change of the tables. The future completes when the replica stops.
+    pub async fn follow(self: &Arc<Self>, mut changed: watch::Receiver<u64>) {
+        let (host, mut seen) = (&self.store.backend.host, 0);
+        let mut consistency = Consistency::Stale;
+        loop {
+            changed.mark_unchanged();
+            let read = self.store.read(consistency, move |reader| {
+                Model::changed_after(reader, seen)
+            });
+            let Ok(models) = read.await else {
+                host.sleep(RETRY.0).await;
+                continue;
+            };
+            // A replica without any model may have an empty disk, so it asks the others.
+            if seen == 0
+                && models.is_empty()
+                && consistency == Consistency::Stale
+                && !lock(&self.state).has_read
+            {
+                consistency = Consistency::Linearizable;
+                continue;
+            }
+            consistency = Consistency::Stale;
+            if models.is_empty() {
+                lock(&self.state).has_read = true;
+                if changed.changed().await.is_err() {
+                    return;
+                }
+            }
+            for model in models {
+                seen = model.revision;
+                lock(&self.state)
+                    .pending
+                    .insert(model.name.clone(), (seen, None));
+                // A large file of one model must not hold up the rollback of another.
+                host.spawn("model-loading", self.clone().pursue(model, changed.clone()));
+            }
+        }
+    }
+
+    /// Tries to serve a revision until it is served, a newer one has come, or the replica has stopped.
+    async fn pursue(self: Arc<Self>, model: Model, replica: watch::Receiver<u64>) {
+        let mut pause = RETRY.0;
+        while replica.has_changed().is_ok() {
+            let adopted = self.adopt(model.clone()).await;
+            {
+                let pending = &mut lock(&self.state).pending;
+                let own = pending
+                    .get_mut(&model.name)
+                    .filter(|(wanted, _)| *wanted == model.revision);
+                let failure = adopted.map_or_else(
+                    |problem| Some(problem.detail),
+                    |served| served.faults.values().next().cloned(),
+                );
+                match (own, failure) {
+                    (Some((_, fault)), Some(failure)) => *fault = Some(failure),
+                    (Some(_), None) => return drop(pending.remove(&model.name)),
+                    (None, _) => return,
+                }
+            }
+            self.store.backend.host.sleep(pause).await;
+            pause = RETRY.1.min(pause * 2);
+        }
+    }
+
+    /// Says why models are not served here as the cluster wants.
+    pub fn warnings(&self) -> Vec<String> {
+        let pending = &lock(&self.state).pending;
+        pending
+            .values()
+            .filter_map(|(_, fault)| fault.clone())
+            .collect()
+    }
+
+    /// Tells whether each model can be answered for. `None` until the node knows which there are.
+    pub fn is_ready(&self) -> Option<bool> {
+        let mut state = lock(&self.state);
+        let has_live = |served: &Arc<Served>| {
+            served
+                .model
+                .live
+                .is_none_or(|live| !served.faults.contains_key(&live))
+        };
+        // A new model that all nodes load at once must not take them all out of service.
+        state.has_started |= state.has_read
+            && state
+                .pending
+                .keys()
+                .all(|name| state.served.contains_key(name));
+        state
+            .has_read
+            .then(|| state.has_started && state.served.values().all(has_live))
+    }
+
+    pub fn live_versions(&self) -> Vec<(String, u64)> {
+        let served = &lock(&self.state).served;
+        served
+            .iter()
+            .filter_map(|(name, served)| Some((name.clone(), served.model.live?)))
+            .collect()
+    }
+
+    /// The counters of the versions that this node has loaded since its start.
+    pub fn stats(&self) -> Vec<(VersionStats, Arc<Tally>)> {
+        let state = lock(&self.state);
+        let all = state.tallies.iter().map(|(key, tally)| {
+            let runner = state.slots.get(key).and_then(|slot| slot.runner.get());
+            let waiting = runner.map_or(0, |runner| runner.waiting() as u64);
+            let counts = lock(&tally.counts).clone();
+            (
+                VersionStats {
+                    name: key.0.clone(),
+                    version: key.1,
+                    waiting,
+                    ..counts
+                },
+                tally.clone(),
+            )
+        });
+        all.collect()
+    }
+}
+
+impl State {
+    /// Forgets deleted versions, and unloads the spare ones that have not been used for longest.
+    fn evict(&mut self) {
+        let model = |name: &String| self.served.get(name).map(|served| &served.model);
+        let is_deleted = |(name, number): &(String, u64)| {
+            model(name).is_some_and(|model| {
+                *number <= model.last_number && !model.versions.contains(number)
+            })
+        };
+        self.tallies.retain(|key, _| !is_deleted(key));
+        self.slots.retain(|key, _| {
+            !is_deleted(key) && !model(&key.0).is_some_and(|model| model.is_unloaded)
+        });
+        let is_spare = |(name, number): &(String, u64)| {
+            let is_loading = self
+                .pending
+                .get(name)
+                .is_some_and(|(_, fault)| fault.is_none());
+            let served = self.served.get(name).filter(|_| !is_loading);
+            served.is_some_and(|served| !served.runners.contains_key(number))
+        };
+        let spare = self.slots.iter().filter(|(key, _)| is_spare(key));
+        let mut spare = Vec::from_iter(spare.map(|(key, slot)| (slot.used, key.clone())));
+        spare.sort();
+        for (_, key) in spare.iter().rev().skip(SPARE_VERSIONS) {
+            self.slots.remove(key);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! What a node's client port costs: the same question over HTTP/1.1, HTTP/2 and gRPC, beside servers of hyper's that ask
+//! nobody and answer from memory.
+
+use crate::{
+    bare::{Bare, get},
+    http::{Case, rate},
+    measure::{Result, beside, median},
+};
+use bytes::Bytes;
+use holdfast_host::{Host, tokio_host};
+use holdfast_http::Plain;
+use holdfast_node::{Node, config::NodeConfig};
+use holdfast_record::worker::BenchRow;
+use http::Request;
+use http_body_util::Full;
+use std::{net::SocketAddr, time::Duration};
+use tokio::runtime::Builder;
+use url::Url;
+
+const ROUNDS: usize = 15;
+/// Requests of one way in one round.
+const REQUESTS: usize = 3_200;
+const REQUESTERS: usize = 32;
+/// Bytes of an answer of a node that is ready.
+const ANSWER: usize = 3;
+/// Each way's place in a round.
+const HTTP1: usize = 0;
+const HTTP2: usize = 1;
+const GRPC: usize = 2;
+const BARE_HTTP1: usize = 3;
+const BARE_HTTP2: usize = 4;
+
+/// Measures.
+pub fn rows() -> Result<Vec<BenchRow>> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let folder = tempfile::tempdir()?;
+    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let rates = runtime.block_on(rates(&host, folder.path().join("data")))?;
+    let row = |name: &str, way: usize, baseline: (&str, usize), note: &str| {
+        beside(
+            name,
+            rates[way],
+            "requests per CPU second",
+            (baseline.0, rates[baseline.1]),
+            note,
+        )
+    };
+    let note = format!(
+        "`GET /readyz` on a single-node cluster, medians of {ROUNDS} rounds of {REQUESTS} requests, {REQUESTERS} \
+         concurrent; both include client and kernel time; the baseline reads nothing and responds from memory"
+    );
+    let bare = "plain hyper server";
+    Ok(vec![
+        row("node, HTTP/1.1", HTTP1, (bare, BARE_HTTP1), &note),
+        row("node, HTTP/2", HTTP2, (bare, BARE_HTTP2), &note),
+        row(
+            "node, unary gRPC",
+            GRPC,
+            ("node, HTTP/2", HTTP2),
+            "`grpc.health.v1.Health/Check`, which performs the same check",
+        ),
+    ])
+}
+
+async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
+    let mut config = NodeConfig::default();
+    config.node.data = data;
+    config.node.listen.set_port(0);
+    config.node.peer_listen.set_port(0);
+    config.node.lame_duck = Duration::ZERO;
+    let node = Node::start(host.clone(), config).await?;
+    let mut ways = Vec::new();
+    for (plain, is_bare) in [
+        (Plain::Http1, false),
+        (Plain::Http2, false),
+        (Plain::Http2, false),
+        (Plain::Http1, true),
+        (Plain::Http2, true),
+    ] {
+        let case = Case {
+            plain,
+            requesters: REQUESTERS,
+            bytes: ANSWER,
+        };
+        let address = match is_bare {
+            true => case.serve(host).await?,
+            false => node.address(),
+        };
+        let request = match ways.len() {
+            GRPC => check(address)?,
+            _ => get(&Url::parse(&format!("http://{address}/readyz"))?),
+        };
+        ways.push((request, Bare::many(host, address, plain, REQUESTERS).await?));
+    }
+    let (ready, connections) = &mut ways[HTTP1];
+    while connections[0].ask(ready.clone()).await?.len() != ANSWER {
+        host.sleep(Duration::from_millis(100)).await;
+    }
+    let mut rates = [const { Vec::new() }; 5];
+    // The first round warms up.
+    for round in 0..=ROUNDS {
+        for (way, (request, connections)) in ways.iter().enumerate() {
+            let length = if way == GRPC { SERVING.len() } else { ANSWER };
+            let requesters = connections.iter().map(|connection| {
+                let (mut connection, request) = (connection.clone(), request.clone());
+                host.spawn("asker", async move {
+                    for _ in 0..REQUESTS / REQUESTERS {
+                        let answer = connection.ask(request.clone()).await;
+                        assert_eq!(answer.expect("an answer").len(), length);
+                    }
+                })
+            });
+            let one = rate(REQUESTS, requesters.collect()).await?;
+            if round > 0 {
+                rates[way].push(one);
+            }
+        }
+    }
+    drop(ways);
+    node.shutdown(Duration::from_secs(1)).await;
+    Ok(rates.map(median))
+}
+
+/// The message that says `SERVING`: not compressed, two bytes long.
+const SERVING: &[u8] = &[0, 0, 0, 0, 2, 8, 1];
+
+/// A call of the health service.
+fn check(address: SocketAddr) -> Result<Request<Full<Bytes>>> {
+    let request = Request::post(format!("http://{address}/grpc.health.v1.Health/Check"))
+        .header("content-type", "application/grpc")
+        .header("te", "trailers");
+    Ok(request.body(Full::new(Bytes::from_static(&[0; 5])))?)
+}
