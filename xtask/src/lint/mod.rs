@@ -10,6 +10,7 @@ mod external;
 mod features;
 pub mod floors;
 pub mod source;
+mod terms;
 pub(crate) mod tests;
 pub mod tokens;
 
@@ -175,6 +176,7 @@ pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut all = floors::check(root)?;
     all.extend(source::check(root)?);
     all.extend(conventions::check(root)?);
+    all.extend(terms::check(root)?);
     all.extend(tests::check(root)?);
     all.extend(features::check(root)?);
     all.sort();
