@@ -16,7 +16,7 @@ const DRAIN_BYTES: usize = 16 << 20;
 /// The timeout for draining a body.
 const DRAIN_TIME: Duration = Duration::from_secs(2);
 /// The maximum size of a response chunk. A client's progress is measured by the chunks it reads.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// A response body.
 pub enum ReplyBody {
@@ -72,16 +72,16 @@ impl Body for ReplyBody {
     ) -> Poll<Option<Result<Frame<Bytes>, BrokenOff>>> {
         match &mut *self {
             ReplyBody::Full(left) => Poll::Ready(left.take().map(|mut bytes| {
-                let piece = bytes.split_to(bytes.len().min(PIECE_BYTES));
+                let chunk = bytes.split_to(bytes.len().min(CHUNK_BYTES));
                 *left = (!bytes.is_empty()).then_some(bytes);
-                Ok(Frame::data(piece))
+                Ok(Frame::data(chunk))
             })),
-            ReplyBody::Stream(pieces) => pieces
+            ReplyBody::Stream(chunks) => chunks
                 .poll_recv(cx)
-                .map(|piece| piece.map(|bytes| Ok(Frame::data(bytes)))),
-            ReplyBody::Fallible(pieces) => pieces
+                .map(|chunk| chunk.map(|bytes| Ok(Frame::data(bytes)))),
+            ReplyBody::Fallible(chunks) => chunks
                 .poll_recv(cx)
-                .map(|piece| piece.map(|bytes| bytes.map(Frame::data))),
+                .map(|chunk| chunk.map(|bytes| bytes.map(Frame::data))),
             ReplyBody::Grpc(body) => Pin::new(body).poll_frame(cx).map_err(|_| BrokenOff),
             ReplyBody::Until(body, end) => match end.as_mut().poll(cx) {
                 Poll::Ready(()) => {
@@ -118,7 +118,7 @@ impl Body for ReplyBody {
 pub struct Upload {
     body: Incoming,
     /// Whether the client sent `Expect: 100-continue` and is still waiting for the interim response.
-    is_held_back: bool,
+    awaits_continue: bool,
     /// Whether reading the body timed out.
     is_late: bool,
 }
@@ -129,7 +129,7 @@ impl Upload {
         let expects = headers.get(header::EXPECT);
         Upload {
             body,
-            is_held_back: expects
+            awaits_continue: expects
                 .is_some_and(|e| e.as_bytes().eq_ignore_ascii_case(b"100-continue")),
             is_late: false,
         }
@@ -146,7 +146,7 @@ impl Upload {
         if self.body.size_hint().lower() > limit as u64 {
             return Err(too_large(limit));
         }
-        self.is_held_back = false;
+        self.awaits_continue = false;
         match host
             .timeout(timeout, read_frames(&mut self.body, limit))
             .await
@@ -174,7 +174,7 @@ impl Upload {
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
         let (mut all, mut since) = (Vec::new(), host.now());
-        while let Some(piece) = self
+        while let Some(chunk) = self
             .piece(
                 host,
                 limit as u64,
@@ -182,10 +182,10 @@ impl Upload {
             )
             .await?
         {
-            if (all.len() + piece.len()) >> 20 > all.len() >> 20 {
+            if (all.len() + chunk.len()) >> 20 > all.len() >> 20 {
                 since = host.now();
             }
-            all.extend_from_slice(&piece);
+            all.extend_from_slice(&chunk);
             if all.len() > limit {
                 return Err(too_large(limit));
             }
@@ -204,7 +204,7 @@ impl Upload {
         if self.body.size_hint().lower() > limit {
             return Err(too_large(limit as usize));
         }
-        self.is_held_back = false;
+        self.awaits_continue = false;
         loop {
             let Ok(frame) = host.timeout(timeout, self.body.frame()).await else {
                 self.is_late = true;
@@ -229,7 +229,7 @@ impl Upload {
     /// Discards the rest of the body, within limits, before the response is sent. Closing a connection with incoming
     /// data resets it, and a client that is still sending would never see the error.
     pub async fn drain(mut self, host: &Host) {
-        if self.is_held_back || self.is_late || self.body.is_end_stream() {
+        if self.awaits_continue || self.is_late || self.body.is_end_stream() {
             return;
         }
         let drained = async {

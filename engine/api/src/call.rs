@@ -30,7 +30,7 @@ impl Call<'_> {
     pub async fn read_body(&mut self) -> Result<Bytes, Problem> {
         let taken = self.operation.request.as_ref();
         let limits = &self.backend.limits;
-        let limit = taken.expect("the table says that it takes a body").limit;
+        let limit = taken.expect("the operation declares a body").limit;
         let limit = limit.of(limits) as usize;
         let timeout = limits.body_timeout;
         self.body.read(&self.backend.host, limit, timeout).await
@@ -83,38 +83,38 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     let mut reader = serde_json::Deserializer::from_slice(bytes);
     let read = serde_path_to_error::deserialize(&mut reader);
     let read = read.map_err(|error| {
-        let place = error.path().to_string();
-        (place, error.into_inner())
+        let location = error.path().to_string();
+        (location, error.into_inner())
     });
     let ended = read.and_then(|value| match reader.end() {
         Ok(()) => Ok(value),
         Err(error) => Err((String::new(), error)),
     });
-    ended.map_err(|(place, error)| unexpected(bytes, &place, &error))
+    ended.map_err(|(location, error)| unexpected(bytes, &location, &error))
 }
 
-/// Returns the problem for a body that failed to decode at the path `place`.
-fn unexpected(bytes: &[u8], place: &str, error: &serde_json::Error) -> Problem {
+/// Returns the problem for a body that failed to decode at the path `location`.
+fn unexpected(bytes: &[u8], location: &str, error: &serde_json::Error) -> Problem {
     let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
-    let told = in_words_of_json(&error.to_string(), is_json);
+    let message = reword_json_error(&error.to_string(), is_json);
     // Inside an array, the column alone does not identify the element.
-    let place = match place.contains('[') {
-        true => format!("{place}: "),
+    let location = match location.contains('[') {
+        true => format!("{location}: "),
         false => String::new(),
     };
-    Problem::bad_request(format!("invalid JSON body: {place}{told}"))
+    Problem::bad_request(format!("invalid JSON body: {location}{message}"))
 }
 
 /// Rewrites a serde error in JSON terms, without Rust type names.
-pub(crate) fn in_words_of_json(told: &str, is_json: bool) -> String {
+pub(crate) fn reword_json_error(message: &str, is_json: bool) -> String {
     // An object for an enum must have exactly one member, the variant's name.
-    if is_json && let Some(place) = told.strip_prefix("expected value") {
-        return format!("expected an object with exactly one field that names its type{place}");
+    if is_json && let Some(location) = message.strip_prefix("expected value") {
+        return format!("expected an object with exactly one field that names its type{location}");
     }
-    if let Some((_, place)) = told.split_once(" found in flattened data") {
-        return format!("missing the field with the value to compare against{place}");
+    if let Some((_, location)) = message.split_once(" found in flattened data") {
+        return format!("missing the field with the value to compare against{location}");
     }
-    let mut words = told.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    let mut words = message.split(' ').map(str::to_owned).collect::<Vec<_>>();
     for at in 1..words.len() {
         let plain = match (words[at - 1].as_str(), words[at].trim_end_matches(',')) {
             ("expected", "u16" | "u32" | "u64" | "usize" | "i64") => "a whole number",
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn errors_name_no_rust_type() {
-        for (body, told) in [
+        for (body, message) in [
             (
                 r#"{"steps": 3}"#,
                 "invalid type: integer `3`, expected a list at line 1",
@@ -227,7 +227,7 @@ mod tests {
             (r#"{"steps": ]"#, "expected value at line 1"),
         ] {
             let refused = decode::<Whole>(body.as_bytes()).expect_err(body).detail;
-            assert!(refused.contains(told), "{body}: {refused}");
+            assert!(refused.contains(message), "{body}: {refused}");
         }
     }
 }

@@ -35,7 +35,7 @@ impl EntityTag {
     pub fn to_value(&self) -> HeaderValue {
         let weak: &[u8] = if self.is_weak { b"W/" } else { b"" };
         let bytes = [weak, b"\"", &self.opaque, b"\""].concat();
-        HeaderValue::from_bytes(&bytes).expect("what is in a tag may stand in a header")
+        HeaderValue::from_bytes(&bytes).expect("an ETag is a valid header value")
     }
 
     /// Whether the tags match by strong comparison (§8.8.3.2).

@@ -23,8 +23,8 @@ impl Consistency {
 }
 
 impl From<Consistency> for holdfast_replica::Consistency {
-    fn from(asked: Consistency) -> Self {
-        match asked {
+    fn from(consistency: Consistency) -> Self {
+        match consistency {
             Consistency::Linearizable => holdfast_replica::Consistency::Linearizable,
             Consistency::Stale => holdfast_replica::Consistency::Stale,
         }

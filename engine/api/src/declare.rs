@@ -10,7 +10,7 @@
 ///         show: |thing| format!("{}\n", thing.id);
 /// }
 ///
-/// async fn get(asked: RequestContext<'_>, request: ThingName) -> HandlerResult<Thing> { … }
+/// async fn get(context: RequestContext<'_>, request: ThingName) -> HandlerResult<Thing> { … }
 /// ```
 ///
 /// The first line has the request and reply types, the path and the handler. The entry in the route table follows. `show` and
@@ -45,8 +45,8 @@ macro_rules! operations {
                 fault(reply)
             })?
 
-            fn carry_out(asked: $crate::RequestContext<'_>, request: $request) -> $crate::Carrying<'_, $reply> {
-                $crate::typed::call_handler(asked, request, $handler)
+            fn carry_out(context: $crate::RequestContext<'_>, request: $request) -> $crate::Carrying<'_, $reply> {
+                $crate::typed::call_handler(context, request, $handler)
             }
         }
     )+};

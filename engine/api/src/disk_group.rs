@@ -4,16 +4,16 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// The maximum time that a request waits for the group to start.
-const STARTING: Duration = Duration::from_secs(5);
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A handle to the local replica of a disk-backed Raft group, usable while the group starts. Clones share the replica.
 #[derive(Clone)]
 pub struct DiskGroup(watch::Receiver<Option<Result<DiskHandle, String>>>);
 
 impl DiskGroup {
-    /// Creates a handle. `begun` receives the replica once the group has started, or the error that makes it unusable.
-    pub fn new(begun: watch::Receiver<Option<Result<DiskHandle, String>>>) -> Self {
-        DiskGroup(begun)
+    /// Creates a handle. `started` receives the running replica, or the error that makes the group unusable.
+    pub fn new(started: watch::Receiver<Option<Result<DiskHandle, String>>>) -> Self {
+        DiskGroup(started)
     }
 
     /// Returns the error that makes the group unusable, if any.
@@ -37,19 +37,19 @@ impl DiskGroup {
     /// # Errors
     /// [`Rejection::NoLeader`] on timeout, [`RequestError::Stopped`] if the group is unusable.
     pub async fn replica(&self, host: &Host) -> Result<DiskHandle, RequestError> {
-        let mut begun = self.0.clone();
-        let begun = host.timeout(STARTING, async {
-            let begun = begun.wait_for(Option::is_some).await;
-            let begun = begun.map(|begun| begun.clone().expect("it was waited for"));
-            if let Ok(Ok(replica)) = &begun {
-                let mut standing = replica.standing();
-                let _ = standing
-                    .wait_for(|standing| standing.leader.is_some())
+        let mut started = self.0.clone();
+        let started = host.timeout(START_TIMEOUT, async {
+            let started = started.wait_for(Option::is_some).await;
+            let started = started.map(|started| started.clone().expect("`wait_for` returned a value"));
+            if let Ok(Ok(replica)) = &started {
+                let mut status = replica.standing();
+                let _ = status
+                    .wait_for(|status| status.leader.is_some())
                     .await;
             }
-            begun
+            started
         });
-        match begun.await {
+        match started.await {
             Ok(Ok(Ok(replica))) => Ok(replica),
             Ok(Ok(Err(_)) | Err(_)) => Err(RequestError::Stopped),
             Err(_) => Err(Rejection::NoLeader.into()),

@@ -46,32 +46,32 @@ impl Dispatcher {
         &self,
         found: Result<(&'static Path, PathValues), Problem>,
         body: &mut Upload,
-        witness: &mut Witness<'_>,
+        guard: &mut AuditGuard<'_>,
     ) -> Result<Response<ReplyBody>, Problem> {
-        let head = witness.head;
-        if let Some(answer) = self.origins.preflight(head) {
-            return answer;
+        let head = guard.head;
+        if let Some(result) = self.origins.preflight(head) {
+            return result;
         }
         let (path, values) = found?;
         let operation = path.operation(&head.method);
-        witness.operation = operation;
+        guard.operation = operation;
         self.origins.check(head)?;
         let Some(operation) = operation else {
             return Err(method_not_allowed(path, &head.method));
         };
-        let identity = self.admit(operation.access, witness).await?;
+        let identity = self.admit(operation.access, guard).await?;
         let call = Call {
             operation,
             path: values,
-            actor: witness.actor,
+            actor: guard.actor,
             identity,
             head,
             body,
             backend: &self.backend,
             parts: &self.parts,
         };
-        let answer = self.isolate((operation.run)(call)).await?;
-        if let Err(problem) = &answer {
+        let result = self.isolate((operation.run)(call)).await?;
+        if let Err(problem) = &result {
             // Any route may return an internal error, which must not trip this assertion.
             debug_assert!(
                 problem.kind == ProblemKind::Internal
@@ -81,22 +81,22 @@ impl Dispatcher {
                 problem.kind.slug()
             );
         }
-        answer
+        result
     }
 
     /// Handles a gRPC call.
     async fn call(
         &self,
         body: Incoming,
-        witness: &mut Witness<'_>,
+        guard: &mut AuditGuard<'_>,
     ) -> Result<Response<ReplyBody>, Problem> {
-        let head = witness.head;
+        let head = guard.head;
         self.origins.check(head)?;
         if head.version != Version::HTTP_2 {
             return Err(Problem::bad_request("gRPC requires HTTP/2"));
         }
         let found = self.grpc.find(head.uri.path())?;
-        let identity = self.admit(found.access, witness).await?;
+        let identity = self.admit(found.access, guard).await?;
         // The handler does not receive the caller's identity, so it cannot enforce a key prefix.
         if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
             identity.check(scope)?;
@@ -107,7 +107,7 @@ impl Dispatcher {
     }
 
     /// Forwards a gRPC call to a service that does its own authentication.
-    async fn pass_on(
+    async fn forward(
         &self,
         handler: &dyn Handler,
         request: Request<Incoming>,
@@ -136,7 +136,7 @@ impl Dispatcher {
     async fn admit(
         &self,
         access: Access,
-        witness: &mut Witness<'_>,
+        guard: &mut AuditGuard<'_>,
     ) -> Result<Option<Identity>, Problem> {
         if access == Access::Probe {
             return Ok(None);
@@ -144,17 +144,17 @@ impl Dispatcher {
         let authenticator = &self.backend.authenticator;
         let identity = match access {
             Access::Scope(scope) => {
-                Some((scope, authenticator.identify(&witness.head.headers).await))
+                Some((scope, authenticator.identify(&guard.head.headers).await))
             }
             Access::Open | Access::Probe => None,
         };
         if let Some((_, Ok(identity))) = &identity {
-            witness.actor = identity.actor;
+            guard.actor = identity.actor;
         }
         if let Some(rate) = &self.rate {
-            let standing = rate.take(witness.actor, witness.remote.ip());
-            witness.standing = Some(standing);
-            standing.check()?;
+            let rate_status = rate.take(guard.actor, guard.remote.ip());
+            guard.rate_status = Some(rate_status);
+            rate_status.check()?;
         }
         let Some((scope, identity)) = identity else {
             return Ok(None);
@@ -176,8 +176,8 @@ impl Handler for Dispatcher {
             && let Some(handler) = self.grpc.handler(request.uri().path())
         {
             return Box::pin(async move {
-                let answer = self.pass_on(handler, request, remote).await;
-                answer.unwrap_or_else(|problem| grpc::refused(&problem))
+                let result = self.forward(handler, request, remote).await;
+                result.unwrap_or_else(|problem| grpc::refused(&problem))
             });
         }
         Box::pin(async move {
@@ -192,29 +192,29 @@ impl Handler for Dispatcher {
                 (Err(_), _) => "unknown",
             };
             let host = &self.backend.host;
-            let mut witness = Witness {
+            let mut guard = AuditGuard {
                 dispatcher: self,
                 head: &head,
                 remote,
-                began: host.now(),
+                started_at: host.now(),
                 request: self.request_ids.name(&head.headers),
                 operation: None,
                 actor: Actor::Anonymous,
-                standing: None,
+                rate_status: None,
                 status: None,
             };
             let mut response = if is_call {
-                let answer = self.call(body, &mut witness).await;
-                answer.unwrap_or_else(|problem| grpc::refused(&problem))
+                let result = self.call(body, &mut guard).await;
+                result.unwrap_or_else(|problem| grpc::refused(&problem))
             } else {
                 let mut body = Upload::new(&head.headers, body);
-                let answer = self.answer(found, &mut body, &mut witness).await;
+                let result = self.answer(found, &mut body, &mut guard).await;
                 body.drain(host).await;
-                answer.unwrap_or_else(|problem| {
+                result.unwrap_or_else(|problem| {
                     problem.into_response_for(head.uri.path(), &head.headers)
                 })
             };
-            if witness.actor != Actor::Anonymous {
+            if guard.actor != Actor::Anonymous {
                 let end = refused(self.backend.clone(), head.headers.clone());
                 response = response.map(|body| body.until(end));
             }
@@ -224,21 +224,21 @@ impl Handler for Dispatcher {
                 response = switch.answer(host, &head, response, timeout, stops);
             }
             if head.method == Method::HEAD {
-                leave_body_out(&mut response);
+                strip_body(&mut response);
             }
             let status = response.status().as_u16();
-            witness.status = Some(status);
+            guard.status = Some(status);
             let headers = response.headers_mut();
-            if let (Some(rate), Some(standing)) = (&self.rate, witness.standing) {
-                rate.write_headers(standing, headers);
+            if let (Some(rate), Some(rate_status)) = (&self.rate, guard.rate_status) {
+                rate.write_headers(rate_status, headers);
             }
-            headers.insert(REQUEST_ID, witness.request.clone());
+            headers.insert(REQUEST_ID, guard.request.clone());
             if self.backend.listeners.are_closing() && head.version <= Version::HTTP_11 {
                 // The node is shutting down, so the client should send its next request to another node.
                 headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
             self.origins.allow(&head, headers);
-            let took = host.now().since(witness.began);
+            let took = host.now().since(guard.started_at);
             self.backend.metrics.answered(label, status, took);
             response
         })
@@ -246,12 +246,12 @@ impl Handler for Dispatcher {
 }
 
 /// The interval at which the API key of an open stream is revalidated.
-const LOOK: Duration = Duration::from_secs(1);
+const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Completes when the API key in these headers is no longer valid.
 async fn refused(backend: Arc<Backend>, headers: HeaderMap) {
     loop {
-        backend.host.sleep(LOOK).await;
+        backend.host.sleep(KEY_CHECK_INTERVAL).await;
         if let Err(problem) = backend.authenticator.identify(&headers).await
             && problem.kind == ProblemKind::Unauthenticated
         {
@@ -262,19 +262,19 @@ async fn refused(backend: Arc<Backend>, headers: HeaderMap) {
 
 /// An in-flight request. Writes the audit record of a change on drop, which also covers requests cancelled by a client
 /// disconnect.
-struct Witness<'a> {
+struct AuditGuard<'a> {
     dispatcher: &'a Dispatcher,
     head: &'a request::Parts,
     remote: SocketAddr,
-    began: Moment,
+    started_at: Moment,
     request: HeaderValue,
     operation: Option<&'static Operation>,
     actor: Actor,
-    standing: Option<Standing>,
+    rate_status: Option<Standing>,
     status: Option<u16>,
 }
 
-impl Drop for Witness<'_> {
+impl Drop for AuditGuard<'_> {
     fn drop(&mut self) {
         let Some(operation) = self.operation.filter(|one| one.effect == Effect::Change) else {
             return;
@@ -282,13 +282,13 @@ impl Drop for Witness<'_> {
         let backend = &self.dispatcher.backend;
         let record = Record {
             time: backend.host.unix_time(),
-            request: self.request.to_str().expect("names are ASCII"),
+            request: self.request.to_str().expect("request ids are ASCII"),
             actor: self.actor,
             remote: self.remote,
             operation: operation.id,
             resource: self.head.uri.path(),
             status: self.status,
-            took: backend.host.now().since(self.began),
+            took: backend.host.now().since(self.started_at),
         };
         backend.audit_log.record(&record);
         if let Some(audit) = &self.dispatcher.audit {
@@ -299,7 +299,7 @@ impl Drop for Witness<'_> {
 
 /// Replaces the body of a HEAD response with its `Content-Length`. HTTP/1 would omit the body automatically, but HTTP/2
 /// would not.
-fn leave_body_out(response: &mut Response<ReplyBody>) {
+fn strip_body(response: &mut Response<ReplyBody>) {
     let body = std::mem::replace(response.body_mut(), ReplyBody::Full(None));
     if let Some(len) = body.size_hint().exact() {
         response

@@ -105,18 +105,18 @@ pub struct StreamOptions {
 
 /// Opens an event stream. Returns a sender that buffers up to `waiting` chunks, and the response.
 pub fn open(waiting: usize) -> (mpsc::Sender<Bytes>, Response<ReplyBody>) {
-    let (pieces, body) = mpsc::channel(waiting.max(1));
+    let (chunks, body) = mpsc::channel(waiting.max(1));
     let mut response = Response::new(ReplyBody::Stream(body));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, EVENT_STREAM);
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    (pieces, response)
+    (chunks, response)
 }
 
 /// The writing end of an event stream. The stream ends when it is dropped.
 pub struct EventSender {
     host: Host,
-    pieces: mpsc::Sender<Bytes>,
+    chunks: mpsc::Sender<Bytes>,
     options: StreamOptions,
     sent_at: Moment,
 }
@@ -124,10 +124,10 @@ pub struct EventSender {
 impl EventSender {
     /// Creates a stream and its response.
     pub fn new(host: &Host, options: StreamOptions) -> (EventSender, Response<ReplyBody>) {
-        let (pieces, response) = open(options.waiting);
+        let (chunks, response) = open(options.waiting);
         let sender = EventSender {
             host: host.clone(),
-            pieces,
+            chunks,
             options,
             sent_at: host.now(),
         };
@@ -153,8 +153,8 @@ impl EventSender {
         loop {
             let quiet = self.host.now().since(self.sent_at);
             let left = self.options.heartbeat.saturating_sub(quiet);
-            let gone = self.pieces.closed();
-            match first(gone, self.host.timeout(left, what.as_mut())).await {
+            let closed = self.chunks.closed();
+            match first(closed, self.host.timeout(left, what.as_mut())).await {
                 First::One(()) => return Err(Gone),
                 First::Other(Ok(output)) => return Ok(output),
                 First::Other(Err(_)) => self.send_bytes(SIGN_OF_LIFE).await?,
@@ -165,7 +165,7 @@ impl EventSender {
     async fn send_bytes(&mut self, bytes: Bytes) -> Result<(), Gone> {
         let sent = self
             .host
-            .timeout(self.options.patience, self.pieces.send(bytes));
+            .timeout(self.options.patience, self.chunks.send(bytes));
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)?;
         self.sent_at = self.host.now();
         Ok(())

@@ -62,9 +62,9 @@ impl GrpcServices {
         mut self,
         name: &'static str,
         access: Access,
-        answer: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
+        handler: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
     ) -> Self {
-        self.0.insert(name, (access, Box::new(answer)));
+        self.0.insert(name, (access, Box::new(handler)));
         self
     }
 

@@ -15,7 +15,7 @@ pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
 /// The header that marks a replayed response to a request already executed with this key.
 pub const REPLAYED_HEADER: &str = "idempotent-replayed";
 /// The maximum key length.
-const MAX_LETTERS: usize = 255;
+const MAX_LEN: usize = 255;
 
 /// A client-chosen request identifier that makes retries safe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ impl IdempotencyKey {
         match parsed.filter(|_| values.next().is_none()) {
             Some(key) => Ok(Some(IdempotencyKey(key))),
             None => Err(Problem::bad_request(format!(
-                "the Idempotency-Key header must be a single quoted string of 1 to {MAX_LETTERS} printable ASCII \
+                "the Idempotency-Key header must be a single quoted string of 1 to {MAX_LEN} printable ASCII \
                  characters, such as \"8e03978e-40d5-43dd-bc93-6894a57f9324\""
             ))),
         }
@@ -77,7 +77,7 @@ fn parse(text: &str) -> Option<String> {
             }
         }
     }
-    (1..=MAX_LETTERS).contains(&key.len()).then_some(key)
+    (1..=MAX_LEN).contains(&key.len()).then_some(key)
 }
 
 /// A request fingerprint: the SHA-256 of method, target and body.
@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn keys_are_read_with_and_without_quotes() {
         assert_eq!(of(&[]), Ok(None));
-        let longest = "k".repeat(MAX_LETTERS);
+        let longest = "k".repeat(MAX_LEN);
         for (text, key) in [
             ("\"8e03978e-40d5\"", "8e03978e-40d5"),
             ("8e03978e-40d5", "8e03978e-40d5"),
@@ -186,7 +186,7 @@ mod tests {
                 "{text}"
             );
         }
-        let long = "k".repeat(MAX_LETTERS + 1);
+        let long = "k".repeat(MAX_LEN + 1);
         for bad in [
             "",
             "\"\"",

@@ -11,23 +11,23 @@ pub(crate) const PREFIX: &str = "hf_";
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 /// The length of an id in characters (60 bits). The chance of a collision among a million keys is one in two million; a
 /// configuration with duplicate ids is rejected.
-const ID_LETTERS: usize = 12;
+const ID_LEN: usize = 12;
 /// The length of a secret in characters: 256 bits, padded with 4 zero bits.
-const SECRET_LETTERS: usize = 52;
+const SECRET_LEN: usize = 52;
 /// The length of the checksum in characters: CRC-32C, padded with 3 zero bits.
-const SUM_LETTERS: usize = 7;
+const CHECKSUM_LEN: usize = 7;
 /// The length of a key in characters.
-const KEY_LETTERS: usize = PREFIX.len() + ID_LETTERS + 1 + SECRET_LETTERS + SUM_LETTERS;
+const KEY_LEN: usize = PREFIX.len() + ID_LEN + 1 + SECRET_LEN + CHECKSUM_LEN;
 
 /// The public part of an API key, which identifies it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct KeyId([u8; ID_LETTERS]);
+pub struct KeyId([u8; ID_LEN]);
 
 impl KeyId {
     /// Returns the id as text.
     pub fn as_str(&self) -> &str {
-        std::str::from_utf8(&self.0).expect("its letters are ASCII")
+        std::str::from_utf8(&self.0).expect("key ids are ASCII")
     }
 }
 
@@ -46,7 +46,7 @@ impl fmt::Debug for KeyId {
 /// The error for an invalid key id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid key id: expected {ID_LETTERS} letters and digits, as printed by `engine keys new`"
+    "invalid key id: expected {ID_LEN} letters and digits, as printed by `engine keys new`"
 )]
 pub struct MalformedId;
 
@@ -107,12 +107,12 @@ impl ApiKey {
         let mut bytes = [0; 40];
         rng.fill_bytes(&mut bytes);
         let (id, secret) = bytes.split_at(8);
-        let id = encode(id, ID_LETTERS);
-        let secret = encode(secret, SECRET_LETTERS);
-        let unsummed = format!("{PREFIX}{id}_{secret}");
-        let text = format!("{unsummed}{}", checksum(&unsummed));
+        let id = encode(id, ID_LEN);
+        let secret = encode(secret, SECRET_LEN);
+        let payload = format!("{PREFIX}{id}_{secret}");
+        let text = format!("{payload}{}", checksum(&payload));
         ApiKey {
-            id: id.parse().expect("it was just written"),
+            id: id.parse().expect("a generated id is valid"),
             text,
         }
     }
@@ -145,7 +145,7 @@ impl fmt::Debug for ApiKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedKey {
     /// The text does not have the format of a key.
-    #[error("invalid API key: expected {KEY_LETTERS} characters starting with {PREFIX}")]
+    #[error("invalid API key: expected {KEY_LEN} characters starting with {PREFIX}")]
     Form,
     /// The checksum does not match: a character is missing or wrong.
     #[error("invalid API key: checksum mismatch (mistyped or truncated)")]
@@ -156,7 +156,7 @@ impl FromStr for ApiKey {
     type Err = MalformedKey;
 
     fn from_str(text: &str) -> Result<ApiKey, MalformedKey> {
-        let is_key = text.len() == KEY_LETTERS && text.is_ascii();
+        let is_key = text.len() == KEY_LEN && text.is_ascii();
         let rest = text.strip_prefix(PREFIX).filter(|_| is_key);
         let (id, secret) = rest
             .and_then(|rest| rest.split_once('_'))
@@ -165,8 +165,8 @@ impl FromStr for ApiKey {
         if !secret.bytes().all(|letter| ALPHABET.contains(&letter)) {
             return Err(MalformedKey::Form);
         }
-        let (unsummed, sum) = text.split_at(KEY_LETTERS - SUM_LETTERS);
-        if checksum(unsummed) != sum {
+        let (payload, sum) = text.split_at(KEY_LEN - CHECKSUM_LEN);
+        if checksum(payload) != sum {
             return Err(MalformedKey::Checksum);
         }
         Ok(ApiKey {
@@ -241,7 +241,7 @@ impl TryFrom<String> for KeyHash {
 }
 
 fn checksum(text: &str) -> String {
-    encode(&crc32c::crc32c(text.as_bytes()).to_be_bytes(), SUM_LETTERS)
+    encode(&crc32c::crc32c(text.as_bytes()).to_be_bytes(), CHECKSUM_LEN)
 }
 
 /// Encodes `bytes` as `letters` base-32 characters, most significant bit first, padding with zero bits.
@@ -288,7 +288,7 @@ mod tests {
         for seed in 0..200 {
             let made = key(seed);
             let text = made.reveal();
-            assert_eq!(text.len(), KEY_LETTERS);
+            assert_eq!(text.len(), KEY_LEN);
             assert_eq!(text.parse::<ApiKey>(), Ok(made.clone()));
             assert_eq!(&text[3..15], made.id().as_str());
             assert!(seen.insert(made.id()) && made.hash().is_of(&made));

@@ -35,7 +35,7 @@ pub struct LateGroup {
 impl LateGroup {
     /// Fails if the local replica is unusable.
     pub fn check(&self) -> Result<(), Problem> {
-        let unavailable = |fault| Err(Problem::new(ProblemKind::Unavailable, fault));
+        let unavailable = |error| Err(Problem::new(ProblemKind::Unavailable, error));
         self.group.fault().map_or(Ok(()), unavailable)
     }
 
@@ -53,11 +53,11 @@ impl LateGroup {
             Some(replica) if consistency == Consistency::Stale => replica,
             _ => self.group.replica(host).await.map_err(unread)?,
         };
-        let ask = move || {
+        let attempt = move || {
             let (replica, call): (DiskHandle, _) = (replica.clone(), call.clone());
             async move { replica.call(consistency.into(), call).await }
         };
-        patiently(host, ask).await.map(Some).map_err(unread)
+        with_retries(host, attempt).await.map(Some).map_err(unread)
     }
 
     /// Reads the tables of a table-backed group. Returns the default value if the group does not exist yet.
@@ -72,7 +72,7 @@ impl LateGroup {
             let machine: &mut dyn Any = access.machine;
             let tables = machine.downcast_mut::<Tables>();
             tables
-                .expect("the group keeps tables")
+                .expect("the group's state machine is `Tables`")
                 .read(access.disk, access.now, read)
         };
         let found = self
@@ -104,24 +104,24 @@ impl LateGroup {
         backend.begin_proposal()?;
         self.founder.found().await?;
         let replica = self.group.replica(&backend.host).await.map_err(unread)?;
-        let proposed = patiently(&backend.host, || replica.propose(payload.clone())).await;
+        let proposed = with_retries(&backend.host, || replica.propose(payload.clone())).await;
         Ok(proposed.map_err(|error| backend.not_proposed(error))?.1)
     }
 }
 
 /// Retries for the duration of an election, because third-party clients retry either without backoff or not at all.
-async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
+async fn with_retries<T, F: Future<Output = Result<T, RequestError>>>(
     host: &Host,
-    mut ask: impl FnMut() -> F,
+    mut attempt: impl FnMut() -> F,
 ) -> Result<T, RequestError> {
     for _ in 0..RETRIES.0 {
-        match ask().await {
+        match attempt().await {
             Err(RequestError::Rejected(
                 Rejection::NoLeader | Rejection::LeaderChanged | Rejection::Overloaded,
             )) => {}
-            answer => return answer,
+            result => return result,
         }
         host.sleep(RETRIES.1).await;
     }
-    ask().await
+    attempt().await
 }

@@ -9,23 +9,23 @@ use serde::{
 };
 use std::fmt;
 
-/// Decodes a request from the path parameters `named` and the query.
+/// Decodes a request from the path parameters and the query.
 ///
 /// # Errors
 /// 400 if a field is malformed, missing or unknown.
 pub fn decode<T: DeserializeOwned>(
-    named: Vec<(String, Bytes)>,
+    from_path: Vec<(String, Bytes)>,
     query: Query,
 ) -> Result<T, Problem> {
-    let named = named
+    let from_path = from_path
         .into_iter()
         .map(|(name, value)| Member::new(name, value, "path parameter"));
-    let asked = query
+    let from_query = query
         .into_parameters()
         .map(|(name, value)| Member::new(name, value, "query parameter"));
     let members = Members {
-        named: named.collect::<Result<_, Problem>>()?,
-        asked: asked.collect::<Result<_, Problem>>()?,
+        from_path: from_path.collect::<Result<_, Problem>>()?,
+        from_query: from_query.collect::<Result<_, Problem>>()?,
     };
     T::deserialize(members).map_err(|Malformed(detail)| Problem::bad_request(detail))
 }
@@ -51,16 +51,16 @@ impl de::Error for Malformed {
 /// All fields of a request.
 struct Members {
     /// The path parameters.
-    named: Vec<Member>,
+    from_path: Vec<Member>,
     /// The query parameters.
-    asked: Vec<Member>,
+    from_query: Vec<Member>,
 }
 
 impl<'de> Deserializer<'de> for Members {
     type Error = Malformed;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
-        let members = self.named.into_iter().chain(self.asked);
+        let members = self.from_path.into_iter().chain(self.from_query);
         let members = members.map(|one| (one.name.clone(), one));
         visitor.visit_map(MapDeserializer::new(members))
     }
@@ -71,13 +71,13 @@ impl<'de> Deserializer<'de> for Members {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Malformed> {
-        let is_named = |field: &&&str| self.named.iter().any(|one| one.name == ***field);
+        let is_named = |field: &&&str| self.from_path.iter().any(|one| one.name == ***field);
         let known: Vec<&str> = fields
             .iter()
             .filter(|field| !is_named(field))
             .copied()
             .collect();
-        let unknown = self.asked.iter().find(|one| !known.contains(&&*one.name));
+        let unknown = self.from_query.iter().find(|one| !known.contains(&&*one.name));
         if let Some(Member { name, .. }) = unknown {
             return Err(Malformed(unknown_parameter(name, &known)));
         }
@@ -94,23 +94,23 @@ impl<'de> Deserializer<'de> for Members {
 struct Member {
     name: String,
     text: String,
-    place: &'static str,
+    location: &'static str,
 }
 
 impl Member {
-    fn new(name: String, value: Bytes, place: &'static str) -> Result<Member, Problem> {
+    fn new(name: String, value: Bytes, location: &'static str) -> Result<Member, Problem> {
         match String::from_utf8(value.to_vec()) {
-            Ok(text) => Ok(Member { name, text, place }),
+            Ok(text) => Ok(Member { name, text, location }),
             Err(_) => Err(Problem::bad_request(format!(
-                "{place} `{name}` is not valid UTF-8"
+                "{location} `{name}` is not valid UTF-8"
             ))),
         }
     }
 
     fn must_be(&self, what: &str) -> Malformed {
-        let Member { name, text, place } = self;
+        let Member { name, text, location } = self;
         let start: String = text.chars().take(60).collect();
-        Malformed(format!("{place} `{name}` must be {what}, not `{start}`"))
+        Malformed(format!("{location} `{name}` must be {what}, not `{start}`"))
     }
 }
 
@@ -208,8 +208,8 @@ mod tests {
 
     fn read(query: &str) -> Result<Asked, String> {
         let query = Query::parse(Some(query)).expect("a query");
-        let named = vec![("id".to_owned(), Bytes::from("7"))];
-        decode(named, query).map_err(|problem| problem.detail)
+        let from_path = vec![("id".to_owned(), Bytes::from("7"))];
+        decode(from_path, query).map_err(|problem| problem.detail)
     }
 
     #[test]
@@ -224,7 +224,7 @@ mod tests {
         };
         assert_eq!(all, Ok(expected));
         assert_eq!(
-            read("").map(|asked| (asked.limit, asked.from)),
+            read("").map(|request| (request.limit, request.from)),
             Ok((0, None))
         );
         for (query, told) in [

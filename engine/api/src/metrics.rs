@@ -32,13 +32,13 @@ impl Metrics {
         *self
             .requests
             .lock()
-            .expect("no panic under this lock")
+            .expect("lock poisoned")
             .entry((route, status))
             .or_default() += 1;
         let latencies = self
             .latencies
             .lock()
-            .expect("no panic under this lock")
+            .expect("lock poisoned")
             .entry(route)
             .or_default()
             .clone();
@@ -55,7 +55,7 @@ impl Metrics {
         for ((route, status), count) in self
             .requests
             .lock()
-            .expect("no panic under this lock")
+            .expect("lock poisoned")
             .iter()
         {
             let status = status.to_string();
@@ -69,7 +69,7 @@ impl Metrics {
         for (route, latencies) in self
             .latencies
             .lock()
-            .expect("no panic under this lock")
+            .expect("lock poisoned")
             .iter()
         {
             page.histogram("route", route, latencies);
@@ -172,7 +172,7 @@ impl Page {
     }
 
     fn line(&mut self, line: std::fmt::Arguments<'_>) {
-        writeln!(self.text, "{line}").expect("a string takes what is written");
+        writeln!(self.text, "{line}").expect("writing to a String cannot fail");
     }
 
     /// Returns the text of the page.

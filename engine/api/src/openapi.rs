@@ -98,7 +98,7 @@ pub fn open_to_all(mut document: Value) -> Value {
 /// The schema generators. Fields with a default are optional in requests but always present in responses. A type used
 /// in both gets its request schema.
 struct Derive {
-    asked: SchemaGenerator,
+    requests: SchemaGenerator,
     answered: SchemaGenerator,
 }
 
@@ -113,14 +113,14 @@ impl Derive {
             settings.into_generator()
         };
         Derive {
-            asked: generator(Contract::Deserialize),
+            requests: generator(Contract::Deserialize),
             answered: generator(Contract::Serialize),
         }
     }
 
     fn finish(mut self) -> Map<String, Value> {
         let mut schemas = self.answered.take_definitions(true);
-        for (name, schema) in self.asked.take_definitions(true) {
+        for (name, schema) in self.requests.take_definitions(true) {
             let known = schemas.insert(name.clone(), schema.clone());
             let known = known.as_ref().map(|known| &known["description"]);
             debug_assert!(
@@ -133,8 +133,8 @@ impl Derive {
     }
 
     /// Splits the schema of a request into parameters and body fields.
-    fn split(&mut self, path: &Path, operation: &Operation, asks: SchemaOf) -> Asked {
-        let mut schema: Value = asks(&mut self.asked).to_value();
+    fn split(&mut self, path: &Path, operation: &Operation, schema_of: SchemaOf) -> RequestParts {
+        let mut schema: Value = schema_of(&mut self.requests).to_value();
         let required: Vec<Value> = schema["required"].as_array().cloned().unwrap_or_default();
         let has_body = operation.request.is_some();
         let mut parameters = Vec::new();
@@ -168,7 +168,7 @@ impl Derive {
         if !is_whole && let Some(required) = schema["required"].as_array_mut() {
             required.retain(|name| !name.as_str().is_some_and(|name| path.names(name)));
         }
-        Asked {
+        RequestParts {
             parameters,
             rest: (has_body && !is_whole).then_some(schema),
         }
@@ -191,7 +191,7 @@ fn join_lines(schema: &mut Value) {
 }
 
 /// The request of a typed operation.
-struct Asked {
+struct RequestParts {
     parameters: Vec<Value>,
     /// The schema of the body, if some request fields are parameters instead.
     rest: Option<Value>,
@@ -210,7 +210,7 @@ fn path_item(service: &Service, path: &Path, derive: &mut Derive) -> Value {
 }
 
 fn operation(service: &Service, path: &Path, operation: &Operation, derive: &mut Derive) -> Value {
-    let asked = operation
+    let parts = operation
         .types
         .map(|types| derive.split(path, operation, types.request));
     let mut item = json!({
@@ -225,7 +225,7 @@ fn operation(service: &Service, path: &Path, operation: &Operation, derive: &mut
     }
     let mut all = parameters(operation.parameters);
     let (derived, rest) =
-        asked.map_or_else(Default::default, |asked| (asked.parameters, asked.rest));
+        parts.map_or_else(Default::default, |parts| (parts.parameters, parts.rest));
     all.extend(derived);
     if !all.is_empty() {
         item["parameters"] = all.into();
@@ -234,7 +234,7 @@ fn operation(service: &Service, path: &Path, operation: &Operation, derive: &mut
         let limit = body.limit.key();
         let content = match rest {
             Some(schema) => json!({"application/json": {"schema": schema}}),
-            None => content(body.content, &mut derive.asked),
+            None => content(body.content, &mut derive.requests),
         };
         item["requestBody"] = json!({
             "description": format!("{} The size is limited by `{limit}`.", body.about),
@@ -255,7 +255,7 @@ fn security(operation: &Operation) -> Value {
 
 fn parameters(parameters: &[Parameter]) -> Vec<Value> {
     let described = parameters.iter().map(|parameter| {
-        let place = match parameter.place {
+        let location = match parameter.place {
             Place::Path => "path",
             Place::Query => "query",
             Place::Header => "header",
@@ -271,7 +271,7 @@ fn parameters(parameters: &[Parameter]) -> Vec<Value> {
         };
         json!({
             "name": parameter.name,
-            "in": place,
+            "in": location,
             "required": parameter.place == Place::Path,
             "description": parameter.about,
             "schema": schema,
@@ -303,14 +303,14 @@ fn responses(operation: &Operation, derive: &mut Derive) -> Value {
         }
     }
     for (status, kinds) in problems_by_status {
-        let told = kinds
+        let descriptions = kinds
             .iter()
             .map(|kind| format!("`{}`: {}.", kind.slug(), kind.title()));
-        let refused = json!({
-            "description": told.collect::<Vec<_>>().join("\n\n"),
+        let error_response = json!({
+            "description": descriptions.collect::<Vec<_>>().join("\n\n"),
             "content": {"application/problem+json": {"schema": reference("Problem")}},
         });
-        responses.insert(status.to_string(), refused);
+        responses.insert(status.to_string(), error_response);
     }
     responses.insert(
         "default".to_owned(),

@@ -9,7 +9,7 @@ use http::{
 use std::net::IpAddr;
 
 /// The number of seconds for which a browser may cache a preflight response.
-const REMEMBERED: HeaderValue = HeaderValue::from_static("600");
+const PREFLIGHT_MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, PUT, POST, DELETE");
 
 /// The origins allowed to call the node from a browser.
@@ -63,11 +63,11 @@ impl Origins {
 
     /// Responds to a CORS preflight request. Returns `None` for any other request.
     pub fn preflight(&self, head: &Parts) -> Option<Result<Response<ReplyBody>, Problem>> {
-        let asks = head
+        let has_request_method = head
             .headers
             .get(header::ACCESS_CONTROL_REQUEST_METHOD)
             .is_some();
-        if head.method != Method::OPTIONS || !asks {
+        if head.method != Method::OPTIONS || !has_request_method {
             return None;
         }
         if let Err(problem) = self.check(head) {
@@ -77,9 +77,9 @@ impl Origins {
         *response.status_mut() = StatusCode::NO_CONTENT;
         let headers = response.headers_mut();
         headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
-        headers.insert(header::ACCESS_CONTROL_MAX_AGE, REMEMBERED);
-        if let Some(asked) = head.headers.get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
-            headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, asked.clone());
+        headers.insert(header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_MAX_AGE);
+        if let Some(requested) = head.headers.get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
+            headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, requested.clone());
         }
         Some(Ok(response))
     }
@@ -91,12 +91,12 @@ fn is_own(head: &Parts, scheme: &str, origin: &str) -> bool {
     let named = origin.strip_prefix(scheme).and_then(|o| o.parse().ok());
     named.is_some_and(|named: Authority| {
         // The owner of a domain can point it at this node (DNS rebinding); that is not possible with an address.
-        asked_at(head).as_ref() == Some(&named) && is_address(&named)
+        target_authority(head).as_ref() == Some(&named) && is_address(&named)
     })
 }
 
 /// Returns the authority that the client used to reach this node.
-fn asked_at(head: &Parts) -> Option<Authority> {
+fn target_authority(head: &Parts) -> Option<Authority> {
     let in_target = head.uri.authority().cloned();
     in_target.or_else(|| head.headers.get(header::HOST)?.to_str().ok()?.parse().ok())
 }

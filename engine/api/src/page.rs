@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 /// The cursor format version. A cursor of another version is rejected, and the client must restart the listing.
 const VERSION: u8 = 1;
 /// The maximum cursor length in characters, enough for the longest key of the key-value store.
-const MAX_LETTERS: usize = 96 << 10;
+const MAX_LEN: usize = 96 << 10;
 
 /// The start position of a page, as encoded in a cursor.
 ///
@@ -45,7 +45,7 @@ pub fn invalid_cursor() -> Problem {
 }
 
 fn decode<P: DeserializeOwned>(list: u8, text: &str) -> Option<P> {
-    if text.len() > MAX_LETTERS {
+    if text.len() > MAX_LEN {
         return None;
     }
     let bytes = BASE64.decode(text).ok()?;
@@ -94,12 +94,12 @@ pub struct ListRequest {
 }
 
 impl ListRequest {
-    /// Returns the requested page, limited to `most` items.
+    /// Returns the requested page, limited to `max_limit` items.
     ///
     /// # Errors
     /// 400 if the cursor is not valid for this list.
-    pub fn page<P: Position>(&self, most: usize) -> Result<PageRequest<P>, Problem> {
-        PageRequest::new(self.limit, self.cursor.as_deref(), most)
+    pub fn page<P: Position>(&self, max_limit: usize) -> Result<PageRequest<P>, Problem> {
+        PageRequest::new(self.limit, self.cursor.as_deref(), max_limit)
     }
 }
 
@@ -136,15 +136,15 @@ macro_rules! list_request {
                 }
             }
 
-            /// Returns the requested page, limited to `most` items.
+            /// Returns the requested page, limited to `max_limit` items.
             ///
             /// # Errors
             /// 400 if the cursor is not valid for this list.
             pub fn page<P: $crate::page::Position>(
                 &self,
-                most: usize,
+                max_limit: usize,
             ) -> Result<$crate::page::PageRequest<P>, $crate::Problem> {
-                self.list().page(most)
+                self.list().page(max_limit)
             }
         }
     };
@@ -160,21 +160,21 @@ pub struct PageRequest<P> {
 }
 
 impl<P: Position> PageRequest<P> {
-    /// Takes `limit` and `cursor` from a query. A missing or zero limit means the maximum, `most`.
+    /// Takes `limit` and `cursor` from a query. A missing or zero limit means the maximum, `max_limit`.
     ///
     /// # Errors
     /// 400 if either is malformed.
-    pub fn take(query: &mut Query, most: usize) -> Result<Self, Problem> {
+    pub fn take(query: &mut Query, max_limit: usize) -> Result<Self, Problem> {
         let limit = query.number::<u64>("limit")?.unwrap_or(0);
         let cursor = query.text("cursor")?;
-        PageRequest::new(limit, cursor.as_deref(), most)
+        PageRequest::new(limit, cursor.as_deref(), max_limit)
     }
 
-    fn new(limit: u64, cursor: Option<&str>, most: usize) -> Result<Self, Problem> {
+    fn new(limit: u64, cursor: Option<&str>, max_limit: usize) -> Result<Self, Problem> {
         Ok(PageRequest {
             limit: match limit {
-                0 => most,
-                limit => usize::try_from(limit).map_or(most, |limit| limit.min(most)),
+                0 => max_limit,
+                limit => usize::try_from(limit).map_or(max_limit, |limit| limit.min(max_limit)),
             },
             from: cursor.map(P::of_cursor).transpose()?,
         })
@@ -256,7 +256,7 @@ mod tests {
             "AQ==",
             &cursor[1..],
             &format!("{cursor}A"),
-            &"A".repeat(MAX_LETTERS + 4),
+            &"A".repeat(MAX_LEN + 4),
         ] {
             assert!(Here::of_cursor(bad).is_err(), "{bad}");
         }

@@ -27,9 +27,9 @@ use tokio_rustls::{
 /// The first byte of a TLS handshake. Frames between replicas never start with it.
 const HANDSHAKE: u8 = 0x16;
 /// The minimum interval between log messages about failed handshakes with the same peer.
-const TELL_AGAIN: Duration = Duration::from_secs(30);
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 /// The maximum number of peers tracked for that log throttling.
-const MAX_TOLD: usize = 256;
+const MAX_LOGGED: usize = 256;
 
 /// The policy for peers that do not use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ struct Shared {
     /// Incremented whenever `mutual` changes.
     generation: AtomicU64,
     failed: AtomicU64,
-    told: Mutex<BTreeMap<(IpAddr, &'static str), Moment>>,
+    logged: Mutex<BTreeMap<(IpAddr, &'static str), Moment>>,
 }
 
 impl PeerNetwork {
@@ -64,7 +64,7 @@ impl PeerNetwork {
             mutual: Mutex::new(mutual),
             generation: AtomicU64::new(0),
             failed: AtomicU64::new(0),
-            told: Mutex::default(),
+            logged: Mutex::default(),
         }))
     }
 
@@ -78,7 +78,7 @@ impl PeerNetwork {
 
     /// Replaces the keys. Open connections are closed if their peer is no longer trusted.
     pub fn renew(&self, mutual: Mutual) {
-        *self.0.mutual.lock().expect("no panic under this lock") = mutual;
+        *self.0.mutual.lock().expect("lock poisoned") = mutual;
         self.0.generation.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -90,11 +90,11 @@ impl PeerNetwork {
     /// Returns the current keys and a generation that is no newer than they are.
     fn current(&self) -> (u64, Mutual) {
         let generation = self.0.generation.load(Ordering::SeqCst);
-        let mutual = self.0.mutual.lock().expect("no panic under this lock");
+        let mutual = self.0.mutual.lock().expect("lock poisoned");
         (generation, mutual.clone())
     }
 
-    async fn call(self, address: SocketAddr) -> io::Result<Stream> {
+    async fn handshake_outbound(self, address: SocketAddr) -> io::Result<Stream> {
         let stream = self.0.host.network.connect(address).await?;
         let (local, (generation, mutual)) = (stream.local_addr(), self.current());
         let connector = TlsConnector::from(mutual.client);
@@ -104,18 +104,18 @@ impl PeerNetwork {
                 let state = State::Secured(Box::new(secured.into()), generation);
                 Ok(self.stream(local, address, state))
             }
-            Err(error) if self.0.plain == PlainPeers::Allowed && of_tls(&error).is_none() => {
+            Err(error) if self.0.plain == PlainPeers::Allowed && tls_error(&error).is_none() => {
                 self.0.host.network.connect(address).await
             }
             Err(error) => {
-                let why = of_tls(&error).map_or(HUNG_UP, explain);
-                self.tell(address, why, &error);
+                let reason = tls_error(&error).map_or(HUNG_UP, explain);
+                self.report_failure(address, reason, &error);
                 Err(error)
             }
         }
     }
 
-    async fn answer(self, stream: Stream) -> io::Result<State> {
+    async fn handshake_inbound(self, stream: Stream) -> io::Result<State> {
         let from = stream.peer_addr();
         let (first, stream) = peek(stream).await?;
         if first != HANDSHAKE {
@@ -123,15 +123,15 @@ impl PeerNetwork {
                 return Ok(State::Plain(stream));
             }
             let error = io::Error::other("no TLS");
-            self.tell(from, PLAIN, &error);
+            self.report_failure(from, PLAIN, &error);
             return Err(error);
         }
         let (generation, mutual) = self.current();
         let secured = TlsAcceptor::from(mutual.server).accept(stream).await;
         if let Err(error) = &secured
-            && let Some(cause) = of_tls(error)
+            && let Some(cause) = tls_error(error)
         {
-            self.tell(from, explain(cause), error);
+            self.report_failure(from, explain(cause), error);
         }
         Ok(State::Secured(Box::new(secured?.into()), generation))
     }
@@ -145,14 +145,14 @@ impl PeerNetwork {
         })
     }
 
-    fn tell(&self, peer: SocketAddr, why: &'static str, error: &io::Error) {
+    fn report_failure(&self, peer: SocketAddr, reason: &'static str, error: &io::Error) {
         self.0.failed.fetch_add(1, Ordering::Relaxed);
         let now = self.0.host.now();
-        let mut told = self.0.told.lock().expect("no panic under this lock");
-        told.retain(|_, at| now.since(*at) < TELL_AGAIN);
-        if told.len() < MAX_TOLD && !told.contains_key(&(peer.ip(), why)) {
-            told.insert((peer.ip(), why), now);
-            tracing::warn!(%peer, %error, "peer connection failed: {why}");
+        let mut logged = self.0.logged.lock().expect("lock poisoned");
+        logged.retain(|_, at| now.since(*at) < LOG_INTERVAL);
+        if logged.len() < MAX_LOGGED && !logged.contains_key(&(peer.ip(), reason)) {
+            logged.insert((peer.ip(), reason), now);
+            tracing::warn!(%peer, %error, "peer connection failed: {reason}");
         }
     }
 }
@@ -162,7 +162,7 @@ const PLAIN: &str = "the peer does not use TLS. Configure this cluster's [peer_t
 const HUNG_UP: &str = "the peer closed the connection during the TLS handshake. If it has no [peer_tls], configure this cluster's on it. \
  During a rolling change, set peer_tls.required = false to accept it";
 
-fn of_tls(error: &io::Error) -> Option<&Error> {
+fn tls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
@@ -209,7 +209,7 @@ impl Network for PeerNetwork {
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Stream>> {
-        Box::pin(self.clone().call(address))
+        Box::pin(self.clone().handshake_outbound(address))
     }
 
     fn resolve(&self, name: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
@@ -229,7 +229,7 @@ impl ListenerSocket for PeerListener {
         Box::pin(async move {
             let (stream, from) = self.inner.accept().await?;
             let (local, network) = (stream.local_addr(), self.network.clone());
-            let state = State::Shaking(Mutex::new(Box::pin(network.clone().answer(stream))));
+            let state = State::Handshaking(Mutex::new(Box::pin(network.clone().handshake_inbound(stream))));
             Ok((network.stream(local, from, state), from))
         })
     }
@@ -248,7 +248,7 @@ struct PeerStream {
 
 enum State {
     /// The handshake in progress. The mutex is never locked; it only makes the future `Sync`.
-    Shaking(Mutex<BoxFuture<'static, io::Result<State>>>),
+    Handshaking(Mutex<BoxFuture<'static, io::Result<State>>>),
     Plain(Stream),
     /// A TLS stream, and the key generation against which the peer was last verified.
     Secured(Box<TlsStream<Stream>>, u64),
@@ -262,11 +262,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Duplex for S {}
 impl PeerStream {
     /// Returns the underlying stream once the peer has been verified.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut dyn Duplex>>> {
-        if let State::Shaking(shaking) = &mut self.state {
-            let shaking = shaking.get_mut().expect("it is never taken");
-            let shaken = ready!(shaking.as_mut().poll(cx));
+        if let State::Handshaking(handshake) = &mut self.state {
+            let handshake = handshake.get_mut().expect("lock poisoned");
+            let result = ready!(handshake.as_mut().poll(cx));
             self.state = State::Ended;
-            self.state = shaken?;
+            self.state = result?;
         }
         if let State::Secured(stream, checked) = &mut self.state
             && *checked != self.network.0.generation.load(Ordering::Relaxed)
@@ -281,7 +281,7 @@ impl PeerStream {
         Poll::Ready(match &mut self.state {
             State::Plain(stream) => Ok(Pin::new(stream)),
             State::Secured(stream, _) => Ok(Pin::new(&mut **stream)),
-            State::Shaking(_) | State::Ended => Err(io::ErrorKind::ConnectionReset.into()),
+            State::Handshaking(_) | State::Ended => Err(io::ErrorKind::ConnectionReset.into()),
         })
     }
 }

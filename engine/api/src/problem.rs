@@ -412,9 +412,9 @@ impl std::error::Error for Problem {}
 impl From<CommandError> for Problem {
     fn from(rejection: CommandError) -> Problem {
         match rejection {
-            CommandError::NotFound(words) => Problem::new(ProblemKind::NotFound, words),
-            CommandError::Invalid(words) => Problem::bad_request(words),
-            CommandError::Conflict(words) => Problem::new(ProblemKind::WrongStatus, words),
+            CommandError::NotFound(detail) => Problem::new(ProblemKind::NotFound, detail),
+            CommandError::Invalid(detail) => Problem::bad_request(detail),
+            CommandError::Conflict(detail) => Problem::new(ProblemKind::WrongStatus, detail),
         }
     }
 }

@@ -49,7 +49,7 @@ pub fn percent_encode(bytes: &[u8]) -> String {
 #[derive(Debug, Default)]
 pub struct Query {
     parameters: BTreeMap<String, Bytes>,
-    asked: Vec<&'static str>,
+    known: Vec<&'static str>,
 }
 
 impl Query {
@@ -79,13 +79,13 @@ impl Query {
         }
         Ok(Query {
             parameters,
-            asked: Vec::new(),
+            known: Vec::new(),
         })
     }
 
     /// Takes a parameter as bytes.
     pub fn bytes(&mut self, name: &'static str) -> Option<Bytes> {
-        self.asked.push(name);
+        self.known.push(name);
         self.parameters.remove(name)
     }
 
@@ -135,7 +135,7 @@ impl Query {
     pub fn finish(self) -> Result<(), Problem> {
         match self.parameters.keys().next() {
             None => Ok(()),
-            Some(name) => Err(Problem::bad_request(unknown_parameter(name, &self.asked))),
+            Some(name) => Err(Problem::bad_request(unknown_parameter(name, &self.known))),
         }
     }
 }

@@ -14,7 +14,7 @@ use std::{
 };
 
 /// The maximum number of buckets. Any further clients share one overflow bucket.
-const CLIENTS: usize = 16 << 10;
+const MAX_CLIENTS: usize = 16 << 10;
 /// The policy's name in headers.
 const POLICY: &str = "requests";
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
@@ -77,7 +77,7 @@ impl RateLimiter {
             Actor::Anonymous => Client::Address(network(address)),
         };
         let now = self.host.now();
-        let mut buckets = self.buckets.lock().expect("no panic under this lock");
+        let mut buckets = self.buckets.lock().expect("lock poisoned");
         let client = buckets.admit(client, now, self.capacity());
         let full_at = buckets
             .full_at
@@ -85,10 +85,10 @@ impl RateLimiter {
             .copied()
             .unwrap_or(now)
             .max(now);
-        let wanted = full_at.saturating_add(Duration::from_nanos(self.token));
-        let over = wanted.since(now).saturating_sub(self.capacity());
+        let next_full_at = full_at.saturating_add(Duration::from_nanos(self.token));
+        let over = next_full_at.since(now).saturating_sub(self.capacity());
         let (full_at, retry_in) = match over.is_zero() {
-            true => (wanted, None),
+            true => (next_full_at, None),
             false => (full_at, Some(over)),
         };
         buckets.full_at.insert(client, full_at);
@@ -107,16 +107,16 @@ impl RateLimiter {
     }
 
     /// Writes the rate-limit headers (draft-ietf-httpapi-ratelimit-headers-10).
-    pub fn write_headers(&self, standing: Standing, headers: &mut HeaderMap) {
+    pub fn write_headers(&self, status: Standing, headers: &mut HeaderMap) {
         let window = seconds(self.capacity());
         let policy = format!("\"{POLICY}\";q={};w={window}", self.burst);
         let state = format!(
             "\"{POLICY}\";r={};t={}",
-            standing.remaining,
-            seconds(standing.full_in)
+            status.remaining,
+            seconds(status.full_in)
         );
         for (name, text) in [(RATE_LIMIT_POLICY, policy), (RATE_LIMIT, state)] {
-            headers.insert(name, HeaderValue::from_str(&text).expect("it is ASCII"));
+            headers.insert(name, HeaderValue::from_str(&text).expect("the header is ASCII"));
         }
     }
 }
@@ -138,7 +138,7 @@ impl Standing {
 impl Buckets {
     /// Returns the bucket for `client`: its own if there is room, otherwise the overflow bucket.
     fn admit(&mut self, client: Client, now: Moment, capacity: Duration) -> Client {
-        if self.full_at.len() < CLIENTS || self.full_at.contains_key(&client) {
+        if self.full_at.len() < MAX_CLIENTS || self.full_at.contains_key(&client) {
             return client;
         }
         if now >= self.sweep_at {
@@ -146,7 +146,7 @@ impl Buckets {
             // Throttle sweeps, so that a flood of clients does not cause a full scan per request.
             self.sweep_at = now.saturating_add(capacity.clamp(MIN_SWEEP, MAX_SWEEP));
         }
-        match self.full_at.len() < CLIENTS {
+        match self.full_at.len() < MAX_CLIENTS {
             true => client,
             false => Client::Others,
         }
@@ -220,8 +220,8 @@ mod tests {
         check(10, 3, |limiter, clock| {
             let take = || limiter.take(Actor::Anonymous, address(1));
             for left in [2, 1, 0] {
-                let standing = take();
-                assert_eq!((standing.remaining, standing.check()), (left, Ok(())));
+                let status = take();
+                assert_eq!((status.remaining, status.check()), (left, Ok(())));
             }
             let refused = take();
             assert_eq!(refused.retry_in, Some(Duration::from_millis(100)));
@@ -249,8 +249,8 @@ mod tests {
     fn headers_say_how_a_client_stands() {
         check(2, 5, |limiter, _| {
             let mut headers = HeaderMap::new();
-            let standing = limiter.take(Actor::Anonymous, address(1));
-            limiter.write_headers(standing, &mut headers);
+            let status = limiter.take(Actor::Anonymous, address(1));
+            limiter.write_headers(status, &mut headers);
             assert_eq!(headers["ratelimit-policy"], "\"requests\";q=5;w=3");
             assert_eq!(headers["ratelimit"], "\"requests\";r=4;t=1");
         });
@@ -264,8 +264,8 @@ mod tests {
                     .take(Actor::Anonymous, address(number as u32))
                     .retry_in
             };
-            assert!((0..CLIENTS).all(|number| take(number).is_none()));
-            let new_clients = (CLIENTS..CLIENTS + 100).filter(|number| take(*number).is_none());
+            assert!((0..MAX_CLIENTS).all(|number| take(number).is_none()));
+            let new_clients = (MAX_CLIENTS..MAX_CLIENTS + 100).filter(|number| take(*number).is_none());
             assert_eq!(new_clients.count(), 2);
             assert_eq!(
                 take(0),
@@ -273,9 +273,9 @@ mod tests {
                 "who was there before has a bucket of their own"
             );
             let kept = || limiter.buckets.lock().expect("unpoisoned").full_at.len();
-            assert_eq!(kept(), CLIENTS + 1);
+            assert_eq!(kept(), MAX_CLIENTS + 1);
             clock.0.fetch_add(11_000_000_000, Ordering::Relaxed);
-            assert_eq!(take(CLIENTS), None);
+            assert_eq!(take(MAX_CLIENTS), None);
             assert_eq!(kept(), 1, "those that were full are forgotten");
         });
     }

@@ -153,15 +153,15 @@ operations! {
             Reply::nothing("The action was requeued under a new id."),
         )
         .taking(&[])
-        .refusing(&[UNNAMED]);
+        .refusing(&[UNKEYED_COMMAND_ERRORS]);
 }
 
-async fn list_audit(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
+async fn list_audit(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
     let read = |reader: Reader<'_>, from: Option<AuditPosition>, limit| {
         audit_entries(reader, from.map(|from| from.before), limit)
     };
     let position = |last: &holdfast_tables::AuditEntry| AuditPosition { before: last.id };
-    let (found, next) = asked
+    let (found, next) = context
         .list(&request, MAX_RECORDS - 1, read, position)
         .await?;
     let entries = found.into_iter().map(|entry| AuditEntry {
@@ -182,14 +182,14 @@ async fn list_audit(asked: RequestContext<'_>, request: ListRequest) -> HandlerR
 }
 
 async fn list_dead_letters(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     request: ListRequest,
 ) -> HandlerResult<DeadLettersReply> {
     let read = |reader: Reader<'_>, from: Option<LettersPosition>, limit| {
         dead_letters(reader, from.map(|from| from.before), limit)
     };
     let position = |last: &holdfast_tables::DeadLetter| LettersPosition { before: last.id };
-    let (found, next) = asked
+    let (found, next) = context
         .list(&request, MAX_RECORDS - 1, read, position)
         .await?;
     let letters = found.into_iter().map(|letter| DeadLetter {
@@ -209,7 +209,7 @@ async fn list_dead_letters(
 }
 
 /// The errors of a command that takes no `Idempotency-Key`.
-const UNNAMED: &[P] = &[
+const UNKEYED_COMMAND_ERRORS: &[P] = &[
     P::NotFound,
     P::NoLeader,
     P::Overloaded,
@@ -227,15 +227,15 @@ pub struct ReviveRequest {
     pub id: i64,
 }
 
-async fn revive(asked: RequestContext<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
+async fn revive(context: RequestContext<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
     // No idempotency key is needed: a second attempt returns "not found".
-    let caller = asked.caller.map(|caller| Caller {
+    let caller = context.caller.map(|caller| Caller {
         idempotency: None,
         ..caller
     });
-    asked.backend.begin_proposal()?;
-    let revived = asked.backend.tables.revive(id, caller).await;
-    if !revived.map_err(|error| asked.backend.not_carried_out(error))? {
+    context.backend.begin_proposal()?;
+    let revived = context.backend.tables.revive(id, caller).await;
+    if !revived.map_err(|error| context.backend.not_carried_out(error))? {
         let detail = format!("dead letter {id} not found");
         return Err(Problem::new(P::NotFound, detail));
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The request id header, used in both requests and responses.
 pub const REQUEST_ID_HEADER: &str = "x-request-id";
 /// The maximum length of a client-supplied id.
-const MAX_LETTERS: usize = 64;
+const MAX_LEN: usize = 64;
 
 /// Assigns request ids, which correlate responses, log lines and audit records.
 pub struct RequestIds {
@@ -30,7 +30,7 @@ impl RequestIds {
         if let Some(given) = headers.get(REQUEST_ID_HEADER) {
             let bytes = given.as_bytes();
             let is_good = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-".contains(byte);
-            if (1..=MAX_LETTERS).contains(&bytes.len()) && bytes.iter().all(is_good) {
+            if (1..=MAX_LEN).contains(&bytes.len()) && bytes.iter().all(is_good) {
                 return given.clone();
             }
         }

@@ -25,7 +25,7 @@ impl PathValues {
     /// Panics if the template has no such parameter, which means that the route table and the operation disagree.
     pub fn get(&self, name: &str) -> Bytes {
         let value = self.0.iter().find(|(one, _)| *one == name);
-        let (_, value) = value.expect("an operation asks for parameters of its own path");
+        let (_, value) = value.expect("the parameter is in the path template");
         value.clone()
     }
 }
@@ -70,7 +70,7 @@ impl Router {
 
     fn add(&mut self, path: &'static Path) {
         let template = path.template;
-        let inner = template.strip_prefix('/').expect("a template begins at /");
+        let inner = template.strip_prefix('/').expect("a template starts with /");
         if !template.contains('{') {
             let before = self.exact.insert(template, path);
             assert!(before.is_none(), "duplicate route {template}");

@@ -123,8 +123,8 @@ impl Grant {
         }
         let halves = (grant.split_once(':'), scope.0.split_once(':'));
         match halves {
-            (Some((area, "*")), Some((asked, _))) => area == asked,
-            (Some(("*", verb)), Some((_, asked))) => verb == asked,
+            (Some((area, "*")), Some((required, _))) => area == required,
+            (Some(("*", verb)), Some((_, required))) => verb == required,
             _ => false,
         }
     }

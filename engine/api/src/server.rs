@@ -40,11 +40,11 @@ const GRPC_IDLE: Duration = Duration::from_secs(3600);
 /// The maximum number of header fields per request.
 const MAX_HEADER_FIELDS: usize = 100;
 /// The maximum number of concurrent TLS handshakes; further connections wait. Each handshake costs a signature.
-const HANDSHAKES: usize = 64;
+const MAX_HANDSHAKES: usize = 64;
 /// The backoff after a failed accept (the process may be out of file descriptors).
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The idle timeout of HTTP/2 connections during shutdown.
-const FAREWELL: Duration = Duration::from_millis(500);
+const SHUTDOWN_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A server's limits and timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,7 +128,7 @@ impl Server {
             stats,
             handler,
             phases,
-            handshakes: acceptor.map(|acceptor| (acceptor, Arc::new(Semaphore::new(HANDSHAKES)))),
+            handshakes: acceptor.map(|acceptor| (acceptor, Arc::new(Semaphore::new(MAX_HANDSHAKES)))),
         };
         let acceptor = host.spawn("http-accept", accept(listener, slots.clone(), shared));
         Server {
@@ -181,7 +181,7 @@ async fn accept(mut listener: Listener, slots: Arc<Semaphore>, shared: Connectio
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept an HTTP connection");
-                shared.host.sleep(ACCEPT_PAUSE).await;
+                shared.host.sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -238,12 +238,12 @@ impl Connection {
                 First::Other(_) => return,
             }
         };
-        let (is_http2, before) = match begin {
+        let (is_http2, prefix) = match begin {
             Ok(Ok(begin)) => begin,
             // The connection closed, failed or timed out before any request.
             Ok(Err(_)) | Err(_) => return,
         };
-        let io = HostIo::new(&self.host, stream, before, self.limits.write_timeout).lingering();
+        let io = HostIo::new(&self.host, stream, prefix, self.limits.write_timeout).lingering();
         let ended = if is_http2 {
             self.serve_http2(io, peer).await
         } else {
@@ -257,11 +257,11 @@ impl Connection {
 
     /// Performs the handshake, if any, and returns the stream for HTTP. Returns `None` on failure, timeout or shutdown.
     async fn handshake(&self, stream: Stream, peer: SocketAddr) -> Option<Stream> {
-        let Some((acceptor, turns)) = &self.handshakes else {
+        let Some((acceptor, permits)) = &self.handshakes else {
             return Some(stream);
         };
         let handshake = self.host.timeout(self.limits.head_timeout, async {
-            let _turn = turns
+            let _permit = permits
                 .acquire()
                 .await
                 .expect("the semaphore is never closed");
@@ -282,10 +282,10 @@ impl Connection {
 
     async fn serve_http1(&mut self, io: HostIo, peer: SocketAddr) -> hyper::Result<()> {
         let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
-        let has_asked = Arc::new(AtomicBool::new(false));
-        let asks = has_asked.clone();
+        let has_request = Arc::new(AtomicBool::new(false));
+        let request_seen = has_request.clone();
         let service = service_fn(move |request| {
-            asks.store(true, Ordering::Relaxed);
+            request_seen.store(true, Ordering::Relaxed);
             answer(host.clone(), handler.clone(), limits, peer, request)
         });
         let connection = http1::Builder::new()
@@ -302,14 +302,14 @@ impl Connection {
             connection.graceful_shutdown();
         });
         // hyper would wait for the rest of a head. A connection without any request yet is safe to close.
-        let is_unheard = async {
+        let unused_at_shutdown = async {
             let stopping = phases.wait_for(|phase| *phase != Phase::Serving).await;
             drop(stopping);
-            if has_asked.load(Ordering::Relaxed) {
+            if has_request.load(Ordering::Relaxed) {
                 std::future::pending::<()>().await;
             }
         };
-        match first(served, is_unheard).await {
+        match first(served, unused_at_shutdown).await {
             First::One(ended) => ended,
             First::Other(()) => Ok(()),
         }
@@ -318,11 +318,11 @@ impl Connection {
     async fn serve_http2(&mut self, io: HostIo, peer: SocketAddr) -> hyper::Result<()> {
         let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
         let streams = Streams::new(&host);
-        let begun = streams.clone();
+        let tracker = streams.clone();
         let service = service_fn(move |request: Request<Incoming>| {
-            let open = begun.begin();
+            let open = tracker.begin();
             if grpc::is_call(request.headers()) {
-                begun.allow_idling(GRPC_IDLE);
+                tracker.allow_idling(GRPC_IDLE);
             }
             let answer = answer(host.clone(), handler.clone(), limits, peer, request);
             async move {
@@ -344,7 +344,7 @@ impl Connection {
         let served = run(&mut self.phases, connection.as_mut(), |connection| {
             connection.graceful_shutdown();
         });
-        match first(served, given_up(&host, limits, &streams, &phases)).await {
+        match first(served, idle_or_stalled(&host, limits, &streams, &phases)).await {
             First::One(ended) => ended,
             // Close without draining: an idle client loses nothing, and one that stopped reading is gone.
             First::Other(()) => Ok(()),
@@ -353,18 +353,18 @@ impl Connection {
 }
 
 /// Completes when an HTTP/2 connection should be closed because it is idle or a response has stalled.
-async fn given_up(
+async fn idle_or_stalled(
     host: &Host,
     limits: HttpLimits,
     streams: &Streams,
     phases: &watch::Receiver<Phase>,
 ) {
     let mut phases = phases.clone();
-    let mut look = limits.head_timeout.min(limits.write_timeout) / 4;
+    let mut poll_interval = limits.head_timeout.min(limits.write_timeout) / 4;
     let mut is_stopping = false;
     loop {
         let idle = match is_stopping {
-            true => FAREWELL,
+            true => SHUTDOWN_IDLE_TIMEOUT,
             false => limits.head_timeout.max(streams.allowed_idling()),
         };
         if streams.are_idle(idle) || streams.have_stalled(limits.write_timeout) {
@@ -372,9 +372,9 @@ async fn given_up(
         }
         let stopping = phases.wait_for(|phase| *phase != Phase::Serving);
         if is_stopping {
-            host.sleep(look).await;
-        } else if host.timeout(look, stopping).await.is_ok() {
-            (look, is_stopping) = (FAREWELL / 2, true);
+            host.sleep(poll_interval).await;
+        } else if host.timeout(poll_interval, stopping).await.is_ok() {
+            (poll_interval, is_stopping) = (SHUTDOWN_IDLE_TIMEOUT / 2, true);
         }
     }
 }
@@ -386,9 +386,9 @@ async fn run<C: Future<Output = hyper::Result<()>>>(
     mut connection: Pin<&mut C>,
     finish: fn(Pin<&mut C>),
 ) -> hyper::Result<()> {
-    let mut asked = Phase::Serving;
+    let mut current = Phase::Serving;
     loop {
-        let changed = phases.wait_for(|phase| *phase != asked);
+        let changed = phases.wait_for(|phase| *phase != current);
         let phase = match first(connection.as_mut(), changed).await {
             First::One(ended) => return ended,
             // A dropped sender means that the server is gone.
@@ -398,7 +398,7 @@ async fn run<C: Future<Output = hyper::Result<()>>>(
             return Ok(());
         }
         finish(connection.as_mut());
-        asked = phase;
+        current = phase;
     }
 }
 
@@ -407,8 +407,8 @@ async fn first_bytes(stream: &mut Stream) -> std::io::Result<(bool, Bytes)> {
     let mut read = BytesMut::with_capacity(HTTP2_PREFACE.len());
     while HTTP2_PREFACE.starts_with(&read) && read.len() < HTTP2_PREFACE.len() {
         let mut next = [0; HTTP2_PREFACE.len()];
-        let wanted = HTTP2_PREFACE.len() - read.len();
-        let len = stream.read(&mut next[..wanted]).await?;
+        let remaining = HTTP2_PREFACE.len() - read.len();
+        let len = stream.read(&mut next[..remaining]).await?;
         if len == 0 && read.is_empty() {
             return Err(std::io::ErrorKind::UnexpectedEof.into());
         }

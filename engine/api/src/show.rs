@@ -34,7 +34,7 @@ pub fn lines(members: &[(&str, String)]) -> String {
     let width = width.unwrap_or(0).max(8);
     let mut text = String::new();
     for (name, value) in members {
-        writeln!(text, "{name:width$} {value}").expect("a string takes what is written");
+        writeln!(text, "{name:width$} {value}").expect("writing to a String cannot fail");
     }
     text
 }

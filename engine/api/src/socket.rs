@@ -30,17 +30,17 @@ use tokio_tungstenite::{
 /// The maximum size of a client message on a one-way stream, where clients only need to send pings and close frames.
 const MAX_MESSAGE: usize = 4096;
 /// The maximum message size on a bidirectional socket.
-const MAX_TALK: usize = 16 << 20;
+const MAX_DUPLEX_MESSAGE: usize = 16 << 20;
 /// The size of the read buffer. Every client has one, and it is zeroed before each read.
 const READ_BYTES: usize = 4096;
 /// The maximum number of bytes of incoming messages buffered during a send. The last message may exceed it.
-const MAX_KEPT: usize = 1 << 20;
+const MAX_BUFFERED_BYTES: usize = 1 << 20;
 /// The overhead of a buffered message, in bytes.
-const KEPT_ONE: usize = 64;
+const MESSAGE_OVERHEAD: usize = 64;
 /// The time that a client is given to read the close frame.
-const FAREWELL: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for completing the upgrade.
-const SWITCH: Duration = Duration::from_secs(10);
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A pending WebSocket upgrade.
 pub struct Switch {
@@ -80,7 +80,7 @@ impl Switch {
         self,
         host: &Host,
         head: &Parts,
-        answer: Response<ReplyBody>,
+        original: Response<ReplyBody>,
         write_timeout: Duration,
         stops: watch::Receiver<bool>,
     ) -> Response<ReplyBody> {
@@ -96,21 +96,21 @@ impl Switch {
                 .with_header(header::SEC_WEBSOCKET_VERSION, version)
                 .into_response();
         }
-        let is_events = answer.headers().get(header::CONTENT_TYPE);
+        let is_events = original.headers().get(header::CONTENT_TYPE);
         let is_events = is_events.is_some_and(|kind| kind == "text/event-stream");
-        let (upgrade, body, own) = (self.upgrade, answer.into_body(), host.clone());
+        let (upgrade, body, own) = (self.upgrade, original.into_body(), host.clone());
         host.spawn("websocket", async move {
-            let longest = match &body {
-                ReplyBody::Socket(_) => MAX_TALK,
+            let max_message_size = match &body {
+                ReplyBody::Socket(_) => MAX_DUPLEX_MESSAGE,
                 _ => MAX_MESSAGE,
             };
-            let Some(socket) = Socket::open(&own, upgrade, longest, write_timeout, stops).await else {
+            let Some(socket) = Socket::open(&own, upgrade, max_message_size, write_timeout, stops).await else {
                 return;
             };
             match body {
-                ReplyBody::Socket(talk) => talk(socket).await,
+                ReplyBody::Socket(handler) => handler(socket).await,
                 // A disconnect simply ends the stream.
-                body => drop(socket.tell(body, is_events).await),
+                body => drop(socket.forward(body, is_events).await),
             }
         });
         let mut response = Response::new(ReplyBody::Full(None));
@@ -127,8 +127,8 @@ impl Switch {
 pub struct Socket {
     stream: WebSocketStream<Stream>,
     /// Messages that arrived during a send, and their size in bytes.
-    kept: VecDeque<Result<Message, SocketError>>,
-    kept_bytes: usize,
+    buffered: VecDeque<Result<Message, SocketError>>,
+    buffered_bytes: usize,
     host: Host,
     write_timeout: Duration,
     /// Becomes `true` when the node stops. `None` if the socket should not close immediately then.
@@ -147,16 +147,16 @@ impl Socket {
     async fn open(
         host: &Host,
         upgrade: OnUpgrade,
-        longest: usize,
+        max_message_size: usize,
         write_timeout: Duration,
         stops: watch::Receiver<bool>,
     ) -> Option<Socket> {
-        let upgraded = host.timeout(SWITCH, upgrade).await.ok()?.ok()?;
+        let upgraded = host.timeout(UPGRADE_TIMEOUT, upgrade).await.ok()?.ok()?;
         let parts = upgraded.downcast::<HostIo>().ok()?;
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BYTES)
-            .max_message_size(Some(longest))
-            .max_frame_size(Some(longest));
+            .max_message_size(Some(max_message_size))
+            .max_frame_size(Some(max_message_size));
         let stream = WebSocketStream::from_partially_read(
             parts.io.into_inner(),
             parts.read_buf.to_vec(),
@@ -165,8 +165,8 @@ impl Socket {
         );
         Some(Socket {
             stream: stream.await,
-            kept: VecDeque::new(),
-            kept_bytes: 0,
+            buffered: VecDeque::new(),
+            buffered_bytes: 0,
             host: host.clone(),
             write_timeout,
             stops: Some(stops),
@@ -192,28 +192,28 @@ impl Socket {
                     None => std::future::pending().await,
                 }
             };
-            let hearing = async {
-                if let Some(kept) = self.kept.pop_front() {
-                    self.kept_bytes -= kept_bytes(&kept);
-                    return Some(kept);
+            let receiving = async {
+                if let Some(buffered) = self.buffered.pop_front() {
+                    self.buffered_bytes -= buffered_bytes(&buffered);
+                    return Some(buffered);
                 }
                 // Reading the socket also responds to pings.
                 self.stream.next().await
             };
-            let heard = match first(hearing, first(stopping, ending)).await {
-                First::One(heard) => heard,
+            let received = match first(receiving, first(stopping, ending)).await {
+                First::One(received) => received,
                 First::Other(First::One(())) => {
                     self.close(CloseCode::Away.into(), "").await;
                     return None;
                 }
                 First::Other(First::Other(())) => {
                     self.end = None;
-                    let why = "the API key is no longer valid";
-                    self.close(CloseCode::Policy.into(), why).await;
+                    let reason = "the API key is no longer valid";
+                    self.close(CloseCode::Policy.into(), reason).await;
                     return None;
                 }
             };
-            match heard {
+            match received {
                 Some(Ok(message)) if message.is_close() => {
                     // Flush the reply to the client's close frame.
                     let flushed = self.stream.flush();
@@ -225,8 +225,8 @@ impl Socket {
                 }
                 Some(Ok(_)) => {}
                 Some(Err(error)) => {
-                    self.close(fault(&error).into(), "").await;
-                    self.read_rest().await;
+                    self.close(close_code(&error).into(), "").await;
+                    self.drain().await;
                     return None;
                 }
                 None => return None,
@@ -258,11 +258,11 @@ impl Socket {
         message: &mut Option<Message>,
     ) -> Poll<Result<(), SocketError>> {
         let sent = self.poll_send(context, message);
-        while sent.is_pending() && self.kept_bytes < MAX_KEPT {
+        while sent.is_pending() && self.buffered_bytes < MAX_BUFFERED_BYTES {
             match self.stream.poll_next_unpin(context) {
-                Poll::Ready(Some(said)) => {
-                    self.kept_bytes += kept_bytes(&said);
-                    self.kept.push_back(said);
+                Poll::Ready(Some(received)) => {
+                    self.buffered_bytes += buffered_bytes(&received);
+                    self.buffered.push_back(received);
                 }
                 Poll::Ready(None) => return Poll::Ready(Err(SocketError::ConnectionClosed)),
                 Poll::Pending => break,
@@ -297,18 +297,18 @@ impl Socket {
 
     /// Drains the remaining input. Closing with unread data would reset the connection, and the client would never see
     /// the close frame.
-    async fn read_rest(&mut self) {
+    async fn drain(&mut self) {
         let stream = self.stream.get_mut();
         let reading = async {
             let mut rest = [0; READ_BYTES];
             while stream.read(&mut rest).await.is_ok_and(|read| read > 0) {}
         };
         // Give up on a client that keeps sending.
-        let _ = self.host.timeout(FAREWELL, reading).await;
+        let _ = self.host.timeout(CLOSE_TIMEOUT, reading).await;
     }
 
     /// Sends a response body, with one message per line or event.
-    async fn tell(mut self, mut body: ReplyBody, is_events: bool) -> Result<(), Gone> {
+    async fn forward(mut self, mut body: ReplyBody, is_events: bool) -> Result<(), Gone> {
         let mut lines = Lines {
             is_events,
             ..Lines::default()
@@ -316,17 +316,17 @@ impl Socket {
         // On shutdown, let the stream send its final message, which explains why it ends.
         let stops = self.stops.take();
         loop {
-            let piece = match first(body.frame(), self.next()).await {
-                First::One(piece) => piece,
+            let chunk = match first(body.frame(), self.next()).await {
+                First::One(chunk) => chunk,
                 // Client messages are ignored on a one-way stream.
                 First::Other(Some(_)) => continue,
                 First::Other(None) => return Err(Gone),
             };
-            let piece = piece
+            let chunk = chunk
                 .and_then(Result::ok)
                 .and_then(|frame| frame.into_data().ok());
-            let (messages, is_over) = match &piece {
-                Some(piece) => (lines.take(piece), false),
+            let (messages, is_over) = match &chunk {
+                Some(chunk) => (lines.take(chunk), false),
                 None => (lines.rest(), true),
             };
             for message in messages {
@@ -344,12 +344,12 @@ impl Socket {
     }
 }
 
-fn kept_bytes(said: &Result<Message, SocketError>) -> usize {
-    KEPT_ONE + said.as_ref().map_or(0, Message::len)
+fn buffered_bytes(received: &Result<Message, SocketError>) -> usize {
+    MESSAGE_OVERHEAD + received.as_ref().map_or(0, Message::len)
 }
 
 /// Returns the close code for a client error.
-fn fault(error: &SocketError) -> CloseCode {
+fn close_code(error: &SocketError) -> CloseCode {
     match error {
         SocketError::Capacity(_) => CloseCode::Size,
         SocketError::Utf8(_) => CloseCode::Invalid,
@@ -362,18 +362,18 @@ fn fault(error: &SocketError) -> CloseCode {
 struct Lines {
     is_events: bool,
     /// The incomplete last line.
-    begun: Vec<u8>,
+    partial: Vec<u8>,
     /// The data lines of the incomplete event.
     data: Vec<String>,
 }
 
 impl Lines {
-    fn take(&mut self, piece: &Bytes) -> Vec<String> {
+    fn take(&mut self, chunk: &Bytes) -> Vec<String> {
         let mut messages = Vec::new();
-        for part in piece.split_inclusive(|byte| *byte == b'\n') {
-            self.begun.extend_from_slice(part);
+        for part in chunk.split_inclusive(|byte| *byte == b'\n') {
+            self.partial.extend_from_slice(part);
             if part.ends_with(b"\n") {
-                let line = std::mem::take(&mut self.begun);
+                let line = std::mem::take(&mut self.partial);
                 let line = String::from_utf8_lossy(&line);
                 messages.extend(self.line(line.trim_end_matches(['\r', '\n'])));
             }
@@ -395,7 +395,7 @@ impl Lines {
 
     /// Returns the last message, which may lack a line terminator.
     fn rest(&mut self) -> Vec<String> {
-        let line = std::mem::take(&mut self.begun);
+        let line = std::mem::take(&mut self.partial);
         self.line(&String::from_utf8_lossy(&line))
             .into_iter()
             .collect()

@@ -131,9 +131,9 @@ impl Body for Watched {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BrokenOff>>> {
         let polled = Pin::new(&mut self.body).poll_frame(cx);
-        let has_piece = matches!(polled, Poll::Ready(Some(_)));
+        let has_frame = matches!(polled, Poll::Ready(Some(_)));
         let now = self.open.streams.host.now();
-        self.open.note(has_piece.then_some(now));
+        self.open.note(has_frame.then_some(now));
         polled
     }
 

@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{Error, pki_types::ServerName};
 pub use holdfast_http::tls::TlsError;
 
 /// The maximum number of bytes read from a plaintext request on a TLS port.
-const REFUSED_BYTES: u64 = 1 << 20;
+const MAX_PLAINTEXT_BYTES: u64 = 1 << 20;
 
 /// A handshake, such as TLS, that runs on a connection before HTTP.
 pub trait Acceptor: Send + Sync + 'static {
@@ -46,11 +46,11 @@ impl TlsAcceptor {
 
     /// Uses the certificate of `newer` for new connections. Open connections are unaffected.
     pub fn renew(&self, newer: &TlsAcceptor) {
-        *self.0.lock().expect("no panic under this lock") = newer.current();
+        *self.0.lock().expect("lock poisoned") = newer.current();
     }
 
     fn current(&self) -> tokio_rustls::TlsAcceptor {
-        self.0.lock().expect("no panic under this lock").clone()
+        self.0.lock().expect("lock poisoned").clone()
     }
 }
 
@@ -61,7 +61,7 @@ impl Acceptor for TlsAcceptor {
             let (first, stream) = peek(stream).await?;
             // HTTP method names start with an upper-case letter.
             if first.is_ascii_uppercase() {
-                refuse_plain(stream).await?;
+                reject_plaintext(stream).await?;
                 return Err(io::Error::other("the client sent plain HTTP to a TLS port"));
             }
             let inner = self.current().accept(stream).await?;
@@ -81,17 +81,17 @@ pub(crate) async fn peek(stream: Stream) -> io::Result<(u8, Stream)> {
 }
 
 /// Sends a plain HTTP error to a client that omitted `https://`.
-async fn refuse_plain(mut stream: Stream) -> io::Result<()> {
+async fn reject_plaintext(mut stream: Stream) -> io::Result<()> {
     let problem = Problem::bad_request("this port requires TLS: use an https:// address");
-    let body = serde_json::to_string(&problem.document()).expect("it encodes");
-    let answer = format!(
+    let body = serde_json::to_string(&problem.document()).expect("a problem document encodes");
+    let response = format!(
         "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}\n",
         body.len() + 1
     );
     // A client does not read the response until it has sent its request head.
-    let (mut head, mut rest) = (Vec::new(), BufReader::new(&mut stream).take(REFUSED_BYTES));
+    let (mut head, mut rest) = (Vec::new(), BufReader::new(&mut stream).take(MAX_PLAINTEXT_BYTES));
     while !head.ends_with(b"\r\n\r\n") && rest.read_until(b'\n', &mut head).await? > 0 {}
-    rest.get_mut().write_all(answer.as_bytes()).await?;
+    rest.get_mut().write_all(response.as_bytes()).await?;
     rest.get_mut().shutdown().await?;
     // Closing with unread bytes would reset the connection, and the response could be lost.
     tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;

@@ -4,7 +4,7 @@ use crate::{
     Backend, Parts, Problem, Query, ReplyBody, Scope,
     auth::Identity,
     backend::{COMMAND, Carried, READ},
-    call::{cut, decode, in_words_of_json, json_reply, note_replay},
+    call::{cut, decode, reword_json_error, json_reply, note_replay},
     members,
     page::{ListRequest, PageRequest, Position},
     percent_encode, show,
@@ -49,7 +49,7 @@ pub trait Typed: Sized + 'static {
     }
 
     /// Handles a request.
-    fn carry_out(asked: RequestContext<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
+    fn carry_out(context: RequestContext<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
 }
 
 /// The result of an operation's handler.
@@ -61,11 +61,11 @@ pub type Carrying<'a, T> = BoxFuture<'a, Result<Answer<T>, Problem>>;
 /// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
 #[doc(hidden)]
 pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
-    asked: RequestContext<'a>,
+    context: RequestContext<'a>,
     request: Q,
     handler: impl FnOnce(RequestContext<'a>, Q) -> F,
 ) -> Carrying<'a, R> {
-    Box::pin(handler(asked, request))
+    Box::pin(handler(context, request))
 }
 
 /// The request context: the caller and the node's components.
@@ -127,16 +127,16 @@ impl<'a> RequestContext<'a> {
         self.backend.propose_to::<V>(caller, command).await
     }
 
-    /// Reads a page of at most `most` items. Returns them and the cursor of the next page, if there is one. `read`
+    /// Reads a page of at most `max_limit` items. Returns them and the cursor of the next page, if there is one. `read`
     /// receives the start position and the number of items to read.
     pub async fn list<P: Position + Send + 'static, T: Send + 'static>(
         &self,
         request: &ListRequest,
-        most: usize,
+        max_limit: usize,
         read: impl FnOnce(Reader<'_>, Option<P>, usize) -> Result<Vec<T>, SqlError> + Send + 'static,
         position: impl FnOnce(&T) -> P,
     ) -> Result<(Vec<T>, Option<String>), Problem> {
-        let PageRequest { limit, from } = request.page::<P>(most)?;
+        let PageRequest { limit, from } = request.page::<P>(max_limit)?;
         // Read one extra item to detect whether there is a next page.
         let read = move |reader: Reader<'_>| read(reader, from, limit + 1);
         let mut found = self.backend.read_tables(request.consistency, read).await?;
@@ -312,14 +312,14 @@ impl Operation {
 
 /// Deserializes a request. The error message names the invalid field.
 fn read_members<T: DeserializeOwned>(request: &Value) -> Result<T, String> {
-    serde_path_to_error::deserialize(request).map_err(with_place)
+    serde_path_to_error::deserialize(request).map_err(describe_with_path)
 }
 
-fn with_place(error: serde_path_to_error::Error<serde_json::Error>) -> String {
-    let fault = in_words_of_json(&error.inner().to_string(), true);
+fn describe_with_path(error: serde_path_to_error::Error<serde_json::Error>) -> String {
+    let message = reword_json_error(&error.inner().to_string(), true);
     match error.path().to_string().as_str() {
-        "." => fault,
-        place => format!("{place}: {fault}"),
+        "." => message,
+        location => format!("{location}: {message}"),
     }
 }
 
@@ -407,7 +407,7 @@ fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<RequestContext<'a>, Pr
     Ok(RequestContext {
         backend: call.backend,
         parts: call.parts,
-        identity: identity.expect("typed operations ask for a scope"),
+        identity: identity.expect("typed operations require a scope"),
         caller,
     })
 }
@@ -421,7 +421,7 @@ fn finish(
     is_replayed: bool,
 ) -> Response<ReplyBody> {
     let status = StatusCode::from_u16(call.operation.reply.status);
-    *response.status_mut() = status.expect("a table has statuses");
+    *response.status_mut() = status.expect("the route table has valid status codes");
     for (name, value) in headers {
         let value = HeaderValue::from_str(&value).expect("a header is ASCII");
         response.headers_mut().insert(name, value);
@@ -535,7 +535,7 @@ pub fn request(
     let mut separator = '?';
     for (name, value) in members.into_iter().filter(|(_, value)| !value.is_null()) {
         write!(target, "{separator}{name}={}", text(value))
-            .expect("a string takes what is written");
+            .expect("writing to a String cannot fail");
         separator = '&';
     }
     (target, None)

@@ -9,7 +9,7 @@ use http_body_util::BodyExt;
 use std::io;
 
 /// Maximum number of restarts of an interrupted backup.
-const AGAIN: u32 = 3;
+const MAX_RESTARTS: u32 = 3;
 
 /// The options of a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub trait BackupSink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()>;
 
     /// Discards the bytes written so far, because the backup restarts. Returns false if that is not possible.
-    fn begin_again(&mut self, why: &str) -> io::Result<bool>;
+    fn begin_again(&mut self, reason: &str) -> io::Result<bool>;
 }
 
 impl BackupSink for Vec<u8> {
@@ -55,7 +55,7 @@ impl Client {
             query.consistency.as_str()
         );
         let call = Call::new(Method::GET, target, Effect::Read);
-        let (mut retries, mut again) = (Retries::new(self), 0);
+        let (mut retries, mut restarts) = (Retries::new(self), 0);
         let mut too_old = 0;
         loop {
             let error = match self.open(&call).await {
@@ -71,13 +71,13 @@ impl Client {
                 Err(error) => error,
                 Ok(mut opened) => match self.receive(&mut opened.body, sink).await? {
                     Ok(done) => return Ok(Ok(done)),
-                    Err(why) => {
+                    Err(reason) => {
                         let error = ClientError::Unreachable {
                             endpoint: "a node for a complete backup".to_owned(),
-                            detail: why.clone(),
+                            detail: reason.clone(),
                         };
-                        again += 1;
-                        if again > AGAIN || !sink.begin_again(&why)? {
+                        restarts += 1;
+                        if restarts > MAX_RESTARTS || !sink.begin_again(&reason)? {
                             return Ok(Err(error));
                         }
                         retries = Retries::new(self);
@@ -99,7 +99,7 @@ impl Client {
     ) -> io::Result<Result<(Head, u64), String>> {
         let (mut decoder, mut head) = (Decoder::default(), None);
         loop {
-            let piece = match self
+            let chunk = match self
                 .host()
                 .timeout(self.config().attempt_timeout, body.frame())
                 .await
@@ -116,16 +116,16 @@ impl Client {
                     return Ok(whole.ok_or_else(|| "the transfer ended prematurely".to_owned()));
                 }
             };
-            decoder.feed(&piece);
+            decoder.feed(&chunk);
             loop {
                 match decoder.frame() {
                     Ok(None) => break,
-                    Ok(Some(Frame::Head(told))) => head = Some(*told),
+                    Ok(Some(Frame::Head(header))) => head = Some(*header),
                     Ok(Some(_)) => {}
                     Err(error) => return Ok(Err(error.to_string())),
                 }
             }
-            sink.write(&piece)?;
+            sink.write(&chunk)?;
         }
     }
 }

@@ -1,4 +1,24 @@
 //! A client for the REST API, built on a [`Host`].
+//!
+//! # Examples
+//!
+//! Create a key if it does not exist, and read it back:
+//!
+//! ```no_run
+//! use holdfast_client::{Client, ClientConfig, ClientError, Condition, wire::Consistency};
+//! use holdfast_host::Host;
+//!
+//! async fn create_greeting(host: &Host) -> Result<(), ClientError> {
+//!     let config = ClientConfig::new(vec!["127.0.0.1:7480".to_owned()]);
+//!     let client = Client::new(host, config);
+//!
+//!     let created = client.put(b"greeting", "hello", Condition::Absent).await?;
+//!
+//!     let reply = client.get(b"greeting", None, Consistency::Linearizable).await?;
+//!     assert_eq!(reply.map(|reply| reply.pair.create_revision), Some(created.revision));
+//!     Ok(())
+//! }
+//! ```
 
 mod backup;
 #[cfg(feature = "dht")]
@@ -36,7 +56,7 @@ use http::Method;
 use std::{fmt::Write, ops::Deref};
 
 /// Maximum number of keys in one batch of a large deletion.
-const DELETED_AT_ONCE: u64 = 10_000;
+const MAX_DELETE_BATCH: u64 = 10_000;
 
 /// The precondition of a put or a delete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -85,7 +105,7 @@ impl Deref for Client {
 }
 
 /// Adds the headers of a condition.
-fn under(mut call: Call, condition: Condition) -> Call {
+fn with_condition(mut call: Call, condition: Condition) -> Call {
     let header = match condition {
         Condition::None => return call,
         Condition::ModRevision(revision) => (http::header::IF_MATCH, format!("\"{revision}\"")),
@@ -114,7 +134,7 @@ impl Client {
     ) -> Result<PutReply, ClientError> {
         let mut call = Call::new(Method::PUT, key_target(key), Effect::Command);
         call.body = Content::Bytes(value.into());
-        self.call(under(call, condition)).await
+        self.call(with_condition(call, condition)).await
     }
 
     /// Puts a key that is deleted when its lease ends.
@@ -129,7 +149,7 @@ impl Client {
         let target = format!("{}?lease={lease}", key_target(key));
         let mut call = Call::new(Method::PUT, target, Effect::Command);
         call.body = Content::Bytes(value.into());
-        self.call(under(call, condition)).await
+        self.call(with_condition(call, condition)).await
     }
 
     /// Reads a key at `revision`, or at the current revision. Returns `None` if the key does not exist.
@@ -141,7 +161,7 @@ impl Client {
     ) -> Result<Option<GetReply>, ClientError> {
         let mut target = format!("{}?consistency={}", key_target(key), consistency.as_str());
         if let Some(revision) = revision {
-            write!(target, "&revision={revision}").expect("a string takes what is written");
+            write!(target, "&revision={revision}").expect("writing to a String cannot fail");
         }
         match self
             .call(Call::new(Method::GET, target, Effect::Read))
@@ -160,7 +180,7 @@ impl Client {
         condition: Condition,
     ) -> Result<DeleteReply, ClientError> {
         let call = Call::new(Method::DELETE, key_target(key), Effect::Command);
-        self.call(under(call, condition)).await
+        self.call(with_condition(call, condition)).await
     }
 
     /// Deletes a set of keys atomically.
@@ -171,25 +191,25 @@ impl Client {
     }
 
     /// Deletes all keys that start with `prefix`: atomically if the cluster's limits allow, otherwise in batches, each
-    /// at its own revision. Calls `tell` after each batch with the number of keys deleted so far.
+    /// at its own revision. Calls `on_progress` after each batch with the number of keys deleted so far.
     pub async fn delete_prefix(
         &self,
         prefix: &[u8],
-        mut tell: impl FnMut(u64),
+        mut on_progress: impl FnMut(u64),
     ) -> Result<DeleteReply, ClientError> {
-        let is_too_much = |error: &ClientError| error.problem_kind() == Some(ProblemKind::TooLarge);
+        let is_too_large = |error: &ClientError| error.problem_kind() == Some(ProblemKind::TooLarge);
         let mut query = RangeQuery {
             keys: KeySet::prefix(prefix.to_vec()),
             keys_only: true,
             ..RangeQuery::default()
         };
         match self.delete_range(&query.keys).await {
-            Err(error) if is_too_much(&error) => {}
+            Err(error) if is_too_large(&error) => {}
             done => return done,
         }
-        let (mut deleted, mut most) = (0, DELETED_AT_ONCE);
+        let (mut deleted, mut batch_size) = (0, MAX_DELETE_BATCH);
         loop {
-            query.limit = Some(most);
+            query.limit = Some(batch_size);
             let page = self.range(&query).await?;
             let (Some(first), Some(last)) = (page.kvs.first(), page.kvs.last()) else {
                 let (revision, prev_kvs) = (page.revision, Vec::new());
@@ -200,20 +220,20 @@ impl Client {
                 });
             };
             let after = [&last.key.0[..], &[0]].concat();
-            let piece = KeySet {
+            let batch = KeySet {
                 start: Some(first.key.clone()),
                 end: Some(after.clone().into()),
                 ..KeySet::default()
             };
-            match self.delete_range(&piece).await {
+            match self.delete_range(&batch).await {
                 // The keys are long, or the range still contains many tombstones.
-                Err(error) if is_too_much(&error) && page.kvs.len() > 1 => {
-                    most = page.kvs.len() as u64 / 2
+                Err(error) if is_too_large(&error) && page.kvs.len() > 1 => {
+                    batch_size = page.kvs.len() as u64 / 2
                 }
                 done => {
                     deleted += done?.deleted;
-                    most = (most * 2).min(DELETED_AT_ONCE);
-                    tell(deleted);
+                    batch_size = (batch_size * 2).min(MAX_DELETE_BATCH);
+                    on_progress(deleted);
                     query.keys = KeySet {
                         start: Some(after.into()),
                         end: after_prefix(prefix).map(Into::into),
@@ -234,18 +254,18 @@ impl Client {
         let numbers = [("limit", query.limit), ("revision", query.revision)];
         for (name, number) in numbers {
             if let Some(number) = number {
-                write!(target, "&{name}={number}").expect("a string takes what is written");
+                write!(target, "&{name}={number}").expect("writing to a String cannot fail");
             }
         }
         if let Some(cursor) = &query.cursor {
-            write!(target, "&cursor={cursor}").expect("a string takes what is written");
+            write!(target, "&cursor={cursor}").expect("writing to a String cannot fail");
         }
         let switches = [
             ("keys_only", query.keys_only),
             ("count_only", query.count_only),
         ];
         for (name, _) in switches.into_iter().filter(|(_, on)| *on) {
-            write!(target, "&{name}=true").expect("a string takes what is written");
+            write!(target, "&{name}=true").expect("writing to a String cannot fail");
         }
         self.call(Call::new(Method::GET, target, Effect::Read))
             .await
@@ -319,7 +339,7 @@ fn key_set_query(keys: &KeySet) -> String {
         if let Some(key) = key {
             let separator = if query.is_empty() { "" } else { "&" };
             let key = percent_encode(&key.0);
-            write!(query, "{separator}{name}={key}").expect("a string takes what is written");
+            write!(query, "{separator}{name}={key}").expect("writing to a String cannot fail");
         }
     }
     query

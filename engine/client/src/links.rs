@@ -24,7 +24,7 @@ impl Client {
     pub async fn links_jobs(&self, cursor: Option<&str>) -> Result<JobsReply, ClientError> {
         let mut target = JOBS.to_owned();
         if let Some(cursor) = cursor {
-            write!(target, "?cursor={cursor}").expect("a string takes what is written");
+            write!(target, "?cursor={cursor}").expect("writing to a String cannot fail");
         }
         self.call(Call::new(Method::GET, target, Effect::Read))
             .await
@@ -80,7 +80,7 @@ impl Client {
         let filter = percent_encode(filter.as_bytes());
         let mut target = format!("{JOBS}/{id}/results?filter={filter}");
         if let Some(cursor) = cursor {
-            write!(target, "&cursor={cursor}").expect("a string takes what is written");
+            write!(target, "&cursor={cursor}").expect("writing to a String cannot fail");
         }
         self.call(Call::new(Method::GET, target, Effect::Read))
             .await
@@ -181,7 +181,7 @@ impl JobEvents {
         let client = self.client.clone();
         let mut retries = Retries::new(&client);
         loop {
-            let error = match self.read_on().await {
+            let error = match self.read_next().await {
                 Ok(JobEvent::Closing(detail)) => ClientError::Unknown(detail),
                 Ok(event) => return Ok(event),
                 Err(error) => error,
@@ -191,7 +191,7 @@ impl JobEvents {
         }
     }
 
-    async fn read_on(&mut self) -> Result<JobEvent, ClientError> {
+    async fn read_next(&mut self) -> Result<JobEvent, ClientError> {
         let client = &self.client;
         if self.stream.is_none() {
             let target = format!("{JOBS}/{}/events", self.id);
@@ -201,7 +201,7 @@ impl JobEvents {
                 buffer: BytesMut::new(),
             });
         }
-        let stream = self.stream.as_mut().expect("it was just there");
+        let stream = self.stream.as_mut().expect("connected above");
         loop {
             if let Some(event) = stream.buffered()? {
                 return Ok(event);
@@ -210,8 +210,8 @@ impl JobEvents {
             let read = client
                 .host()
                 .timeout(client.config().watch_silence, stream.read());
-            let silent = |_| ClientError::Unknown("the event stream timed out".to_owned());
-            read.await.map_err(silent)??;
+            let timed_out = |_| ClientError::Unknown("the event stream timed out".to_owned());
+            read.await.map_err(timed_out)??;
         }
     }
 }
@@ -261,9 +261,9 @@ impl Stream {
                 "end" => JobEvent::End(job()?),
                 "deleted" => JobEvent::Deleted,
                 "closing" => {
-                    let told: EventDetail =
+                    let closing: EventDetail =
                         serde_json::from_str(data).map_err(|error| malformed(&error))?;
-                    JobEvent::Closing(told.detail)
+                    JobEvent::Closing(closing.detail)
                 }
                 _ => continue,
             }));

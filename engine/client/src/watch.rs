@@ -11,7 +11,7 @@ use std::time::Duration;
 const MAX_LINE_BYTES: usize = 64 << 20;
 /// Minimum time to wait for a line, however long the watch went unpolled: data received in the meantime still has to be
 /// read.
-const LISTEN: Duration = Duration::from_millis(100);
+const MIN_READ_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// An item delivered by a watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Watch {
             let client = self.client.clone();
             let mut retries = Retries::new(&client);
             loop {
-                match self.read_on().await {
+                match self.read_next().await {
                     Ok(item) => return Ok(item),
                     Err(error) => {
                         self.lines = None;
@@ -86,20 +86,20 @@ impl Watch {
         })
     }
 
-    async fn read_on(&mut self) -> Result<WatchItem, ClientError> {
+    async fn read_next(&mut self) -> Result<WatchItem, ClientError> {
         loop {
             if self.lines.is_none() {
                 self.lines = Some(self.connect().await?);
                 self.connections += 1;
             }
             // The connection stays in `self` while awaited, so that dropping this future keeps it open.
-            let lines = self.lines.as_mut().expect("it was just there");
+            let lines = self.lines.as_mut().expect("connected above");
             let client = &self.client;
-            let silent = client.host().now().since(lines.heard_at);
-            let left = client.config().watch_silence.saturating_sub(silent);
+            let idle = client.host().now().since(lines.received_at);
+            let left = client.config().watch_silence.saturating_sub(idle);
             let line = client
                 .host()
-                .timeout(left.max(LISTEN), lines.next(client.host()))
+                .timeout(left.max(MIN_READ_TIMEOUT), lines.next(client.host()))
                 .await
                 .unwrap_or_else(|_| Err("the watch timed out".to_owned()))
                 .map_err(ClientError::Unknown)?;
@@ -108,8 +108,8 @@ impl Watch {
                     self.next.get_or_insert(from_revision);
                 }
                 WatchLine::Events { revision, events } => {
-                    let is_news = self.next.is_none_or(|next| revision >= next);
-                    if !is_news {
+                    let is_new = self.next.is_none_or(|next| revision >= next);
+                    if !is_new {
                         return Err(ClientError::Unknown(format!(
                             "the watch delivered revision {revision} twice"
                         )));
@@ -144,7 +144,7 @@ impl Watch {
             opened: self.client.open(&call).await?,
             buffer: BytesMut::new(),
             searched: 0,
-            heard_at: self.client.host().now(),
+            received_at: self.client.host().now(),
         })
     }
 }
@@ -155,7 +155,7 @@ struct Lines {
     buffer: BytesMut,
     /// The length of the buffer prefix known to contain no newline.
     searched: usize,
-    heard_at: Moment,
+    received_at: Moment,
 }
 
 impl Lines {
@@ -170,7 +170,7 @@ impl Lines {
             }
             self.searched = self.buffer.len();
             let frame = self.opened.body.frame().await;
-            self.heard_at = host.now();
+            self.received_at = host.now();
             let frame = frame
                 .ok_or("the watch ended")?
                 .map_err(|error| format!("the watch was interrupted: {error}"))?;

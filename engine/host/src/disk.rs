@@ -64,7 +64,7 @@ impl FrozenFile for Vec<u8> {
 /// only through [`Host::blocking`](crate::Host::blocking). Paths are relative to the host's root, or absolute; `/`
 /// separates components. A path with `..` fails with `InvalidInput`.
 ///
-/// # What survives
+/// # Durability
 /// If the process is killed, all written data survives. After a power failure, only the following is guaranteed:
 /// - bytes covered by a completed [`sync`](Disk::sync) of their file, and the file's length at that sync;
 /// - directory entries (creations, renames, removals) covered by a completed [`sync_dir`](Disk::sync_dir) of their
@@ -203,23 +203,23 @@ pub fn write_all_at(
     Ok(())
 }
 
-/// Writes a small file into `folder` atomically and durably: a power failure never leaves a partial file.
+/// Writes a small file into `directory` atomically and durably: a power failure never leaves a partial file.
 pub fn write_durably(
     disk: &mut dyn Disk,
-    folder: &Path,
+    directory: &Path,
     name: &str,
     bytes: &[u8],
 ) -> io::Result<()> {
-    let draft = folder.join(format!("{name}.new"));
-    let file = disk.open(&draft, OpenMode::Create)?;
+    let temporary = directory.join(format!("{name}.new"));
+    let file = disk.open(&temporary, OpenMode::Create)?;
     let written = disk
         .set_len(file, 0)
         .and_then(|()| write_all_at(disk, file, 0, bytes))
         .and_then(|()| disk.sync(file));
     disk.close(file);
     written?;
-    disk.rename(&draft, &folder.join(name))?;
-    disk.sync_dir(folder)
+    disk.rename(&temporary, &directory.join(name))?;
+    disk.sync_dir(directory)
 }
 
 /// Reads a whole file of at most `limit` bytes. Fails with `FileTooLarge` if it is longer.

@@ -9,6 +9,28 @@
 //! [`conformance`].
 //!
 //! This crate is not a runtime. It has no executor, and it reads no clock outside [`tokio_host`].
+//!
+//! # Examples
+//!
+//! Write a file durably on the production host, and read it back:
+//!
+//! ```
+//! use holdfast_host::{read_file, tokio_host, write_durably};
+//! use std::path::Path;
+//!
+//! let root = tempfile::tempdir()?;
+//! let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+//! let host = tokio_host::host(root.path().to_owned(), runtime.handle().clone());
+//!
+//! let contents = runtime.block_on(host.blocking(|disk| {
+//!     let directory = Path::new("state");
+//!     disk.create_dir(directory)?;
+//!     write_durably(disk, directory, "term", b"7")?;
+//!     read_file(disk, &directory.join("term"), 1024)
+//! }))?;
+//! assert_eq!(contents, b"7");
+//! # Ok::<(), std::io::Error>(())
+//! ```
 
 mod clock;
 pub mod conformance;

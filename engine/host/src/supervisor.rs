@@ -147,7 +147,7 @@ impl Future for Contained<'_> {
     type Output = Result<(), String>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let task = self.0.as_mut().expect("only `drop` takes it");
+        let task = self.0.as_mut().expect("the task is present until drop");
         contained(|| task.as_mut().poll(cx))?.map(Ok)
     }
 }

@@ -68,7 +68,7 @@ pub struct CachedKeys<S> {
 struct Cache {
     entries: BTreeMap<KeyId, (Moment, Option<Arc<StoredKey>>)>,
     /// The ids in insertion order, which is also the eviction order.
-    learned: BTreeMap<Moment, Vec<KeyId>>,
+    cached_at: BTreeMap<Moment, Vec<KeyId>>,
 }
 
 impl<S: KeyStore> CachedKeys<S> {
@@ -85,43 +85,43 @@ impl<S: KeyStore> CachedKeys<S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().expect("no panic under this lock")
+        self.cache.lock().expect("lock poisoned")
     }
 
-    fn remembered(&self, id: KeyId) -> Option<Option<Arc<StoredKey>>> {
+    fn cached(&self, id: KeyId) -> Option<Option<Arc<StoredKey>>> {
         let now = self.host.now();
         let cache = self.lock();
-        let (learned, known) = cache.entries.get(&id)?;
+        let (cached_at, known) = cache.entries.get(&id)?;
         let ttl = match known {
             Some(_) => self.ttl,
             None => self.ttl.min(ABSENT_TTL),
         };
-        (now.since(*learned) < ttl).then(|| known.clone())
+        (now.since(*cached_at) < ttl).then(|| known.clone())
     }
 }
 
 impl Cache {
-    fn learn(&mut self, now: Moment, id: KeyId, known: Option<Arc<StoredKey>>, bound: usize) {
+    fn insert(&mut self, now: Moment, id: KeyId, known: Option<Arc<StoredKey>>, bound: usize) {
         self.forget(id);
         while self.entries.len() >= bound {
-            let oldest = self.learned.first_key_value().map(|(_, ids)| ids[0]);
-            self.forget(oldest.expect("every entry was learned at some time"));
+            let oldest = self.cached_at.first_key_value().map(|(_, ids)| ids[0]);
+            self.forget(oldest.expect("a full cache has an oldest entry"));
         }
         self.entries.insert(id, (now, known));
-        self.learned.entry(now).or_default().push(id);
+        self.cached_at.entry(now).or_default().push(id);
     }
 
     fn forget(&mut self, id: KeyId) {
-        let Some((learned, _)) = self.entries.remove(&id) else {
+        let Some((cached_at, _)) = self.entries.remove(&id) else {
             return;
         };
         let ids = self
-            .learned
-            .get_mut(&learned)
-            .expect("an entry was learned");
+            .cached_at
+            .get_mut(&cached_at)
+            .expect("every entry is indexed by time");
         ids.retain(|one| *one != id);
         if ids.is_empty() {
-            self.learned.remove(&learned);
+            self.cached_at.remove(&cached_at);
         }
     }
 }
@@ -129,13 +129,13 @@ impl Cache {
 impl<S: KeyStore> KeyStore for CachedKeys<S> {
     fn find(&self, id: KeyId) -> BoxFuture<'_, Result<Option<Arc<StoredKey>>, StoreError>> {
         Box::pin(async move {
-            if let Some(known) = self.remembered(id) {
+            if let Some(known) = self.cached(id) {
                 return Ok(known);
             }
             // Take the timestamp before the lookup, so that a concurrent change is still seen within the TTL.
-            let asked = self.host.now();
+            let requested_at = self.host.now();
             let known = self.store.find(id).await?;
-            self.lock().learn(asked, id, known.clone(), self.bound);
+            self.lock().insert(requested_at, id, known.clone(), self.bound);
             Ok(known)
         })
     }
@@ -181,8 +181,8 @@ mod tests {
             .enable_all()
             .build();
         let runtime = runtime.expect("a runtime");
-        let folder = tempfile::tempdir().expect("a folder");
-        let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+        let directory = tempfile::tempdir().expect("a folder");
+        let host = tokio_host::host(directory.path().to_owned(), runtime.handle().clone());
         let cached = CachedKeys::new(&host, Arc::default(), ttl, bound);
         runtime.block_on(test(&host, &cached));
     }
@@ -203,7 +203,7 @@ mod tests {
         let ttl = Duration::from_millis(50);
         check(ttl, 10, async |host, cached| {
             let (id, key) = stored(host);
-            let asked = || cached.store.asked.load(Ordering::Relaxed);
+            let lookups = || cached.store.asked.load(Ordering::Relaxed);
             assert_eq!(cached.find(id).await, Ok(None));
             cached
                 .store
@@ -214,7 +214,7 @@ mod tests {
             let began = host.now();
             let soon = cached.find(id).await;
             if host.now().since(began) < ttl / 2 {
-                assert_eq!((soon, asked()), (Ok(None), 1), "also what is not there");
+                assert_eq!((soon, lookups()), (Ok(None), 1), "also what is not there");
             }
             host.sleep(ttl).await;
             assert_eq!(cached.find(id).await, Ok(Some(key)));
@@ -258,7 +258,7 @@ mod tests {
             }
             let cache = cached.lock();
             assert_eq!(cache.entries.len(), 4);
-            assert_eq!(cache.learned.values().map(Vec::len).sum::<usize>(), 4);
+            assert_eq!(cache.cached_at.values().map(Vec::len).sum::<usize>(), 4);
             assert!(
                 ids[16..].iter().all(|id| cache.entries.contains_key(id)),
                 "the newest stay"

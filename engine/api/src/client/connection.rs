@@ -11,14 +11,14 @@ use hyper::{
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 /// The maximum number of idle connections per endpoint.
-const KEPT: usize = 4;
+const MAX_IDLE: usize = 4;
 /// The idle timeout of pooled connections. It is shorter than the server's, so that requests rarely hit a just-closed
 /// connection.
-const KEPT_FOR: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time to wait for a connection to become reusable after its response has been read. It is dropped after that.
-const SETTLING: Duration = Duration::from_millis(5);
+const REUSE_TIMEOUT: Duration = Duration::from_millis(5);
 /// The maximum response size.
-const MAX_ANSWER_BYTES: usize = 512 << 20;
+const MAX_RESPONSE_BYTES: usize = 512 << 20;
 /// The port used when an endpoint specifies none.
 const DEFAULT_PORT: u16 = 7480;
 
@@ -87,11 +87,11 @@ impl Connections {
                 status,
                 body,
             } = self.begin(endpoint, call, ticket, deadline).await?;
-            let body = read_answer(&self.host, body, self.attempt_timeout)
+            let body = read_body(&self.host, body, self.attempt_timeout)
                 .await
                 .map_err(Failed::AfterSending)?;
             // The connection becomes ready once hyper has seen the end of the response.
-            let ready = self.host.timeout(SETTLING, sender.ready()).await;
+            let ready = self.host.timeout(REUSE_TIMEOUT, sender.ready()).await;
             if matches!(ready, Ok(Ok(()))) {
                 self.keep(endpoint, sender);
             }
@@ -232,18 +232,18 @@ impl Connections {
 
     fn take_idle(&self, endpoint: &str) -> Option<Sender> {
         let now = self.host.now();
-        let mut idle = self.idle.lock().expect("no panic under this lock");
-        let kept = idle.get_mut(endpoint)?;
-        kept.retain(|one| !one.sender.is_closed() && now.since(one.since) < KEPT_FOR);
-        kept.pop().map(|one| one.sender)
+        let mut idle = self.idle.lock().expect("lock poisoned");
+        let pool = idle.get_mut(endpoint)?;
+        pool.retain(|one| !one.sender.is_closed() && now.since(one.since) < IDLE_TIMEOUT);
+        pool.pop().map(|one| one.sender)
     }
 
     fn keep(&self, endpoint: &str, sender: Sender) {
         let since = self.host.now();
-        let mut idle = self.idle.lock().expect("no panic under this lock");
-        let kept = idle.entry(endpoint.to_owned()).or_default();
-        if kept.len() < KEPT {
-            kept.push(Idle { since, sender });
+        let mut idle = self.idle.lock().expect("lock poisoned");
+        let pool = idle.entry(endpoint.to_owned()).or_default();
+        if pool.len() < MAX_IDLE {
+            pool.push(Idle { since, sender });
         }
     }
 }
@@ -258,22 +258,22 @@ pub struct Opened {
     pub body: Incoming,
 }
 
-/// Reads a whole body. There is no overall deadline, only the idle timeout `silence`.
-pub(super) async fn read_answer(
+/// Reads a whole body. There is no overall deadline, only `idle_timeout`.
+pub(super) async fn read_body(
     host: &Host,
     mut body: Incoming,
-    silence: Duration,
+    idle_timeout: Duration,
 ) -> Result<Bytes, String> {
     let mut bytes = BytesMut::with_capacity(body.size_hint().lower().min(1 << 20) as usize);
     loop {
-        let frame = host.timeout(silence, body.frame()).await;
+        let frame = host.timeout(idle_timeout, body.frame()).await;
         let frame = frame.map_err(|_| "timed out reading the response".to_owned())?;
         let Some(frame) = frame else { break };
         let frame = frame.map_err(|error| format!("the response was interrupted: {error}"))?;
         if let Some(data) = frame.data_ref() {
-            if bytes.len() + data.len() > MAX_ANSWER_BYTES {
+            if bytes.len() + data.len() > MAX_RESPONSE_BYTES {
                 return Err(format!(
-                    "the response is larger than {MAX_ANSWER_BYTES} bytes"
+                    "the response is larger than {MAX_RESPONSE_BYTES} bytes"
                 ));
             }
             bytes.extend_from_slice(data);

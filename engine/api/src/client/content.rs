@@ -12,7 +12,7 @@ use std::{
 };
 
 /// The number of bytes of a file that are buffered at a time.
-const PIECE_BYTES: u64 = 256 << 10;
+const CHUNK_BYTES: u64 = 256 << 10;
 
 /// A file to upload. Its first `bytes` bytes are sent; if it has become shorter, the request fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,20 +70,20 @@ pub(super) struct FileBody {
 impl FileBody {
     fn read(&self) -> BoxFuture<'static, io::Result<Bytes>> {
         let (host, path, at) = (self.host.clone(), self.file.path.clone(), self.at);
-        let length = (self.file.bytes - at).min(PIECE_BYTES) as usize;
+        let length = (self.file.bytes - at).min(CHUNK_BYTES) as usize;
         Box::pin(async move {
             let read = host.blocking(move |disk| {
                 let file = disk.open(&path, OpenMode::Read)?;
-                let mut piece = vec![0; length];
-                let read = read_exact_at(disk, file, at, &mut piece);
+                let mut chunk = vec![0; length];
+                let read = read_exact_at(disk, file, at, &mut chunk);
                 disk.close(file);
-                read.map(|()| piece.into())
+                read.map(|()| chunk.into())
             });
             read.await
         })
     }
 
-    fn poll_piece(&mut self, cx: &mut Context<'_>) -> Poll<Option<io::Result<Bytes>>> {
+    fn poll_chunk(&mut self, cx: &mut Context<'_>) -> Poll<Option<io::Result<Bytes>>> {
         if self.at >= self.file.bytes {
             return Poll::Ready(None);
         }
@@ -91,16 +91,16 @@ impl FileBody {
             Some(reading) => reading,
             None => self.read(),
         };
-        let Poll::Ready(piece) = reading.as_mut().poll(cx) else {
+        let Poll::Ready(chunk) = reading.as_mut().poll(cx) else {
             self.reading = Some(reading);
             return Poll::Pending;
         };
-        match &piece {
-            Ok(piece) => self.at += piece.len() as u64,
+        match &chunk {
+            Ok(chunk) => self.at += chunk.len() as u64,
             // An error ends the stream.
             Err(_) => self.at = self.file.bytes,
         }
-        Poll::Ready(Some(piece))
+        Poll::Ready(Some(chunk))
     }
 }
 
@@ -119,8 +119,8 @@ impl Body for ContentBody {
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
             ContentBody::File(file) => {
-                let piece = ready!(file.poll_piece(cx));
-                Poll::Ready(piece.map(|piece| piece.map(Frame::data)))
+                let chunk = ready!(file.poll_chunk(cx));
+                Poll::Ready(chunk.map(|chunk| chunk.map(Frame::data)))
             }
         }
     }

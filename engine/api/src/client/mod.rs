@@ -12,7 +12,7 @@ pub use retries::Retries;
 
 use crate::{ApiKey, Problem, ProblemKind, TlsConnector, idempotency::IDEMPOTENCY_KEY_HEADER};
 use bytes::Bytes;
-use connection::{Connections, Failed, read_answer};
+use connection::{Connections, Failed, read_body};
 use holdfast_host::{BoxFuture, Host, Moment};
 use http::{HeaderName, Method};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
@@ -25,11 +25,11 @@ use std::{
     time::Duration,
 };
 
-/// The initial retry backoff. It doubles after each failed round over all endpoints, up to [`LONGEST_PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(25);
-const LONGEST_PAUSE: Duration = Duration::from_millis(800);
+/// The initial retry backoff. It doubles after each failed round over all endpoints, up to [`MAX_BACKOFF`].
+const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
+const MAX_BACKOFF: Duration = Duration::from_millis(800);
 /// The time for which a call is retried before the delay is reported.
-const DELAYED: Duration = Duration::from_secs(1);
+const REPORT_DELAY_AFTER: Duration = Duration::from_secs(1);
 
 /// A client's retry policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -168,12 +168,12 @@ struct Shared {
     rotation: AtomicUsize,
     rng: Mutex<ChaCha8Rng>,
     /// Held during a command: a session has at most one command in flight.
-    session: tokio::sync::Mutex<Place>,
+    session: tokio::sync::Mutex<SessionState>,
 }
 
 /// A client's session state.
 #[derive(Default)]
-struct Place {
+struct SessionState {
     /// The next command's ticket; `None` if that command starts a new session.
     next: Option<Ticket>,
     /// The log index at which the next session opens, as reported by the cluster.
@@ -292,7 +292,7 @@ impl Client {
             status,
             body,
         } = opened;
-        let body = read_answer(&shared.host, body, shared.config.attempt_timeout)
+        let body = read_body(&shared.host, body, shared.config.attempt_timeout)
             .await
             .unwrap_or_default();
         Err(response_error(&Answer { status, body }))
@@ -316,12 +316,12 @@ impl Client {
     /// Sends a request with the configured retry policy and, for commands, the client's session.
     pub async fn call<T: DeserializeOwned>(&self, call: Call) -> Result<T, ClientError> {
         let is_command = call.effect == Effect::Command;
-        let answer = if is_command && self.shared.config.sessions == Sessions::Own {
+        let response = if is_command && self.shared.config.sessions == Sessions::Own {
             self.in_session(&call).await?
         } else {
             self.with_retries(&call, None).await?
         };
-        decode(&answer)
+        decode(&response)
     }
 
     /// Sends a command with the session's next sequence number. After an unknown outcome, the next command starts a new
@@ -331,23 +331,23 @@ impl Client {
     /// in between abandons the session: its sequence number may have been used and must not identify another command.
     fn in_session<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(async move {
-            let mut place = self.shared.session.lock().await;
-            let mut ticket = match place.next.take() {
+            let mut session = self.shared.session.lock().await;
+            let mut ticket = match session.next.take() {
                 Some(ticket) => ticket,
-                None => self.shared.draw_session(place.opens_at),
+                None => self.shared.new_session(session.opens_at),
             };
             let mut result = self.with_retries(call, Some(ticket)).await;
             if let Err(ClientError::Refused(problem)) = &result
                 && problem.kind == ProblemKind::UnknownSession
             {
                 let index = problem.extra.get("index").and_then(|index| index.as_u64());
-                place.opens_at = place.opens_at.max(index.unwrap_or(0));
-                ticket = self.shared.draw_session(place.opens_at);
+                session.opens_at = session.opens_at.max(index.unwrap_or(0));
+                ticket = self.shared.new_session(session.opens_at);
                 result = self.with_retries(call, Some(ticket)).await;
             }
             if !matches!(result, Err(ClientError::Unknown(_))) {
                 ticket.sequence += 1;
-                place.next = Some(ticket);
+                session.next = Some(ticket);
             }
             result
         })
@@ -373,32 +373,32 @@ impl Client {
             let is_named = |(name, _): &(HeaderName, String)| name == IDEMPOTENCY_KEY_HEADER;
             let is_named = ticket.is_some() || call.headers.iter().any(is_named);
             let is_repeatable = call.effect == Effect::Read || is_named;
-            let (mut unknown, mut refused) = (None, None);
+            let (mut unknown, mut rejection) = (None, None);
             let mut on_delay = shared.config.on_delay;
-            let delayed = shared.host.now().saturating_add(DELAYED);
+            let delayed = shared.host.now().saturating_add(REPORT_DELAY_AFTER);
             for attempt in 0.. {
                 let error = match self.attempt(shared.endpoint(), call, ticket).await {
-                    Ok(answer) => return Ok(answer),
+                    Ok(response) => return Ok(response),
                     Err(error) => error,
                 };
-                let goes_on = match &error {
+                let should_retry = match &error {
                     ClientError::Unreachable { .. } => true,
                     ClientError::Unknown(_) => is_repeatable,
-                    ClientError::Refused(problem) => is_passing(problem.kind),
+                    ClientError::Refused(problem) => is_transient(problem.kind),
                 };
-                if goes_on {
+                if should_retry {
                     shared.rotation.fetch_add(1, Ordering::Relaxed);
                 }
                 if !error.is_definite() {
                     unknown = Some(error.clone());
                 }
                 if matches!(error, ClientError::Refused(_)) {
-                    refused = Some(error.clone());
+                    rejection = Some(error.clone());
                 }
-                if !goes_on || !self.pause(attempt, deadline).await {
+                if !should_retry || !self.back_off(attempt, deadline).await {
                     // An error response is more informative than a connection failure.
                     let error = match error {
-                        ClientError::Unreachable { .. } => refused.unwrap_or(error),
+                        ClientError::Unreachable { .. } => rejection.unwrap_or(error),
                         error => error,
                     };
                     // Quotas are checked before the session could detect an earlier attempt.
@@ -409,9 +409,9 @@ impl Client {
                     });
                 }
                 if shared.host.now() >= delayed
-                    && let Some(tell) = on_delay.take()
+                    && let Some(notify) = on_delay.take()
                 {
-                    tell(&error);
+                    notify(&error);
                 }
             }
             unreachable!("the attempt counter is unbounded")
@@ -419,17 +419,17 @@ impl Client {
     }
 
     /// Backs off after attempt number `attempt`. Returns `false` without waiting if that would pass `deadline`.
-    async fn pause(&self, attempt: usize, deadline: Moment) -> bool {
+    async fn back_off(&self, attempt: usize, deadline: Moment) -> bool {
         let shared = &self.shared;
         let rounds = attempt / shared.config.endpoints.len();
-        let longest = LONGEST_PAUSE.min(FIRST_PAUSE * 2u32.saturating_pow(rounds as u32));
+        let max_delay = MAX_BACKOFF.min(INITIAL_BACKOFF * 2u32.saturating_pow(rounds as u32));
         let jitter = shared
             .rng
             .lock()
-            .expect("no panic under this lock")
+            .expect("lock poisoned")
             .next_u32();
-        let pause = longest.mul_f64(0.5 + f64::from(jitter) / f64::from(u32::MAX) / 2.0);
-        let resume = shared.host.now().saturating_add(pause);
+        let delay = max_delay.mul_f64(0.5 + f64::from(jitter) / f64::from(u32::MAX) / 2.0);
+        let resume = shared.host.now().saturating_add(delay);
         if resume >= deadline {
             return false;
         }
@@ -444,12 +444,12 @@ impl Client {
         ticket: Option<Ticket>,
     ) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(async move {
-            let answer = self
+            let response = self
                 .shared
                 .connections
                 .exchange(endpoint, call, ticket)
                 .await;
-            let answer = answer.map_err(|failed| match failed {
+            let response = response.map_err(|failed| match failed {
                 Failed::BeforeSending(detail) => ClientError::Unreachable {
                     endpoint: endpoint.to_owned(),
                     detail,
@@ -465,10 +465,10 @@ impl Client {
                     ClientError::Unknown(format!("{endpoint}: {detail}"))
                 }
             })?;
-            if answer.status.is_success() {
-                return Ok(answer);
+            if response.status.is_success() {
+                return Ok(response);
             }
-            Err(response_error(&answer))
+            Err(response_error(&response))
         })
     }
 }
@@ -480,7 +480,7 @@ fn overall(error: ClientError, unknown: Option<ClientError>) -> ClientError {
         ClientError::Unreachable { .. } => true,
         // The session expired or advanced, so the outcome of the earlier attempt is no longer available.
         ClientError::Refused(problem) => {
-            is_passing(problem.kind)
+            is_transient(problem.kind)
                 || matches!(
                     problem.kind,
                     ProblemKind::UnknownSession
@@ -497,7 +497,7 @@ fn overall(error: ClientError, unknown: Option<ClientError>) -> ClientError {
 }
 
 /// Whether an error is transient.
-fn is_passing(kind: ProblemKind) -> bool {
+fn is_transient(kind: ProblemKind) -> bool {
     matches!(
         kind,
         ProblemKind::NoLeader
@@ -509,25 +509,25 @@ fn is_passing(kind: ProblemKind) -> bool {
     )
 }
 
-fn response_error(answer: &Answer) -> ClientError {
-    let problem = serde_json::from_slice(&answer.body)
+fn response_error(response: &Answer) -> ClientError {
+    let problem = serde_json::from_slice(&response.body)
         .ok()
         .and_then(Problem::from_document)
-        .or_else(|| in_words_of_elasticsearch(answer));
+        .or_else(|| elasticsearch_problem(response));
     match problem {
         Some(problem) if problem.kind == ProblemKind::OutcomeUnknown => {
             ClientError::Unknown(problem.detail)
         }
         Some(problem) => ClientError::Refused(problem),
         // The response is not from a node. It may be from a proxy that did forward the request.
-        None => ClientError::Unknown(format!("unexpected response with status {}", answer.status)),
+        None => ClientError::Unknown(format!("unexpected response with status {}", response.status)),
     }
 }
 
 /// Parses an error in Elasticsearch's format.
-fn in_words_of_elasticsearch(answer: &Answer) -> Option<Problem> {
-    let body: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
-    let kind = match answer.status.as_u16() {
+fn elasticsearch_problem(response: &Answer) -> Option<Problem> {
+    let body: serde_json::Value = serde_json::from_slice(&response.body).ok()?;
+    let kind = match response.status.as_u16() {
         429 => ProblemKind::Overloaded,
         400..500 => ProblemKind::BadRequest,
         _ => ProblemKind::OutcomeUnknown,
@@ -539,11 +539,11 @@ fn in_words_of_elasticsearch(answer: &Answer) -> Option<Problem> {
 ///
 /// # Errors
 /// [`ClientError::Unknown`] when the body is not a `T`.
-pub fn decode<T: DeserializeOwned>(answer: &Answer) -> Result<T, ClientError> {
+pub fn decode<T: DeserializeOwned>(response: &Answer) -> Result<T, ClientError> {
     // A 204 response has no body.
-    let body = match answer.body.is_empty() {
+    let body = match response.body.is_empty() {
         true => &b"null"[..],
-        false => &answer.body[..],
+        false => &response.body[..],
     };
     serde_json::from_slice(body)
         .map_err(|error| ClientError::Unknown(format!("cannot decode the response: {error}")))
@@ -557,8 +557,8 @@ impl Shared {
 
     /// Creates the first ticket of a session. The session id combines the log index at which it opens with a random
     /// number.
-    fn draw_session(&self, opens_at: u64) -> Ticket {
-        let mut rng = self.rng.lock().expect("no panic under this lock");
+    fn new_session(&self, opens_at: u64) -> Ticket {
+        let mut rng = self.rng.lock().expect("lock poisoned");
         Ticket {
             client: u128::from(opens_at) << 64 | u128::from(rng.next_u64()),
             sequence: 1,

@@ -1,4 +1,4 @@
-use super::{Client, ClientError, DELAYED, Retry, is_passing};
+use super::{Client, ClientError, REPORT_DELAY_AFTER, Retry, is_transient};
 use holdfast_host::Moment;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ impl<'a> Retries<'a> {
             deadline: None,
             attempt: 0,
             on_delay: client.config().on_delay,
-            delayed: client.host().now().saturating_add(DELAYED),
+            delayed: client.host().now().saturating_add(REPORT_DELAY_AFTER),
         }
     }
 
@@ -32,7 +32,7 @@ impl<'a> Retries<'a> {
     pub async fn after(&mut self, error: ClientError) -> Result<(), ClientError> {
         let shared = &self.client.shared;
         if let ClientError::Refused(problem) = &error
-            && !is_passing(problem.kind)
+            && !is_transient(problem.kind)
         {
             return Err(error);
         }
@@ -43,13 +43,13 @@ impl<'a> Retries<'a> {
         };
         let end = shared.host.now().saturating_add(timeout);
         let deadline = *self.deadline.get_or_insert(end);
-        if !self.client.pause(self.attempt, deadline).await {
+        if !self.client.back_off(self.attempt, deadline).await {
             return Err(error);
         }
         if shared.host.now() >= self.delayed
-            && let Some(tell) = self.on_delay.take()
+            && let Some(notify) = self.on_delay.take()
         {
-            tell(&error);
+            notify(&error);
         }
         self.attempt += 1;
         Ok(())

@@ -49,7 +49,7 @@ impl Client {
     /// Sends a command with its own `Idempotency-Key`, so it is applied at most once.
     pub async fn once(&self, mut call: Call) -> Result<Answer, ClientError> {
         let key = {
-            let mut rng = self.shared.rng.lock().expect("no panic under this lock");
+            let mut rng = self.shared.rng.lock().expect("lock poisoned");
             u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64())
         };
         let name = HeaderName::from_static(IDEMPOTENCY_KEY_HEADER);

@@ -33,21 +33,21 @@ where
 /// Serves a unary call.
 pub async fn unary<Q, A, W>(
     request: http::Request<Body>,
-    answer: impl FnMut(Request<Q>) -> W,
+    handler: impl FnMut(Request<Q>) -> W,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     W: Future<Output = Result<Response<A>, Status>>,
 {
-    unary_up_to(MESSAGE_BYTES, request, answer).await
+    unary_up_to(MESSAGE_BYTES, request, handler).await
 }
 
 /// Serves a unary call whose request is at most `bytes` long.
 pub async fn unary_up_to<Q, A, W>(
     bytes: usize,
     request: http::Request<Body>,
-    answer: impl FnMut(Request<Q>) -> W,
+    handler: impl FnMut(Request<Q>) -> W,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
@@ -55,13 +55,13 @@ where
     W: Future<Output = Result<Response<A>, Status>>,
 {
     let mut grpc = Grpc::new(ProstCodec::<A, Q>::default()).max_decoding_message_size(bytes);
-    grpc.unary(Method(answer), request).await
+    grpc.unary(Method(handler), request).await
 }
 
 /// Serves a server-streaming call.
 pub async fn stream<Q, A, S, W>(
     request: http::Request<Body>,
-    answer: impl FnMut(Request<Q>) -> W,
+    handler: impl FnMut(Request<Q>) -> W,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
@@ -70,36 +70,36 @@ where
     W: Future<Output = Result<Response<S>, Status>>,
 {
     let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
-    grpc.server_streaming(Method(answer), request).await
+    grpc.server_streaming(Method(handler), request).await
 }
 
 /// Serves a bidirectional streaming call.
 pub async fn duplex<Q, A, S>(
     request: http::Request<Body>,
-    answer: impl FnMut(Streaming<Q>) -> S + Send,
+    handler: impl FnMut(Streaming<Q>) -> S + Send,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     S: Stream<Item = Result<A, Status>> + Send + 'static,
 {
-    duplex_up_to(MESSAGE_BYTES, request, answer).await
+    duplex_up_to(MESSAGE_BYTES, request, handler).await
 }
 
 /// Serves a bidirectional streaming call whose client messages are at most `bytes` long.
 pub async fn duplex_up_to<Q, A, S>(
     bytes: usize,
     request: http::Request<Body>,
-    mut answer: impl FnMut(Streaming<Q>) -> S + Send,
+    mut handler: impl FnMut(Streaming<Q>) -> S + Send,
 ) -> http::Response<Body>
 where
     Q: Message + Default + 'static,
     A: Message + 'static,
     S: Stream<Item = Result<A, Status>> + Send + 'static,
 {
-    let answer = |asked: Request<Streaming<Q>>| {
-        std::future::ready(Ok(Response::new(answer(asked.into_inner()))))
+    let handler = |call: Request<Streaming<Q>>| {
+        std::future::ready(Ok(Response::new(handler(call.into_inner()))))
     };
     let mut grpc = Grpc::new(ProstCodec::<A, Q>::default()).max_decoding_message_size(bytes);
-    grpc.streaming(Method(answer), request).await
+    grpc.streaming(Method(handler), request).await
 }

@@ -5,7 +5,7 @@ use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming};
 use tonic_reflection::pb::{v1, v1alpha};
 
-/// Server reflection: tells clients the names of the services, and the types of their messages.
+/// Server reflection: lists the services and describes their message types.
 ///
 /// The server of `tonic-reflection` needs tokio's tasks, which the simulator does not have.
 #[derive(Clone, Default)]
@@ -18,7 +18,7 @@ pub struct Reflection {
 }
 
 /// A request of a client, in any version of the protocol.
-enum Wanted {
+enum Query {
     File(String),
     Symbol(String),
     Services,
@@ -26,8 +26,8 @@ enum Wanted {
     Extensions,
 }
 
-/// The answer to a request, in any version of the protocol.
-enum Told {
+/// A response, independent of the protocol version.
+enum Resolved {
     File(Vec<u8>),
     Services(Vec<String>),
     Nothing,
@@ -61,15 +61,15 @@ impl Reflection {
         self
     }
 
-    fn answer(&self, wanted: &Wanted) -> Result<Told, Status> {
-        let found = match wanted {
-            Wanted::Services => return Ok(Told::Services(self.services.clone())),
-            Wanted::Extensions => return Ok(Told::Nothing),
-            Wanted::File(name) => self.files.get(name),
-            Wanted::Symbol(name) => self.symbols.get(name),
+    fn answer(&self, query: &Query) -> Result<Resolved, Status> {
+        let found = match query {
+            Query::Services => return Ok(Resolved::Services(self.services.clone())),
+            Query::Extensions => return Ok(Resolved::Nothing),
+            Query::File(name) => self.files.get(name),
+            Query::Symbol(name) => self.symbols.get(name),
         };
         let found = found.ok_or_else(|| Status::not_found("there is nothing of this name"))?;
-        Ok(Told::File(found.to_vec()))
+        Ok(Resolved::File(found.to_vec()))
     }
 }
 
@@ -123,25 +123,25 @@ macro_rules! reflection {
                     server_reflection_response::MessageResponse as A, *,
                 };
                 let all = self.clone();
-                let answers = request.into_inner().map(move |asked| {
-                    let asked = asked?;
-                    let wanted = match asked.message_request.clone() {
-                        Some(Q::FileByFilename(name)) => Wanted::File(name),
-                        Some(Q::FileContainingSymbol(name)) => Wanted::Symbol(name),
-                        Some(Q::ListServices(_)) => Wanted::Services,
+                let responses = request.into_inner().map(move |message| {
+                    let message = message?;
+                    let query = match message.message_request.clone() {
+                        Some(Q::FileByFilename(name)) => Query::File(name),
+                        Some(Q::FileContainingSymbol(name)) => Query::Symbol(name),
+                        Some(Q::ListServices(_)) => Query::Services,
                         Some(Q::FileContainingExtension(_) | Q::AllExtensionNumbersOfType(_)) => {
-                            Wanted::Extensions
+                            Query::Extensions
                         }
                         None => return Err(Status::invalid_argument("nothing is asked for")),
                     };
-                    let answer = match all.answer(&wanted) {
-                        Ok(Told::File(file)) => A::FileDescriptorResponse(FileDescriptorResponse {
+                    let response = match all.answer(&query) {
+                        Ok(Resolved::File(file)) => A::FileDescriptorResponse(FileDescriptorResponse {
                             file_descriptor_proto: vec![file],
                         }),
-                        Ok(Told::Services(names)) => A::ListServicesResponse(ListServiceResponse {
+                        Ok(Resolved::Services(names)) => A::ListServicesResponse(ListServiceResponse {
                             service: names.into_iter().map(|name| ServiceResponse { name }).collect(),
                         }),
-                        Ok(Told::Nothing) => {
+                        Ok(Resolved::Nothing) => {
                             A::AllExtensionNumbersResponse(ExtensionNumberResponse::default())
                         }
                         Err(status) => A::ErrorResponse(ErrorResponse {
@@ -150,12 +150,12 @@ macro_rules! reflection {
                         }),
                     };
                     Ok(ServerReflectionResponse {
-                        valid_host: asked.host.clone(),
-                        original_request: Some(asked),
-                        message_response: Some(answer),
+                        valid_host: message.host.clone(),
+                        original_request: Some(message),
+                        message_response: Some(response),
                     })
                 });
-                Ok(Response::new(Box::pin(answers)))
+                Ok(Response::new(Box::pin(responses)))
             }
         }
     )* };

@@ -82,14 +82,14 @@ impl StartContext {
         let slot = subscription.clone();
         let open: OpenMachine = Arc::new(move |disk, repairs| {
             let machine = open(disk, repairs)?;
-            *slot.lock().expect("no panic under this lock") = Some(subscribe(&machine));
+            *slot.lock().expect("lock poisoned") = Some(subscribe(&machine));
             Ok(Box::new(machine))
         });
 
         let (group, started) = self.cluster.add_group(spec, open);
         let started = async move {
             let replica = started.await?;
-            let mut slot = subscription.lock().expect("no panic under this lock");
+            let mut slot = subscription.lock().expect("lock poisoned");
             Some((replica, slot.take().expect("the machine was opened")))
         };
         (group, Box::pin(started))

@@ -78,13 +78,13 @@ async fn a_sleep_is_never_early(site: Site) {
 
 async fn a_sleep_that_is_over_is_ready_at_its_first_poll(site: Site) {
     let clock = &site.host.clock;
-    let promise = "sleep_until: completes at the first poll at or after the deadline";
+    let contract = "sleep_until: completes at the first poll at or after the deadline";
     for deadline in [Moment::ORIGIN, site.host.now()] {
         let mut sleep = clock.sleep_until(deadline);
-        assert_eq!(once(sleep.as_mut()).await, Poll::Ready(()), "{promise}");
+        assert_eq!(once(sleep.as_mut()).await, Poll::Ready(()), "{contract}");
     }
     let mut zero = site.host.sleep(Duration::ZERO);
-    assert_eq!(once(zero.as_mut()).await, Poll::Ready(()), "{promise}");
+    assert_eq!(once(zero.as_mut()).await, Poll::Ready(()), "{contract}");
 
     let mut not_polled = site.host.sleep(TICK);
     let mut polled = site.host.sleep(TICK);
@@ -93,9 +93,9 @@ async fn a_sleep_that_is_over_is_ready_at_its_first_poll(site: Site) {
     assert_eq!(
         once(not_polled.as_mut()).await,
         Poll::Ready(()),
-        "{promise}"
+        "{contract}"
     );
-    assert_eq!(once(polled.as_mut()).await, Poll::Ready(()), "{promise}");
+    assert_eq!(once(polled.as_mut()).await, Poll::Ready(()), "{contract}");
 }
 
 async fn a_sleep_wakes_the_last_task_that_polled_it(site: Site) {

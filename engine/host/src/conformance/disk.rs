@@ -41,10 +41,10 @@ fn read(disk: &mut dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
 }
 
 #[track_caller]
-fn assert_kind<T>(result: io::Result<T>, kind: io::ErrorKind, promise: &str) {
+fn assert_kind<T>(result: io::Result<T>, kind: io::ErrorKind, contract: &str) {
     match result {
-        Ok(_) => panic!("{promise}: succeeded instead of {kind:?}"),
-        Err(error) => assert_eq!(error.kind(), kind, "{promise}: {error}"),
+        Ok(_) => panic!("{contract}: succeeded instead of {kind:?}"),
+        Err(error) => assert_eq!(error.kind(), kind, "{contract}: {error}"),
     }
 }
 
@@ -299,18 +299,18 @@ async fn directories_are_made_with_their_parents(site: Site) {
 async fn paths_do_not_climb(site: Site) {
     with_directory(site, "climb", |disk, directory| {
         let up = &directory.join("../climb/file");
-        let promise = "a path with `..` is InvalidInput";
+        let contract = "a path with `..` is InvalidInput";
         let refused = io::ErrorKind::InvalidInput;
-        assert_kind(disk.open(up, OpenMode::Create), refused, promise);
-        assert_kind(disk.lock(up), refused, promise);
-        assert_kind(disk.create_dir(up), refused, promise);
-        assert_kind(disk.remove(up), refused, promise);
-        assert_kind(disk.list(&directory.join("..")), refused, promise);
-        assert_kind(disk.sync_dir(&directory.join("..")), refused, promise);
+        assert_kind(disk.open(up, OpenMode::Create), refused, contract);
+        assert_kind(disk.lock(up), refused, contract);
+        assert_kind(disk.create_dir(up), refused, contract);
+        assert_kind(disk.remove(up), refused, contract);
+        assert_kind(disk.list(&directory.join("..")), refused, contract);
+        assert_kind(disk.sync_dir(&directory.join("..")), refused, contract);
         let file = write(disk, &directory.join("here"), b"");
         disk.close(file);
-        assert_kind(disk.rename(&directory.join("here"), up), refused, promise);
-        assert_kind(disk.rename(up, &directory.join("here")), refused, promise);
+        assert_kind(disk.rename(&directory.join("here"), up), refused, contract);
+        assert_kind(disk.rename(up, &directory.join("here")), refused, contract);
         assert_eq!(disk.list(directory).expect("list"), ["here"]);
     })
     .await;
@@ -328,16 +328,16 @@ async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
     for _ in 0..2 {
         let second = path.clone();
         let refused = site.host.blocking(move |disk| disk.lock(&second)).await;
-        let promise = "lock: fails while the lock is held, even by this process";
-        assert_kind(refused, io::ErrorKind::WouldBlock, promise);
+        let contract = "lock: fails while the lock is held, even by this process";
+        assert_kind(refused, io::ErrorKind::WouldBlock, contract);
     }
     site.host
         .blocking(move |disk| {
             let bystander = disk.open(&path, OpenMode::Write).expect("open");
             disk.close(bystander);
             let still = disk.lock(&path);
-            let promise = "lock: closing another handle does not release it";
-            assert_kind(still, io::ErrorKind::WouldBlock, promise);
+            let contract = "lock: closing another handle does not release it";
+            assert_kind(still, io::ErrorKind::WouldBlock, contract);
             disk.lock(&directory.join("another"))
                 .expect("lock: another file is another lock");
             disk.close(held);
@@ -374,13 +374,13 @@ async fn a_closed_file_is_gone_and_its_number_too(site: Site) {
         let path = &directory.join("file");
         let closed = write(disk, path, b"bytes");
         disk.close(closed);
-        let promise = "a stale file id is an error";
+        let contract = "a stale file id is an error";
         for _ in 0..2 {
-            disk.read_at(closed, 0, &mut [0; 5]).expect_err(promise);
-            disk.write_at(closed, 0, b"x").expect_err(promise);
-            disk.len(closed).expect_err(promise);
-            disk.set_len(closed, 0).expect_err(promise);
-            disk.sync(closed).expect_err(promise);
+            disk.read_at(closed, 0, &mut [0; 5]).expect_err(contract);
+            disk.write_at(closed, 0, b"x").expect_err(contract);
+            disk.len(closed).expect_err(contract);
+            disk.set_len(closed, 0).expect_err(contract);
+            disk.sync(closed).expect_err(contract);
             // The second round runs while another file is open, to which the stale id must not resolve.
             let open = disk.open(path, OpenMode::Write).expect("open");
             assert_ne!(open, closed, "file ids are not reused");

@@ -141,8 +141,8 @@ async fn nobody_listening_refuses(site: Site) {
         {
             Ok(_) => {}
             Err(error) => {
-                let promise = "connect: ConnectionRefused if there is no listener";
-                assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{promise}");
+                let contract = "connect: ConnectionRefused if there is no listener";
+                assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{contract}");
                 return;
             }
         }
@@ -222,10 +222,10 @@ async fn a_dropped_connect_is_undone(site: Site) {
     let (mut listener, address) = listen(&site).await;
     let (host, _) = site.far();
     let far = on(&host.clone(), async move {
-        for pause in 0..8 {
+        for delay in 0..8 {
             let mut connecting = host.network.connect(address);
             if once(connecting.as_mut()).await.is_pending() {
-                host.sleep(Duration::from_micros(pause * 50)).await;
+                host.sleep(Duration::from_micros(delay * 50)).await;
             }
             drop(connecting);
         }

@@ -77,12 +77,12 @@ async fn bytes_are_read_in_pieces(site: Site) {
         .await;
     let mut received = Vec::new();
     loop {
-        let mut piece = [0; 3];
+        let mut chunk = [0; 3];
         let read = site
-            .within_timeout(stream.read(&mut piece))
+            .within_timeout(stream.read(&mut chunk))
             .await
             .expect("read");
-        received.extend_from_slice(&piece[..read]);
+        received.extend_from_slice(&chunk[..read]);
         if read == 0 {
             break;
         }
@@ -119,16 +119,16 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
             site.host.now().since(started) < super::TIMEOUT,
             "timed out waiting for EOF"
         );
-        let mut piece = [0; 2];
+        let mut chunk = [0; 2];
         match site
             .host
-            .timeout(Duration::ZERO, stream.read(&mut piece))
+            .timeout(Duration::ZERO, stream.read(&mut chunk))
             .await
         {
             Err(_) => site.host.sleep(Duration::from_micros(30)).await,
             Ok(read) => match read.expect("read") {
                 0 => break,
-                read => received.extend_from_slice(&piece[..read]),
+                read => received.extend_from_slice(&chunk[..read]),
             },
         }
     }

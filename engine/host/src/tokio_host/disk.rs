@@ -67,7 +67,7 @@ impl Files {
     fn table(&self) -> MutexGuard<'_, OpenFiles> {
         self.open
             .lock()
-            .expect("nothing panics while it holds the table of open files")
+            .expect("open file table lock poisoned")
     }
 
     fn insert(&self, file: File) -> FileId {
@@ -98,7 +98,7 @@ impl Files {
         let mut failed = self
             .failed_directories
             .lock()
-            .expect("nothing panics while it syncs a directory");
+            .expect("directory sync lock poisoned");
         if failed.contains(directory) {
             return Err(io::Error::other(format!(
                 "an earlier sync of {} failed; its entries may not be durable",
@@ -203,7 +203,7 @@ impl Disk for OsDisk {
         let mut failed = open
             .failed_sync
             .lock()
-            .expect("nothing panics while it syncs a file");
+            .expect("file sync lock poisoned");
         if let Some(kind) = *failed {
             return Err(io::Error::new(
                 kind,
@@ -263,7 +263,7 @@ impl Disk for OsDisk {
         if let Some(parent) = parent(there) {
             self.files
                 .sync_directory(parent)
-                .or_else(excuse_foreign_directory)?;
+                .or_else(ignore_external_directory_error)?;
         }
         for directory in missing.into_iter().rev() {
             match fs::create_dir(directory) {
@@ -344,7 +344,7 @@ fn parent(path: &Path) -> Option<&Path> {
 }
 
 /// Ignores errors from an externally managed ancestor directory that cannot be read or synced.
-fn excuse_foreign_directory(error: io::Error) -> io::Result<()> {
+fn ignore_external_directory_error(error: io::Error) -> io::Result<()> {
     match error.kind() {
         io::ErrorKind::PermissionDenied
         | io::ErrorKind::ReadOnlyFilesystem

@@ -96,7 +96,7 @@ impl Network for TokioNetwork {
         Box::pin(async move {
             let lookup = runtime.spawn_blocking(move || look_up(&name, port));
             match lookup.await {
-                Ok(answer) => answer,
+                Ok(result) => result,
                 // The lookup does not panic, so the runtime is shutting down and will drop the caller too.
                 Err(_cancelled) => std::future::pending().await,
             }
@@ -109,7 +109,7 @@ fn look_up(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let mut addresses: Vec<_> = (name, port)
         .to_socket_addrs()
         .map_err(|error| {
-            if says_no_such_name(&error.to_string()) {
+            if is_name_not_found(&error.to_string()) {
                 no_such_name(name)
             } else {
                 error
@@ -140,7 +140,7 @@ fn is_reserved_as_invalid(name: &str) -> bool {
 
 /// Whether a resolver message means EAI_NONAME or EAI_NODATA. The standard library exposes only the text, not the code.
 /// The messages are those of glibc, musl and the BSDs; Rust programs run in the C locale, so they are not translated.
-fn says_no_such_name(message: &str) -> bool {
+fn is_name_not_found(message: &str) -> bool {
     [
         "Name or service not known",
         "No address associated with",
@@ -184,7 +184,7 @@ impl DatagramSocket for TokioDatagrams {
         Box::pin(async move {
             loop {
                 match self.socket.recv_from(buffer).await {
-                    Err(error) if concerns_an_earlier_datagram(&error) => {}
+                    Err(error) if is_earlier_datagram_error(&error) => {}
                     received => return received,
                 }
             }
@@ -199,7 +199,7 @@ impl DatagramSocket for TokioDatagrams {
         let mut buffer = ReadBuf::new(buffer);
         loop {
             match std::task::ready!(self.socket.poll_recv_from(cx, &mut buffer)) {
-                Err(error) if concerns_an_earlier_datagram(&error) => {}
+                Err(error) if is_earlier_datagram_error(&error) => {}
                 Err(error) => return Poll::Ready(Err(error)),
                 Ok(from) => return Poll::Ready(Ok((buffer.filled().len(), from))),
             }
@@ -226,7 +226,7 @@ fn check_length(bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Whether a receive error only reports that an earlier datagram was undeliverable, as some systems do.
-fn concerns_an_earlier_datagram(error: &io::Error) -> bool {
+fn is_earlier_datagram_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionRefused, ConnectionReset};
     matches!(error.kind(), ConnectionRefused | ConnectionReset)
 }
@@ -249,7 +249,7 @@ impl ListenerSocket for TokioListener {
                             return Ok((Stream::new(stream), peer));
                         }
                     }
-                    Err(error) if concerns_the_connection(&error) => {}
+                    Err(error) if is_connection_error(&error) => {}
                     Err(error) => return Err(error),
                 }
             }
@@ -263,7 +263,7 @@ impl ListenerSocket for TokioListener {
 
 /// Whether an accept error belongs to the pending connection and not to the listener. Linux reports both (accept(2),
 /// "Error handling").
-fn concerns_the_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted
@@ -361,13 +361,13 @@ mod tests {
     #[test]
     fn a_resolver_that_cannot_answer_has_not_said_no() {
         let prefix = "failed to lookup address information";
-        assert!(says_no_such_name(&format!(
+        assert!(is_name_not_found(&format!(
             "{prefix}: Name or service not known"
         )));
-        assert!(says_no_such_name(&format!(
+        assert!(is_name_not_found(&format!(
             "{prefix}: nodename nor servname provided, or not known"
         )));
-        assert!(!says_no_such_name(&format!(
+        assert!(!is_name_not_found(&format!(
             "{prefix}: Temporary failure in name resolution"
         )));
     }

@@ -31,7 +31,7 @@ impl TokioTasks {
 impl Tasks for TokioTasks {
     fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle {
         let task = self.runtime.spawn(async move {
-            let _witness = PanicWitness(name);
+            let _logger = PanicLogger(name);
             future.await;
         });
         TaskHandle::new(TokioTask::Running(task))
@@ -54,9 +54,9 @@ impl Tasks for TokioTasks {
 }
 
 /// Logs the name of a task that panics, because tokio identifies it only by number.
-struct PanicWitness(&'static str);
+struct PanicLogger(&'static str);
 
-impl Drop for PanicWitness {
+impl Drop for PanicLogger {
     fn drop(&mut self) {
         if std::thread::panicking() {
             tracing::error!(task = self.0, "a task panicked");
