@@ -119,9 +119,9 @@ impl Configuration {
             return Err(ChangeError::Joint);
         }
         let new = self.with(changes)?;
-        let gone = self.voters.iter().filter(|id| !new.voters.contains(id));
-        let come = new.voters.iter().filter(|id| !self.voters.contains(id));
-        match gone.count() + come.count() {
+        let removed = self.voters.iter().filter(|id| !new.voters.contains(id));
+        let added = new.voters.iter().filter(|id| !self.voters.contains(id));
+        match removed.count() + added.count() {
             0 | 1 => Ok(new),
             _ => Err(ChangeError::TooManyVoters),
         }

@@ -7,10 +7,10 @@ use crate::{
 use holdfast_planted::planted;
 
 impl Raft {
-    pub(crate) fn lead_on(&mut self, now: Nanos) {
+    pub(crate) fn tick_leader(&mut self, now: Nanos) {
         if now >= self.contact.saturating_add(self.config.election_timeout) {
             self.contact = now;
-            if self.config.check_quorum && !self.hears_quorum() {
+            if self.config.check_quorum && !self.is_quorum_active() {
                 self.push(Output::Event(Event::LostQuorum));
                 self.become_follower(now, self.term, None);
                 return;
@@ -26,30 +26,30 @@ impl Raft {
     }
 
     /// Returns whether a quorum has responded since the previous call.
-    fn hears_quorum(&mut self) -> bool {
+    fn is_quorum_active(&mut self) -> bool {
         let own = self.config.id;
         let progress = &self.progress;
-        let heard = quorum::joint_vote_result(self.configuration.halves(), |id| {
-            let is_heard = |p: &Progress| p.id == id && (p.has_news() || id == own);
-            Some(progress.iter().any(is_heard))
+        let result = quorum::joint_vote_result(self.configuration.halves(), |id| {
+            let is_active = |p: &Progress| p.id == id && (p.has_new_ack() || id == own);
+            Some(progress.iter().any(is_active))
         });
-        let mut news = Vec::new();
+        let mut events = Vec::new();
         for progress in &mut self.progress {
-            let (node, is_silent) = (progress.id, !progress.has_news() && progress.id != own);
+            let (node, is_silent) = (progress.id, !progress.has_new_ack() && progress.id != own);
             progress.checked = (progress.round, progress.matched);
             progress.is_receiving = false;
             if std::mem::replace(&mut progress.is_silent, is_silent) != is_silent {
-                news.push(match is_silent {
+                events.push(match is_silent {
                     true => Event::Silent { node },
                     false => Event::Answers { node },
                 });
             }
             progress.active = progress.id == own;
         }
-        for event in news {
+        for event in events {
             self.push(Output::Event(event));
         }
-        heard == quorum::VoteResult::Won
+        result == quorum::VoteResult::Won
     }
 
     pub(crate) fn step_leader(&mut self, now: Nanos, message: Message) {
@@ -63,7 +63,7 @@ impl Raft {
                 mut payloads,
             } => {
                 payloads.retain(|payload| !GroupChange::is_marked(payload));
-                let is_new = self.taken.take(from, incarnation, number)
+                let is_new = self.seen_proposals.take(from, incarnation, number)
                     || planted!(self.config.mutant, ProposalTakenTwice);
                 // A rejected proposal is also recorded as seen, so that a duplicate of it is never appended.
                 if is_new
@@ -121,7 +121,7 @@ impl Raft {
     }
 
     /// Sends missing entries to every follower that can accept more.
-    pub(crate) fn send_what_is_new(&mut self) {
+    pub(crate) fn send_new_entries(&mut self) {
         for at in 0..self.progress.len() {
             if self.progress[at].id != self.config.id {
                 self.send_append(at, Empty::Skip);
@@ -205,9 +205,9 @@ impl Raft {
         let first = self.log.first_index();
         let progress = &mut self.progress[at];
         progress.active = true;
-        let news = progress.acknowledge(matched);
+        let advanced = progress.acknowledge(matched);
         let ends_probe = progress.mode == Mode::Probe && progress.matched == matched;
-        if !news && !ends_probe {
+        if !advanced && !ends_probe {
             return;
         }
         match progress.mode {
@@ -222,16 +222,16 @@ impl Raft {
         if self.advance_commit() {
             self.release_reads(now);
             self.broadcast_append(now);
-        } else if self.can_tell_commit(at) {
+        } else if self.can_send_commit(at) {
             self.send_append(at, Empty::Send);
         }
         while self.send_append(at, Empty::Skip) {}
         if self.transferee() == Some(from) && self.progress[at].matched == self.log.last_index() {
-            self.order_campaign(from);
+            self.send_timeout_now(from);
         }
     }
 
-    fn can_tell_commit(&self, at: usize) -> bool {
+    fn can_send_commit(&self, at: usize) -> bool {
         let progress = &self.progress[at];
         self.log.commit > progress.sent_commit && progress.sent_commit < progress.next - 1
     }
@@ -257,7 +257,7 @@ impl Raft {
         if trusting && hint_index <= self.log.last_index() {
             progress.acknowledge(hint_index);
         }
-        if progress.refused(prev_index, hint) {
+        if progress.handle_rejection(prev_index, hint) {
             if progress.matched < had {
                 let has = progress.matched;
                 let event = Event::Forgot {
@@ -313,8 +313,8 @@ impl Raft {
     pub(crate) fn broadcast_heartbeat(&mut self, now: Nanos) {
         *self.next_heartbeat() = now.saturating_add(self.config.heartbeat_interval);
         let round = self.reads.begin_round(now);
-        let is_rest = self.wants_rest(now);
-        self.note_rest(round, is_rest);
+        let is_quiesce = self.can_quiesce(now);
+        self.record_quiesce_round(round, is_quiesce);
         for at in 0..self.progress.len() {
             let progress = &mut self.progress[at];
             if progress.id == self.config.id {
@@ -324,11 +324,11 @@ impl Raft {
             let commit = progress.matched.min(self.log.commit);
             progress.sent_commit = progress.sent_commit.max(commit);
             let to = progress.id;
-            let body = self.heartbeat(to, commit, round, is_rest);
+            let body = self.heartbeat(to, commit, round, is_quiesce);
             self.send(to, body);
         }
         self.confirm_rounds(now);
-        self.rest_if_agreed();
+        self.quiesce_if_acknowledged();
     }
 
     fn handle_heartbeat_reply(&mut self, now: Nanos, from: NodeId, round: u64) {
@@ -336,13 +336,13 @@ impl Raft {
         let last = self.log.last_index();
         let progress = &mut self.progress[at];
         progress.active = true;
-        progress.answered(round);
+        progress.handle_heartbeat_reply(round);
         progress.round = progress.round.max(round.min(self.reads.round()));
         if progress.matched < last || progress.mode == Mode::Probe {
             self.send_append(at, Empty::Send);
         }
         self.confirm_rounds(now);
-        self.rest_if_agreed();
+        self.quiesce_if_acknowledged();
     }
 
     /// Confirms the highest heartbeat round that a quorum has acknowledged, and releases the reads waiting for it.
@@ -362,7 +362,7 @@ impl Raft {
         if self.may_read() && self.holds_lease(now) {
             self.push(Output::Event(Event::LeaseRead));
             let index = self.log.commit;
-            self.answer_read(read, index);
+            self.respond_to_read(read, index);
             return Ok(());
         }
         // Reads are batched: one heartbeat round at a time confirms all reads that arrived before it.
@@ -418,14 +418,14 @@ impl Raft {
             self.push(Output::Event(Event::QuorumRead { reads }));
         }
         for read in ready {
-            self.answer_read(read, index);
+            self.respond_to_read(read, index);
         }
         if self.reads.wants_round() {
             self.broadcast_heartbeat(now);
         }
     }
 
-    fn answer_read(&mut self, read: Read, index: Index) {
+    fn respond_to_read(&mut self, read: Read, index: Index) {
         let Read {
             from,
             incarnation,
@@ -456,13 +456,13 @@ impl Raft {
         self.set_transfer(Some((to, until)));
         self.push(Output::Event(Event::Transfer { to }));
         if self.progress[at].matched == self.log.last_index() {
-            self.order_campaign(to);
+            self.send_timeout_now(to);
         } else {
             self.send_append(at, Empty::Send);
         }
     }
 
-    fn order_campaign(&mut self, to: NodeId) {
+    fn send_timeout_now(&mut self, to: NodeId) {
         if !planted!(self.config.mutant, LeaseOutlivesOrder) {
             self.reads.void_lease();
         }

@@ -175,7 +175,7 @@ impl RaftLog {
         if to <= self.base.0 {
             return;
         }
-        let term = self.term_at(to).expect("in memory");
+        let term = self.term_at(to).expect("the entry is in memory");
         let dropped = self.entries.drain(..(to - self.base.0) as usize);
         self.bytes -= dropped.map(|entry| entry.payload.len() as u64).sum::<u64>();
         self.base = (to, term);

@@ -13,7 +13,7 @@ pub enum Mode {
 }
 
 /// Minimum size of the in-flight window, unless the configured maximum is smaller.
-const LEAST_WINDOW: usize = 8;
+const MIN_WINDOW: usize = 8;
 
 /// The appends in flight to one follower, each with its last index and payload size.
 #[derive(Clone, Debug)]
@@ -73,7 +73,7 @@ pub struct Progress {
     /// The number of consecutive rejections of an index that the replica had already acknowledged.
     stale_rejections: u32,
     /// Whether a probe was sent since `stale_rejections` was last incremented.
-    is_asked: bool,
+    is_probe_sent: bool,
     inflights: Inflights,
 }
 
@@ -104,7 +104,7 @@ impl Progress {
             round: 0,
             probed_in: 0,
             stale_rejections: 0,
-            is_asked: false,
+            is_probe_sent: false,
             inflights: Inflights {
                 sent: VecDeque::new(),
                 bytes: 0,
@@ -177,12 +177,12 @@ impl Progress {
 
     /// Returns whether the replica has acknowledged anything new since the last quorum check. Any other response may
     /// have been delayed, and does not prove that the replica still receives this leader's messages.
-    pub(crate) fn has_news(&self) -> bool {
+    pub(crate) fn has_new_ack(&self) -> bool {
         self.is_receiving || (self.round, self.matched) != self.checked
     }
 
     /// Resets the progress of a replica that has lost its log.
-    pub(crate) fn begin_anew(&mut self, next: Index) {
+    pub(crate) fn reset_for_empty_log(&mut self, next: Index) {
         self.matched = 0;
         self.next = next;
         self.mode = Mode::Probe;
@@ -235,7 +235,7 @@ impl Progress {
                     self.paused = true;
                     self.probed_in = round;
                 }
-                self.is_asked = true;
+                self.is_probe_sent = true;
             }
             Mode::Snapshot(_) => unreachable!("no appends are sent while a snapshot is in flight"),
         }
@@ -244,7 +244,7 @@ impl Progress {
     /// Handles the response to heartbeat round `round`. Appends sent before that heartbeat have arrived or are lost, so
     /// sending can resume. A probe sent after it may still be in flight and is not resent, because duplicates of a
     /// large probe would saturate a slow link.
-    pub(crate) fn answered(&mut self, round: u64) {
+    pub(crate) fn handle_heartbeat_reply(&mut self, round: u64) {
         if self.mode != Mode::Probe || round > self.probed_in {
             self.paused = false;
         }
@@ -265,14 +265,14 @@ impl Progress {
     /// Handles the rejection of an append whose previous index was `rejected`. Returns false if the rejection is stale.
     /// A replica that repeatedly rejects probes for an index that it had acknowledged is assumed to have lost those
     /// entries.
-    pub(crate) fn refused(&mut self, rejected: Index, hint: Index) -> bool {
+    pub(crate) fn handle_rejection(&mut self, rejected: Index, hint: Index) -> bool {
         if self.mode == Mode::Replicate {
             if rejected <= self.matched {
                 return false;
             }
             // Everything in flight is resent. Shrink the window, or a network that reorders messages would cause most
             // appends to be resent.
-            self.inflights.window = (self.inflights.window / 2).max(LEAST_WINDOW);
+            self.inflights.window = (self.inflights.window / 2).max(MIN_WINDOW);
             self.become_probe();
             return true;
         }
@@ -281,7 +281,7 @@ impl Progress {
         }
         if hint < self.matched && rejected == self.matched {
             // Count at most one rejection per probe. The next heartbeat allows another probe.
-            self.stale_rejections += u32::from(std::mem::take(&mut self.is_asked));
+            self.stale_rejections += u32::from(std::mem::take(&mut self.is_probe_sent));
             if self.stale_rejections < MAX_STALE_REJECTIONS {
                 return false;
             }

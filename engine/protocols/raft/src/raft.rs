@@ -6,7 +6,7 @@ mod invariants;
 mod joining;
 mod outcome;
 mod propose;
-mod rest;
+mod quiescence;
 
 pub use joining::Waiting;
 
@@ -16,15 +16,15 @@ use crate::{
     log::RaftLog,
     progress::Mode,
     reads::{Read, Reads},
-    taken::Taken,
+    dedup::SeenProposals,
 };
 use bytes::Bytes;
 use election::{Campaign, campaign_role};
 use holdfast_planted::planted;
-use joining::{Admission, Answer, DISMISSED, Joining};
+use joining::{Admission, DISMISSED, JoinResponse, Joining};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use rest::Rest;
+use quiescence::Quiescence;
 use std::{collections::VecDeque, sync::Arc};
 
 /// The role of a replica in its current term.
@@ -124,7 +124,7 @@ pub struct Raft {
     /// The number of proposals forwarded to leaders.
     forwarded: u64,
     /// The forwarded proposals that this leader has seen in its term.
-    pub(crate) taken: Taken,
+    pub(crate) seen_proposals: SeenProposals,
     /// The configuration as of the last applied entry. `membership` is its non-joint part.
     pub(crate) configuration: Arc<Configuration>,
     pub(crate) membership: Arc<Membership>,
@@ -138,7 +138,7 @@ pub struct Raft {
     is_dismissed: bool,
     admissions: Vec<Admission>,
     /// Quiescence state, if quiescence is enabled.
-    rest: Option<Rest>,
+    quiescence: Option<Quiescence>,
     pub(crate) term: Term,
     vote: Option<NodeId>,
     pub(crate) role: Role,
@@ -239,7 +239,7 @@ impl Raft {
             incarnation: rng.random(),
             rng,
             forwarded: 0,
-            taken: Taken::default(),
+            seen_proposals: SeenProposals::default(),
             membership: configuration.split().0,
             configuration: Arc::new(configuration),
             has_changed: false,
@@ -247,7 +247,7 @@ impl Raft {
             joining: None,
             is_dismissed: false,
             admissions: Vec::new(),
-            rest: None,
+            quiescence: None,
             term,
             vote,
             role: Role::Follower,
@@ -280,15 +280,15 @@ impl Raft {
 
     /// Handles a message from a peer. Stale, duplicate and malformed messages are ignored.
     pub fn handle_message(&mut self, now: Nanos, message: Message) {
-        if message.to == self.config.id && message.from != self.config.id && is_sound(&message) {
+        if message.to == self.config.id && message.from != self.config.id && is_well_formed(&message) {
             let (from, term) = (message.from, message.term);
             self.wake_for(now, &message);
             match message.body {
-                Body::Ask { incarnation } => self.answer_joining_member(now, from, term, incarnation),
+                Body::Ask { incarnation } => self.handle_join_query(now, from, term, incarnation),
                 Body::Answer {
                     incarnation: DISMISSED,
                     ..
-                } => self.be_dismissed(),
+                } => self.handle_removal(),
                 Body::Answer { incarnation, .. } | Body::Admit { incarnation, .. }
                     if incarnation != self.incarnation => {}
                 Body::Answer {
@@ -297,20 +297,20 @@ impl Raft {
                     leader,
                     ..
                 } => {
-                    let answer = Answer {
+                    let response = JoinResponse {
                         from,
                         term,
                         has_log,
                         is_member,
                         leader,
                     };
-                    self.hear_answer(now, answer);
+                    self.handle_join_response(now, response);
                 }
-                Body::Admit { until, .. } => self.be_admitted(now, from, term, until),
+                Body::Admit { until, .. } => self.handle_admission(now, from, term, until),
                 _ if self.is_blank() || self.is_alone_without(from) => {}
                 _ => self.step(now, message),
             }
-            self.settle_in(now);
+            self.finish_joining(now);
         }
         self.finish();
     }
@@ -321,9 +321,9 @@ impl Raft {
             return;
         }
         if self.role == Role::Leader {
-            self.lead_on(now);
+            self.tick_leader(now);
         } else if self.joining.is_some() {
-            self.ask(now);
+            self.query_peers(now);
         } else if now >= self.contact.saturating_add(self.randomized_timeout) {
             match self.is_promotable() {
                 true => self.start_campaign(now, Campaign::Timeout),
@@ -337,7 +337,7 @@ impl Raft {
 
     /// Reports that the write with this id and all earlier writes are durable.
     pub fn handle_persisted(&mut self, now: Nanos, id: u64) {
-        let mark = self.inflight_persists.pop_front().expect("was asked for");
+        let mark = self.inflight_persists.pop_front().expect("a write is in flight");
         assert_eq!(
             mark.id, id,
             "writes must complete in the order in which they were submitted"
@@ -435,7 +435,7 @@ impl Raft {
     /// not campaign and a leader does not step down.
     pub fn report_partial(&mut self, now: Nanos, peer: NodeId) {
         if self.role == Role::Follower && self.leader == Some(peer) {
-            self.heard_leader(now, peer);
+            self.record_leader_contact(now, peer);
         } else if let Some(progress) = self.progress.iter_mut().find(|p| p.id == peer) {
             progress.is_receiving = true;
         }
@@ -544,7 +544,7 @@ impl Raft {
             let transfer = self.transfer.map_or(Nanos::MAX, |(_, until)| until);
             return Some(self.next_heartbeat.min(check).min(transfer));
         }
-        if let Some(at) = self.next_ask() {
+        if let Some(at) = self.next_query() {
             return Some(at);
         }
         (self.is_promotable() || self.leader.is_some())
@@ -593,7 +593,7 @@ impl Raft {
         self.reset(now, self.term);
         self.role = Role::Leader;
         self.leader = Some(self.config.id);
-        self.taken = Taken::default();
+        self.seen_proposals = SeenProposals::default();
         let (last, stable) = (self.log.last_index(), self.log.stable);
         // The log may contain an unapplied membership change from a previous leader.
         self.pending_change = last;
@@ -650,7 +650,7 @@ impl Raft {
                 self.become_follower(now, message.term, leads.then_some(message.from));
             }
         } else if message.term < self.term {
-            self.answer_stale(&message);
+            self.respond_to_stale(&message);
             return;
         }
         match &message.body {
@@ -666,7 +666,7 @@ impl Raft {
         }
     }
 
-    fn answer_stale(&mut self, message: &Message) {
+    fn respond_to_stale(&mut self, message: &Message) {
         match message.body {
             // Send the current term to a stale leader. Otherwise a node whose term rose in a failed election, or a node
             // that cannot campaign but voted in that election, could never rejoin.
@@ -735,7 +735,7 @@ impl Raft {
 }
 
 /// Returns whether a message is well formed, so that a correct peer could have sent it.
-fn is_sound(message: &Message) -> bool {
+fn is_well_formed(message: &Message) -> bool {
     // A node's term is zero before its first election.
     let has_term =
         message.term > 0 || matches!(message.body, Body::Ask { .. } | Body::Answer { .. });

@@ -95,7 +95,7 @@ impl DiskHandle {
         consistency: Consistency,
         call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
     ) -> Result<T, RequestError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let contains_panics = self.contains_panics;
         let work: CallWork = Box::new(move |access| {
             let run = || access.map(call);
@@ -106,7 +106,7 @@ impl DiskHandle {
             });
         });
         self.request(DiskRequest::Call { consistency, work })?;
-        match answer.await {
+        match response.await {
             Ok(result) => result.unwrap_or_else(|panic| resume_panic(panic)),
             Err(_) => Err(RequestError::Stopped),
         }

@@ -5,7 +5,7 @@ mod outputs;
 mod propose;
 mod snapshots;
 mod stop;
-mod tell;
+mod report;
 
 use crate::{
     Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Rejection,
@@ -19,12 +19,12 @@ use crate::{
     stall::Writes,
     storage::{Done, Storage, Stored},
     transport::{
-        Arrival, Callable, Callers, GroupEndpoint, Folders, Gossip, Last, Link, Outboxes, PeerPort,
+        Arrival, Callable, Callers, GroupEndpoint, DirectoryIds, Gossip, Last, Link, Outboxes, PeerPort,
     },
 };
 use bytes::Bytes;
 pub use cluster::Cluster;
-use cluster::{Followed, tell_of_cluster};
+use cluster::{Followed, wake_on_cluster_change};
 use files::FileWork;
 use holdfast_host::{Host, Moment, Sleep, TaskHandle};
 use holdfast_planted::planted;
@@ -264,7 +264,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         others.retain(|peer| *peer != config.settings.raft.id);
         if let Some(beside) = &beside {
             replica.rest_after(now.as_nanos(), beside.rest_after.as_nanos() as u64);
-            tell_of_cluster(&host, beside.cluster.clone(), arrival_send.clone());
+            wake_on_cluster_change(&host, beside.cluster.clone(), arrival_send.clone());
         }
         replica.ask_others_first(now.as_nanos(), others, has_begun);
         if let Some(observer) = &observer {
@@ -299,8 +299,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
             } else {
                 cluster_id.clone()
             },
-            folder,
-            folders: Folders::default(),
+            directory_id: folder,
+            directory_ids: DirectoryIds::default(),
             standing: standing.clone(),
             settled_at,
             last: last.clone(),
@@ -310,7 +310,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             arrivals: arrival_send,
         };
         if beside.is_none() && folder != 0 {
-            link.folders.set(replica.state().members().folders());
+            link.directory_ids.set(replica.state().members().folders());
             replica.handle_folder(link.id, folder);
         }
         // A node presents the same identity to its peers in all groups.
@@ -322,8 +322,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 cluster: beside.port.link().cluster,
                 recovery: beside.port.link().recovery,
                 cluster_id: beside.port.link().cluster_id.clone(),
-                folder: beside.port.link().folder,
-                folders: beside.port.link().folders.clone(),
+                directory_id: beside.port.link().directory_id,
+                directory_ids: beside.port.link().directory_ids.clone(),
                 ..link
             },
         };
@@ -398,7 +398,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (cluster_send, cluster) = watch::channel(Arc::default());
         let mut driver = Driver {
             cluster: cluster_send,
-            told_cluster: None,
+            published_cluster: None,
             port: port.clone(),
             number,
             followed: beside.map(|beside| Followed::new(beside.cluster)),
@@ -426,14 +426,14 @@ impl<S: StateMachine> ReplicaHandle<S> {
             timer: None,
             stats: StorageStatus::default(),
             timings: Arc::default(),
-            told_slow_at: None,
-            told_leader: None,
+            slow_sync_logged_at: None,
+            logged_leader: None,
             counters: BTreeMap::new(),
             observer,
             stopping: None,
             own_address,
-            tell_waiting_at: None,
-            is_refused: false,
+            next_waiting_warning: None,
+            is_rejected: false,
             started_at: now,
             settled_at,
             last,
@@ -508,7 +508,7 @@ struct Driver<S> {
     /// Publishes the cluster state to the other groups.
     cluster: watch::Sender<Arc<Cluster>>,
     /// The configuration and members that were last published.
-    told_cluster: Option<(Arc<Configuration>, Members)>,
+    published_cluster: Option<(Arc<Configuration>, Members)>,
     /// The cluster state that this group follows, if it is not the first group.
     followed: Option<Followed>,
     applied: watch::Sender<Index>,
@@ -517,18 +517,18 @@ struct Driver<S> {
     stats: StorageStatus,
     timings: Arc<Timings>,
     /// The time of the last warning about a slow fsync.
-    told_slow_at: Option<Moment>,
+    slow_sync_logged_at: Option<Moment>,
     /// The last leader that was logged, and its term.
-    told_leader: Option<(NodeId, u64)>,
+    logged_leader: Option<(NodeId, u64)>,
     counters: BTreeMap<&'static str, u64>,
     observer: Option<Arc<dyn Observer<S>>>,
     stopping: Option<Stopping>,
     /// This replica's configured peer address, if any.
     own_address: String,
     /// The next time to log why this replica is not participating.
-    tell_waiting_at: Option<Moment>,
+    next_waiting_warning: Option<Moment>,
     /// Whether a peer has rejected this replica as a non-member.
-    is_refused: bool,
+    is_rejected: bool,
     started_at: Moment,
     /// The end of [`SETTLING`].
     settled_at: Moment,
@@ -554,7 +554,7 @@ enum Input<S> {
 impl<S: StateMachine> Driver<S> {
     async fn run(mut self) {
         let fatal = loop {
-            self.carry_out();
+            self.drain_outputs();
             if let Some(index) = self.contradicted {
                 break Some(stop::contradicted(index));
             }
@@ -643,7 +643,7 @@ impl<S: StateMachine> Driver<S> {
         let unasked = self.replica.unasked_folders();
         unasked
             .into_iter()
-            .for_each(|peer| self.port.ask_folder(peer));
+            .for_each(|peer| self.port.request_directory_id(peer));
         let now = self.now();
         if self.replica.timeout().is_some_and(|at| at <= now) {
             self.replica.handle_timeout(now);
@@ -668,20 +668,20 @@ impl<S: StateMachine> Driver<S> {
             }
             Input::Arrival(Arrival::Partial(peer)) => self.replica.handle_partial(now, peer),
             Input::Arrival(Arrival::Met(peer)) => {
-                self.is_refused = false;
+                self.is_rejected = false;
                 self.replica.handle_met(peer);
             }
             Input::Arrival(Arrival::Called(peer, folder)) if self.followed.is_none() => {
                 self.replica.handle_folder(peer, folder);
             }
             Input::Arrival(Arrival::Called(..)) => {}
-            Input::Arrival(Arrival::Refused) => self.is_refused = true,
+            Input::Arrival(Arrival::Refused) => self.is_rejected = true,
             Input::Arrival(Arrival::GiveWay) => self.give_way(now),
             // The change is handled at the end of the batch.
             Input::Arrival(Arrival::ClusterChanged) => {}
-            Input::Arrival(Arrival::Claimed(peer)) => self.refuse_other_beginning(peer)?,
-            Input::Arrival(Arrival::NonMember(peer)) => self.refuse_second_beginning(peer)?,
-            Input::Arrival(Arrival::LeftBehind(peer)) => self.refuse_what_was_given_up(peer)?,
+            Input::Arrival(Arrival::Claimed(peer)) => self.check_conflicting_bootstrap(peer)?,
+            Input::Arrival(Arrival::NonMember(peer)) => self.check_duplicate_bootstrap(peer)?,
+            Input::Arrival(Arrival::LeftBehind(peer)) => self.check_superseded_by_recovery(peer)?,
             Input::Arrival(Arrival::Elsewhere(peer)) => self.join_elsewhere(peer)?,
             Input::Stored(Done::Failed(error)) => return Err(error),
             Input::Stored(Done::Batch {
@@ -760,6 +760,6 @@ impl<S: StateMachine> Driver<S> {
             }
             Request::Shutdown { reply } => self.begin_shutdown(now, reply),
         }
-        self.carry_out();
+        self.drain_outputs();
     }
 }

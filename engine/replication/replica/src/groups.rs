@@ -147,7 +147,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     /// first group has stopped.
     async fn group_record(&self, config: &GroupConfig) -> Option<GroupRecord> {
         let mut cluster = self.cluster.clone();
-        let pause = Duration::from_nanos(2 * config.settings.raft.election_timeout);
+        let interval = Duration::from_nanos(2 * config.settings.raft.election_timeout);
         loop {
             let known = cluster
                 .borrow_and_update()
@@ -158,17 +158,17 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 return known;
             }
             // A new leader needs some time to learn which members are responsive.
-            match self.host.timeout(pause, cluster.changed()).await {
+            match self.host.timeout(interval, cluster.changed()).await {
                 Ok(Ok(())) => continue,
                 Ok(Err(_)) => return None,
                 Err(_) => {}
             }
             if self.disk.standing().borrow().leads {
                 let status = self.status().await.ok()?;
-                let answering = status.members.iter().filter(|member| {
+                let responsive = status.members.iter().filter(|member| {
                     member.role == MemberRole::Voter && member.answers != Some(false)
                 });
-                let initial_members: Vec<NodeId> = answering.map(|member| member.id).collect();
+                let initial_members: Vec<NodeId> = responsive.map(|member| member.id).collect();
                 let name = config.name.clone();
                 // If the proposal is rejected or lost, it is retried.
                 let _ = self

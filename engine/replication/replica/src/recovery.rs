@@ -27,8 +27,8 @@ impl RecoveryId {
     /// Interprets `id`, which was derived from another group's identity, as a recovery id of this data. Returns `None`
     /// if its recovery count is implausibly high, which means that the other group belongs to a different cluster.
     pub(crate) fn beside(self, id: u64) -> Option<RecoveryId> {
-        let most = (self.0 >> 48) + 8;
-        (id == 0 || (1..=most).contains(&(id >> 48))).then_some(RecoveryId(id))
+        let max = (self.0 >> 48) + 8;
+        (id == 0 || (1..=max).contains(&(id >> 48))).then_some(RecoveryId(id))
     }
 
     /// Returns whether `other` has a higher recovery count.

@@ -31,16 +31,16 @@ pub struct SegmentFiles {
 impl SegmentFiles {
     /// Converts an error to a state machine error, and records a corrupt file if the next start can repair it.
     pub fn fail(&self, disk: &mut dyn Disk, error: &SegmentsError) -> DiskMachineError {
-        let told = format!("{}: {error}", self.owner);
+        let message = format!("{}: {error}", self.owner);
         if let SegmentsError::Damaged { file, .. } = error
             && self.mends
             && note_damage(disk, &self.directory, file).unwrap_or(false)
         {
             let why =
-                format!("{told}. The file will be fetched from another member at the next start");
+                format!("{message}. The file will be fetched from another member at the next start");
             let _ = self.damage.set(why);
         }
-        DiskMachineError(told)
+        DiskMachineError(message)
     }
 
     /// Returns a held file with all data of a version. The state machine must keep the version until the file is
@@ -116,7 +116,7 @@ fn read_manifest(
     file: FileId,
     identity: u64,
 ) -> Result<(Manifest, u64), SegmentsError> {
-    let damaged = |why| SegmentsError::Damaged {
+    let corrupt = |why| SegmentsError::Damaged {
         file: "received from another replica".into(),
         why,
     };
@@ -125,11 +125,11 @@ fn read_manifest(
     let length = u64::from_le_bytes(length);
     let at = length.saturating_add(8);
     if at > disk.len(file)? {
-        return Err(damaged("it is truncated"));
+        return Err(corrupt("it is truncated"));
     }
     let mut manifest = vec![0; length as usize];
     read_exact_at(disk, file, 8, &mut manifest)?;
-    let manifest = Manifest::decode(identity, &manifest).map_err(damaged)?;
+    let manifest = Manifest::decode(identity, &manifest).map_err(corrupt)?;
     Ok((manifest, at))
 }
 

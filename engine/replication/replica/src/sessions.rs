@@ -132,7 +132,7 @@ impl Sessions {
 
     fn forget_oldest(&mut self) {
         let oldest = self.by_use.get_min().map(|(at, client)| (*at, *client));
-        let (used_at, client) = oldest.expect("as many uses as clients");
+        let (used_at, client) = oldest.expect("`by_use` has one entry per client");
         assert!(
             used_at > self.forgotten,
             "sessions must be evicted in order of last use"
@@ -140,7 +140,7 @@ impl Sessions {
         self.forgotten = used_at;
         self.by_use.remove(&used_at);
         let remembered = self.clients.remove(&client);
-        self.bytes -= remembered.expect("every use is a client's").bytes();
+        self.bytes -= remembered.expect("every entry in `by_use` has a client").bytes();
     }
 
     /// Returns the number of sessions in the table.

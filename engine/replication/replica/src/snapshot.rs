@@ -36,7 +36,7 @@ pub use whole::WholeSnapshot;
 use crate::{
     CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
     state::State,
-    state_files::{FOLDER, state_folder},
+    state_files::{STATE_DIRECTORY, state_folder},
 };
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
@@ -250,9 +250,9 @@ pub fn needs_machine(
 fn copy_range(disk: &mut dyn Disk, from: FileId, to: FileId, range: Range<u64>) -> io::Result<()> {
     disk.set_len(to, 0)?;
     let mut at = 0;
-    Source::new(disk, from, range).pass_on(|disk, piece| {
-        write_all_at(disk, to, at, piece)?;
-        at += piece.len() as u64;
+    Source::new(disk, from, range).pass_on(|disk, chunk| {
+        write_all_at(disk, to, at, chunk)?;
+        at += chunk.len() as u64;
         Ok(())
     })?;
     disk.sync(to)
@@ -276,7 +276,7 @@ pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
     for name in names.iter().filter(|name| name.ends_with(".tmp")) {
         disk.remove(&directory.join(name))?;
     }
-    Ok(names.iter().any(|name| name == FOLDER))
+    Ok(names.iter().any(|name| name == STATE_DIRECTORY))
 }
 
 /// Lists the snapshots in `directory` as (index, term), oldest first.
@@ -409,8 +409,8 @@ fn verify(
 
 fn checksum_of(disk: &mut dyn Disk, file: FileId, len: u64) -> io::Result<u32> {
     let mut checksum = 0;
-    Source::new(disk, file, 0..len).pass_on(|_, piece| {
-        checksum = crc32c::crc32c_append(checksum, piece);
+    Source::new(disk, file, 0..len).pass_on(|_, chunk| {
+        checksum = crc32c::crc32c_append(checksum, chunk);
         Ok(())
     })?;
     Ok(checksum)
@@ -483,8 +483,8 @@ impl SnapshotSource for Source<'_> {
 
 impl Read for Source<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut piece = self.fill_buf()?;
-        let read = piece.read(buffer)?;
+        let mut chunk = self.fill_buf()?;
+        let read = chunk.read(buffer)?;
         self.consume(read);
         Ok(read)
     }

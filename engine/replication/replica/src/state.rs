@@ -381,14 +381,14 @@ impl<S: StateMachine> State<S> {
         Ok(state)
     }
 
-    /// Like `read`, for a state machine that may have files in `folder`.
+    /// Like `read`, for a state machine that may have files in `directory`.
     pub(crate) fn read_with_files(
         template: &S,
         source: &mut dyn SnapshotSource,
-        folder: &Path,
+        directory: &Path,
     ) -> Result<Self, ReadError> {
         let mut state = State::read_prelude(template, source)?;
-        state.machine = template.read_with_files(source, folder, state.applied)?;
+        state.machine = template.read_with_files(source, directory, state.applied)?;
         Ok(state)
     }
 

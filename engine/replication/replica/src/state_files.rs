@@ -14,11 +14,11 @@ use std::{
 };
 
 /// The name of the subdirectory of the replica's directory that holds the files.
-pub(crate) const FOLDER: &str = "state";
+pub(crate) const STATE_DIRECTORY: &str = "state";
 
 /// Returns the directory for a state machine's files. The state machine creates it on demand.
 pub fn state_folder(replica: &Path) -> PathBuf {
-    replica.join(FOLDER)
+    replica.join(STATE_DIRECTORY)
 }
 
 /// The file storage interface of a [`StateMachine`](crate::StateMachine). None of its methods changes the state that

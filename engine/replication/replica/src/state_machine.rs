@@ -44,15 +44,15 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     /// verified. Returns [`CorruptSnapshot`] if the data still fails to decode.
     fn read_snapshot(&self, source: &mut dyn io::Read) -> Result<Self, CorruptSnapshot>;
 
-    /// Like `read_snapshot`, for the snapshot at `index`. The snapshot may reference files in `folder`, or may be too
+    /// Like `read_snapshot`, for the snapshot at `index`. The snapshot may reference files in `directory`, or may be too
     /// large for memory, in which case its state is written there.
     fn read_with_files(
         &self,
         source: &mut dyn SnapshotSource,
-        folder: &Path,
+        directory: &Path,
         index: u64,
     ) -> Result<Self, ReadError> {
-        let _ = (folder, index);
+        let _ = (directory, index);
         Ok(self.read_snapshot(source)?)
     }
 

@@ -18,7 +18,7 @@ const KIND_ENTRY: u8 = 1;
 /// The default chunk size for snapshot transfers.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// The number of chunks of an incoming snapshot between fsyncs. A restarted process resumes from the last fsync.
-const PIECES_PER_SYNC: u64 = 32;
+const CHUNKS_PER_SYNC: u64 = 32;
 
 /// Options for a replica's [`Store`].
 #[derive(Clone, Debug)]
@@ -213,7 +213,7 @@ impl<S: StateMachine> Store<S> {
         template: S,
     ) -> Result<(Self, Recovered<S>), StoreError> {
         if !planted!(options.mutant, LostVoteForgiven) {
-            refuse_lost_vote(disk, directory)?;
+            check_vote_not_lost(disk, directory)?;
         }
         let (register, value) = Register::open(
             disk,
@@ -221,7 +221,7 @@ impl<S: StateMachine> Store<S> {
             register_options(&options),
         )?;
         if value.is_some() && !planted!(options.mutant, LostLogForgiven) {
-            refuse_lost_log(disk, directory)?;
+            check_log_not_lost(disk, directory)?;
         }
         let hard_state = value.map_or(Ok(HardState::default()), |bytes| decode(&bytes))?;
         let (snapshot, state) = newest_snapshot(disk, directory, &options, &template)?;
@@ -406,18 +406,18 @@ impl<S: StateMachine> Store<S> {
             if let Some(old) = self.incoming.take() {
                 old.abandon(disk)?;
             }
-            let stride = self.options.snapshot_chunk_bytes as u64 * PIECES_PER_SYNC;
+            let stride = self.options.snapshot_chunk_bytes as u64 * CHUNKS_PER_SYNC;
             let own = self.own_files.clone();
             let incoming = Incoming::begin(disk, &self.directory, file.clone(), stride, own)?;
             resumed = incoming.received > 0;
             self.incoming = Some(incoming);
         }
-        let incoming = self.incoming.as_mut().expect("begun above");
+        let incoming = self.incoming.as_mut().expect("the transfer was started above");
         incoming.write(disk, offset, bytes)?;
         let (mut file, mut received) = (file, incoming.received);
         let mut complete = None;
         if incoming.is_complete() {
-            let incoming = self.incoming.take().expect("begun above");
+            let incoming = self.incoming.take().expect("the transfer was started above");
             let (group, mutant) = (self.options.group, self.options.mutant);
             match incoming.finish(disk, group, &self.template, mutant) {
                 Ok((own, state)) => (file, complete) = (own, Some(Box::new(state))),
@@ -503,12 +503,12 @@ pub fn check_files(
     if let Some(why) = exclusion::refused(disk, directory)? {
         return Err(StoreError::Refused(why));
     }
-    refuse_lost_vote(disk, directory)?;
+    check_vote_not_lost(disk, directory)?;
     let hard_state = directory.join("hard-state");
     if Register::peek(disk, &hard_state, register_options(options))?.is_none() {
         return Ok(false);
     }
-    refuse_lost_log(disk, directory)?;
+    check_log_not_lost(disk, directory)?;
     // Check the log first, because it is compacted only after the covering snapshot exists.
     let first = oldest_segment(disk, &directory.join("log"))?.unwrap_or(1);
     let newest = snapshot::list_names(disk, directory)?.pop();
@@ -528,7 +528,7 @@ fn uncovered(first: Index) -> StoreError {
 
 /// Fails if a log or snapshot exists without the hard state. The term and vote are always made durable first, so they
 /// must have been lost, and the node could vote twice.
-fn refuse_lost_vote(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
+fn check_vote_not_lost(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
     let has_vote = disk
         .list(directory)?
         .iter()
@@ -549,7 +549,7 @@ fn refuse_lost_vote(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreEr
 
 /// Fails if the log is missing. It is created before the first vote is written, so it must have been lost, and the node
 /// could help to elect a leader that lacks acknowledged entries.
-fn refuse_lost_log(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
+fn check_log_not_lost(disk: &mut dyn Disk, directory: &Path) -> Result<(), StoreError> {
     match disk.list(&directory.join("log")) {
         Ok(names) if !names.is_empty() => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
@@ -566,7 +566,7 @@ fn newest_snapshot<S: StateMachine>(
     options: &StoreOptions,
     template: &S,
 ) -> Result<(Option<SnapshotFile>, State<S>), StoreError> {
-    let has_folder = snapshot::tidy(disk, directory)?;
+    let has_state_directory = snapshot::tidy(disk, directory)?;
     let (file, state) = match snapshot::list_names(disk, directory)?.pop() {
         None => (None, State::new(template.clone())),
         // Do not fall back to an older snapshot: the log may have been compacted up to the latest one.
@@ -577,7 +577,7 @@ fn newest_snapshot<S: StateMachine>(
     };
     // Files without a snapshot belong to a restore in progress, whose first snapshot will reference them.
     if let Some(files) = state.machine().files()
-        && has_folder
+        && has_state_directory
         && (file.is_some() || !files.has_files())
     {
         // The snapshot may have been renamed just before a crash, without a directory sync.

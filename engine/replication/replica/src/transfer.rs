@@ -3,11 +3,11 @@ use holdfast_raft::{Index, Nanos, NodeId};
 use std::collections::BTreeMap;
 
 /// The number of consecutive duplicate acknowledgements after which the next chunk is considered lost.
-const REPEATED_ANSWERS: u32 = 3;
+const DUPLICATE_ACKS: u32 = 3;
 
 /// A snapshot chunk to read and send.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Piece {
+pub(crate) struct ChunkRead {
     pub to: NodeId,
     pub file: SnapshotFile,
     pub offset: u64,
@@ -52,7 +52,7 @@ impl Transfers {
     }
 
     /// Starts sending `file`, or resumes if it is already being sent.
-    pub fn begin(&mut self, now: Nanos, to: NodeId, file: SnapshotFile) -> Piece {
+    pub fn begin(&mut self, now: Nanos, to: NodeId, file: SnapshotFile) -> ChunkRead {
         let received = match self.outgoing.get(&to) {
             Some(outgoing) if outgoing.file == file => outgoing.received,
             _ => 0,
@@ -67,7 +67,7 @@ impl Transfers {
             retry_at: now.saturating_add(self.retry_after),
         };
         self.outgoing.insert(to, outgoing);
-        Piece {
+        ChunkRead {
             to,
             file,
             offset: received,
@@ -87,7 +87,7 @@ impl Transfers {
     }
 
     /// Returns the next chunk to read for a peer, if its window has room.
-    pub fn next_piece(&mut self, to: NodeId) -> Option<Piece> {
+    pub fn next_chunk(&mut self, to: NodeId) -> Option<ChunkRead> {
         let window = self.window;
         let outgoing = self.outgoing.get_mut(&to)?;
         let has_room = outgoing.next - outgoing.received < window;
@@ -95,7 +95,7 @@ impl Transfers {
             return None;
         }
         outgoing.is_reading = true;
-        Some(outgoing.piece(to, outgoing.next))
+        Some(outgoing.chunk(to, outgoing.next))
     }
 
     /// Records that the peer has `received` bytes. Returns the next chunk, if one should be sent now.
@@ -105,7 +105,7 @@ impl Transfers {
         to: NodeId,
         index: Index,
         received: u64,
-    ) -> Option<Piece> {
+    ) -> Option<ChunkRead> {
         let retry_at = now.saturating_add(self.retry_after);
         let outgoing = self.outgoing.get_mut(&to)?;
         if outgoing.file.meta.index != index || received >= outgoing.file.bytes {
@@ -121,13 +121,13 @@ impl Transfers {
                 outgoing.next = received;
                 outgoing.is_reading = false;
             }
-            return self.next_piece(to);
+            return self.next_chunk(to);
         }
         if received < outgoing.received {
             return None;
         }
         outgoing.repeated += 1;
-        (outgoing.repeated == REPEATED_ANSWERS).then(|| outgoing.piece(to, received))
+        (outgoing.repeated == DUPLICATE_ACKS).then(|| outgoing.chunk(to, received))
     }
 
     /// Records that the peer has the whole snapshot. Returns whether this ended a transfer.
@@ -160,7 +160,7 @@ impl Transfers {
     }
 
     /// Returns the first unacknowledged chunk of a transfer that has timed out. The transfer resumes from there.
-    pub fn due(&mut self, now: Nanos) -> Option<Piece> {
+    pub fn due(&mut self, now: Nanos) -> Option<ChunkRead> {
         let retry_at = now.saturating_add(self.retry_after);
         let (&to, outgoing) = self.outgoing.iter_mut().find(|(_, o)| o.retry_at <= now)?;
         outgoing.next = outgoing.received;
@@ -168,7 +168,7 @@ impl Transfers {
         outgoing.repeated = 0;
         outgoing.is_probing = true;
         outgoing.retry_at = retry_at;
-        Some(outgoing.piece(to, outgoing.received))
+        Some(outgoing.chunk(to, outgoing.received))
     }
 
     /// Returns the earliest time at which a transfer times out.
@@ -189,8 +189,8 @@ impl Transfers {
 }
 
 impl Outgoing {
-    fn piece(&self, to: NodeId, offset: u64) -> Piece {
-        Piece {
+    fn chunk(&self, to: NodeId, offset: u64) -> ChunkRead {
+        ChunkRead {
             to,
             file: self.file.clone(),
             offset,
@@ -224,14 +224,14 @@ mod tests {
         }
     }
 
-    /// Reads in pieces of 100 bytes until the window is full; where the pieces begin that were sent.
-    fn pump(transfers: &mut Transfers, first: Option<Piece>) -> Vec<u64> {
+    /// Reads chunks of 100 bytes until the window is full. Returns the offsets of the chunks that were sent.
+    fn pump(transfers: &mut Transfers, first: Option<ChunkRead>) -> Vec<u64> {
         let mut sent = Vec::new();
-        let mut piece = first;
-        while let Some(Piece { to, file, offset }) = piece {
+        let mut chunk = first;
+        while let Some(ChunkRead { to, file, offset }) = chunk {
             assert!(transfers.was_read(to, &file, offset, 100));
             sent.push(offset);
-            piece = transfers.next_piece(to);
+            chunk = transfers.next_chunk(to);
         }
         sent
     }
@@ -262,7 +262,7 @@ mod tests {
         let mut transfers = Transfers::new(50, 400);
         let first = transfers.begin(0, PEER, file());
         pump(&mut transfers, Some(first));
-        // The piece at 100 is lost; those at 200 and 300 arrive, and one of them twice.
+        // The chunk at 100 is lost; those at 200 and 300 arrive, and one of them twice.
         assert!(transfers.advance(1, PEER, INDEX, 100).is_some());
         assert_eq!(transfers.advance(2, PEER, INDEX, 100), None);
         assert_eq!(transfers.advance(3, PEER, INDEX, 100), None);

@@ -62,7 +62,7 @@ const NO_MEMBER: u8 = 4;
 /// replica's state (1), the term and index of its last entry (8 each), and the cluster id (8).
 const OTHER_GROUP: u8 = 3;
 /// Minimum interval between log messages about the same rejected peer.
-const TELL_AGAIN: Duration = Duration::from_secs(30);
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum concurrent inbound connections per group: one per member, plus those that have not yet identified
 /// themselves.
 const MAX_INBOUND: usize = 256;
@@ -111,9 +111,9 @@ pub(crate) struct Link {
     pub recovery: RecoveryId,
     /// The [cluster id](crate::Members::cluster_id), or zero while it is unknown.
     pub cluster_id: Arc<AtomicU64>,
-    /// The id of this node's data directory. `folders` has the known ids of all members.
-    pub folder: u64,
-    pub folders: Folders,
+    /// The id of this node's data directory. `directory_ids` has the known ids of all members.
+    pub directory_id: u64,
+    pub directory_ids: DirectoryIds,
     pub standing: watch::Receiver<Standing>,
     /// The time after which a peer's newer recovery id no longer stops this replica.
     pub settled_at: Moment,
@@ -136,9 +136,9 @@ fn differ(one: u64, other: u64) -> bool {
 
 /// The members' data directory ids.
 #[derive(Clone, Default)]
-pub(crate) struct Folders(Arc<Mutex<BTreeMap<NodeId, u64>>>);
+pub(crate) struct DirectoryIds(Arc<Mutex<BTreeMap<NodeId, u64>>>);
 
-impl Folders {
+impl DirectoryIds {
     /// Returns a member's data directory id, or zero if it is unknown.
     fn of(&self, node: NodeId) -> u64 {
         let known = self.0.lock().expect("no panic under this lock");
@@ -146,13 +146,13 @@ impl Folders {
     }
 
     /// Replaces the ids with those in the replicated state. Returns the members whose ids were removed.
-    pub fn set(&self, folders: &BTreeMap<NodeId, u64>) -> Vec<NodeId> {
+    pub fn set(&self, directory_ids: &BTreeMap<NodeId, u64>) -> Vec<NodeId> {
         let mut known = self.0.lock().expect("no panic under this lock");
-        if *known == *folders {
+        if *known == *directory_ids {
             return Vec::new();
         }
-        let old = std::mem::replace(&mut *known, folders.clone());
-        let forgotten = old.into_keys().filter(|node| !folders.contains_key(node));
+        let old = std::mem::replace(&mut *known, directory_ids.clone());
+        let forgotten = old.into_keys().filter(|node| !directory_ids.contains_key(node));
         forgotten.collect()
     }
 }
@@ -181,27 +181,27 @@ impl Last {
 pub(crate) struct Callable {
     peers: Arc<Mutex<BTreeSet<NodeId>>>,
     /// Rate limit for log messages about rejected callers.
-    turned_away: News,
+    rejected_callers: LogLimiter,
     /// Rate limit for log messages about peers that rejected this replica.
-    refused: News,
+    rejections: LogLimiter,
 }
 
 /// The time of the last log message about each peer, used to rate-limit repeated messages.
 #[derive(Clone, Default)]
-struct News(Arc<Mutex<BTreeMap<NodeId, Moment>>>);
+struct LogLimiter(Arc<Mutex<BTreeMap<NodeId, Moment>>>);
 
-impl News {
+impl LogLimiter {
     /// Returns whether a message about `peer` may be logged now, and if so records the time.
     fn is_due(&self, peer: NodeId, now: Moment) -> bool {
-        let mut told = self.0.lock().expect("no panic under this lock");
-        if told.len() >= MAX_INBOUND {
-            told.clear();
+        let mut logged_at = self.0.lock().expect("no panic under this lock");
+        if logged_at.len() >= MAX_INBOUND {
+            logged_at.clear();
         }
-        let is_due = told
+        let is_due = logged_at
             .get(&peer)
-            .is_none_or(|at| now.since(*at) >= TELL_AGAIN);
+            .is_none_or(|at| now.since(*at) >= LOG_INTERVAL);
         if is_due {
-            told.insert(peer, now);
+            logged_at.insert(peer, now);
         }
         is_due
     }
@@ -235,7 +235,7 @@ pub(crate) struct Outboxes {
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<BTreeMap<NodeId, Line>>>);
 
-type Line = (String, Arc<Heard>);
+type Line = (String, Arc<AckState>);
 
 impl Lines {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Line>> {
@@ -307,7 +307,7 @@ impl Outboxes {
             address: address.to_owned(),
             hints: self.hints.clone(),
             lines: self.lines.clone(),
-            refused: self.callable.refused.clone(),
+            rejections: self.callable.rejections.clone(),
             is_at_hint: false,
             is_strict: true,
             queue: receive,
@@ -326,8 +326,8 @@ impl Outboxes {
     /// Returns the address of an open connection on which the peer has responded, or else its last known address.
     pub fn present_address(&self, peer: NodeId) -> Option<String> {
         let line = self.lines.lock().get(&peer).cloned();
-        let answered = line.filter(|(_, heard)| heard.acknowledged.load(Ordering::Relaxed) > 0);
-        answered
+        let acknowledged = line.filter(|(_, ack_state)| ack_state.acknowledged.load(Ordering::Relaxed) > 0);
+        acknowledged
             .map(|(address, _)| address)
             .or_else(|| self.address(peer))
     }
@@ -346,7 +346,7 @@ struct Sender {
     address: String,
     hints: PeerHints,
     lines: Lines,
-    refused: News,
+    rejections: LogLimiter,
     /// Whether to dial the hinted address instead of the configured one. The address that last worked is preferred.
     is_at_hint: bool,
     /// Whether the handshake includes the expected data directory id. The locally known id may be out of date.
@@ -368,17 +368,17 @@ impl Sender {
             {
                 Ok(Ok((address, stream))) => {
                     backoff = Duration::from_millis(20);
-                    let heard = Arc::new(Heard::default());
+                    let ack_state = Arc::new(AckState::default());
                     self.lines
                         .lock()
-                        .insert(self.peer, (address, heard.clone()));
-                    let result = self.serve(stream, first, heard.clone()).await;
+                        .insert(self.peer, (address, ack_state.clone()));
+                    let result = self.serve(stream, first, ack_state.clone()).await;
                     self.lines.lock().remove(&self.peer);
                     // No acknowledgement means that a different node accepted the connection: a node closes connections
                     // that are not addressed to it.
-                    let is_answered = heard.acknowledged.load(Ordering::Relaxed) > 0;
-                    self.is_at_hint ^= !is_answered;
-                    self.is_strict = is_answered || !self.is_strict;
+                    let is_acknowledged = ack_state.acknowledged.load(Ordering::Relaxed) > 0;
+                    self.is_at_hint ^= !is_acknowledged;
+                    self.is_strict = is_acknowledged || !self.is_strict;
                     tracing::debug!(peer = self.peer, ?result, "connection to peer ended");
                 }
                 failed => {
@@ -427,13 +427,13 @@ impl Sender {
     }
 
     /// Sends messages until the connection fails or the replica stops.
-    async fn serve(&mut self, stream: Stream, first: Message, heard: Arc<Heard>) -> io::Result<()> {
+    async fn serve(&mut self, stream: Stream, first: Message, ack_state: Arc<AckState>) -> io::Result<()> {
         let (read, mut write) = tokio::io::split(stream);
         let acks = Acks {
             link: self.link.clone(),
             peer: self.peer,
-            refused: self.refused.clone(),
-            heard: heard.clone(),
+            rejections: self.rejections.clone(),
+            ack_state: ack_state.clone(),
         };
         let mut reader = self.link.host.spawn("replica-acks", acks.listen(read));
         let mut next = Some(first);
@@ -455,7 +455,7 @@ impl Sender {
                 },
             };
             buffer.clear();
-            let knows_changes = heard.knows_changes.load(Ordering::Relaxed);
+            let knows_changes = ack_state.knows_changes.load(Ordering::Relaxed);
             let mut message = Some(message);
             while let Some(one) = message.take() {
                 if knows_changes || !one.is_about_group() {
@@ -467,7 +467,7 @@ impl Sender {
             }
             // Read the count before the write, so that this batch's acknowledgement counts as progress at the next
             // check.
-            let known = heard.acknowledged.load(Ordering::Relaxed);
+            let known = ack_state.acknowledged.load(Ordering::Relaxed);
             let now = self.link.host.now();
             if known != seen {
                 (seen, waiting) = (known, None);
@@ -481,7 +481,7 @@ impl Sender {
                 continue;
             }
             let is_long = buffer.len() > SILENT_BYTES;
-            heard.is_long.store(is_long, Ordering::Relaxed);
+            ack_state.is_long.store(is_long, Ordering::Relaxed);
             if let Err(error) = self.link.write(&mut write, &buffer).await {
                 break Err(error);
             }
@@ -562,19 +562,19 @@ impl Link {
             to: peer,
             cluster_id: self.cluster_id.load(Ordering::Relaxed),
             group: self.group,
-            folder: self.folder,
-            expected: self.folders.of(peer),
+            directory_id: self.directory_id,
+            expected: self.directory_ids.of(peer),
         }
     }
 
     /// Returns true if the caller's data directory has been replaced by another one.
     fn is_replaced(&self, hello: &Hello) -> bool {
-        differ(self.folders.of(hello.from), hello.folder)
+        differ(self.directory_ids.of(hello.from), hello.directory_id)
     }
 
     /// Returns true if this node is the caller's intended recipient.
     fn is_meant(&self, hello: &Hello) -> bool {
-        hello.to == self.id && !differ(hello.expected, self.folder)
+        hello.to == self.id && !differ(hello.expected, self.directory_id)
     }
 
     /// Returns true if this cluster id belongs to a different cluster.
@@ -642,7 +642,7 @@ impl Link {
 
 /// The responses received from a peer on one connection.
 #[derive(Default)]
-struct Heard {
+struct AckState {
     acknowledged: AtomicU64,
     knows_changes: AtomicBool,
     /// Whether the last batch is large enough to be acknowledged in parts.
@@ -653,14 +653,14 @@ struct Heard {
 struct Acks {
     link: Link,
     peer: NodeId,
-    refused: News,
-    heard: Arc<Heard>,
+    rejections: LogLimiter,
+    ack_state: Arc<AckState>,
 }
 
 impl Acks {
     /// Counts acknowledgements until the connection closes.
     async fn listen(self, mut read: ReadHalf<Stream>) {
-        let (heard, peer) = (&self.heard, self.peer);
+        let (ack_state, peer) = (&self.ack_state, self.peer);
         let mut buffer = [0; 256];
         loop {
             let bytes = match read.read(&mut buffer).await {
@@ -672,12 +672,12 @@ impl Acks {
             if bytes[0] > NO_MEMBER {
                 break;
             }
-            heard
+            ack_state
                 .acknowledged
                 .fetch_add(bytes.len() as u64, Ordering::Relaxed);
             if bytes[0] == OTHER_GROUP {
                 if let Ok(other) = Met::read(&mut (&bytes[1..]).chain(read)).await {
-                    self.tell_other_group(&other);
+                    self.log_other_group(&other);
                     let is_newer = self.link.recovery.is_before(other.recovery);
                     if self.link.is_related(&other) && is_newer {
                         let _ = self.link.arrivals.send(Arrival::LeftBehind(peer)).await;
@@ -692,17 +692,17 @@ impl Acks {
                 break;
             }
             let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);
-            if heard.is_long.load(Ordering::Relaxed) {
+            if ack_state.is_long.load(Ordering::Relaxed) {
                 let _ = self.link.arrivals.send(Arrival::Partial(peer)).await;
             }
-            if knows_changes && !heard.knows_changes.swap(true, Ordering::Relaxed) {
+            if knows_changes && !ack_state.knows_changes.swap(true, Ordering::Relaxed) {
                 let _ = self.link.arrivals.send(Arrival::Met(peer)).await;
             }
         }
     }
 
-    fn tell_other_group(&self, other: &Met) {
-        if !self.refused.is_due(self.peer, self.link.host.now()) {
+    fn log_other_group(&self, other: &Met) {
+        if !self.rejections.is_due(self.peer, self.link.host.now()) {
             return;
         }
         let (_, last_index) = self.link.last.get();

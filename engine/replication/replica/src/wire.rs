@@ -35,7 +35,7 @@ pub struct Hello {
     /// The number of the requested group. The first group is 0.
     pub group: u64,
     /// The caller's data directory id.
-    pub folder: u64,
+    pub directory_id: u64,
     /// The data directory id that the caller expects of the recipient, or zero if it is unknown.
     pub expected: u64,
 }
@@ -44,7 +44,7 @@ impl Hello {
     /// Appends the frame to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let names = (self.cluster, self.from, self.to);
-        let later = (self.cluster_id, self.group, self.folder, self.expected);
+        let later = (self.cluster_id, self.group, self.directory_id, self.expected);
         match later {
             (0, 0, ..) => encode(&names, out),
             later => encode(&(names, later), out),
@@ -53,7 +53,7 @@ impl Hello {
 
     /// Decodes a frame's body. See [`decode`].
     pub fn decode(header: &[u8; HEADER_BYTES], body: &[u8]) -> Result<Hello, FrameError> {
-        let ((cluster, from, to), (cluster_id, group, folder, expected)) = decode(header, body)
+        let ((cluster, from, to), (cluster_id, group, directory_id, expected)) = decode(header, body)
             .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
         Ok(Hello {
             cluster,
@@ -61,7 +61,7 @@ impl Hello {
             to,
             cluster_id,
             group,
-            folder,
+            directory_id,
             expected,
         })
     }
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn frames_round_trip_and_damage_is_seen() {
-        for (cluster_id, group, folder) in [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
+        for (cluster_id, group, directory_id) in [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
         {
             // The longest there is.
             let hello = Hello {
@@ -233,8 +233,8 @@ mod tests {
                 to: u64::MAX - 1,
                 cluster_id,
                 group,
-                folder,
-                expected: folder,
+                directory_id,
+                expected: directory_id,
             };
             let mut bytes = vec![0xaa];
             hello.encode(&mut bytes);

@@ -2,7 +2,7 @@ use crate::{
     Reader, Service, SqlError, Tables,
     call::{Call, Caller, Reply},
     service::encode,
-    tables::UNTOLD,
+    tables::LAST_UNREPORTED_VERSION,
 };
 use bytes::Bytes;
 use holdfast_host::BoxFuture;
@@ -82,8 +82,8 @@ impl TablesHandle {
     /// Sets the callback that checks the members' versions before the first command that needs a newer data version.
     /// Without it, this node is assumed to be the only member.
     #[must_use]
-    pub fn asking(mut self, ask: AskVersion) -> Self {
-        self.ask_version = Some(ask);
+    pub fn asking(mut self, query_version: AskVersion) -> Self {
+        self.ask_version = Some(query_version);
         self
     }
 
@@ -98,17 +98,17 @@ impl TablesHandle {
     /// # Errors
     /// Returns [`CallError::NotUpgraded`] while any member may be older.
     pub async fn require(&self, version: u32) -> Result<(), CallError> {
-        let Some(ask) = &self.ask_version else {
+        let Some(query_version) = &self.ask_version else {
             return Ok(());
         };
-        if version <= UNTOLD || version <= self.version.load(Ordering::Relaxed) {
+        if version <= LAST_UNREPORTED_VERSION || version <= self.version.load(Ordering::Relaxed) {
             return Ok(());
         }
         let mut known = self
             .read(Consistency::Stale, |reader| reader.version())
             .await?;
         if known < version {
-            known = ask().await;
+            known = query_version().await;
         }
         self.version.fetch_max(known, Ordering::Relaxed);
         match known >= version {
@@ -184,10 +184,10 @@ impl TablesHandle {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Result<T, CallError> {
-        let answer = self.with_tables(consistency, move |tables, disk, now| {
+        let response = self.with_tables(consistency, move |tables, disk, now| {
             tables.read(disk, now, read)
         });
-        Ok(answer.await??)
+        Ok(response.await??)
     }
 
     /// Runs `call` with direct access to the tables.

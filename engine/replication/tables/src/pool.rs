@@ -143,15 +143,15 @@ enum Event {
         reply: Option<Reply>,
     },
     /// A lease renewal completed, successfully or not.
-    Renewed { asked: Moment, reply: Option<Reply> },
+    Renewed { requested_at: Moment, reply: Option<Reply> },
 }
 
 impl Task for Worker {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let Some(held) = self.contend().await? else {
-                let pause = self.contender.pause(self.host.now(), &self.settings);
-                return Ok(Next::Within(pause));
+                let delay = self.contender.next_check_delay(self.host.now(), &self.settings);
+                return Ok(Next::Within(delay));
             };
             let epoch = held.epoch;
             tracing::debug!(service = self.service, epoch, "lease acquired");
@@ -173,26 +173,26 @@ impl Worker {
     /// Tries to acquire the lease, if there is work and the lease is free or has expired.
     async fn contend(&mut self) -> Result<Option<Held>, CallError> {
         let service = self.service;
-        let look = self.tables.read(Consistency::Stale, move |reader| {
+        let query = self.tables.read(Consistency::Stale, move |reader| {
             Ok((
                 outbox::has_rows(reader, service)?,
                 outbox::lease(reader, service)?,
             ))
         });
-        let (has_rows, lease) = look.await?;
+        let (has_rows, lease) = query.await?;
         let now = (self.host.now(), self.host.unix_time());
-        self.contender.look(now.0, now.1, lease);
+        self.contender.observe(now.0, now.1, lease);
         if !has_rows || !self.contender.may_take(now, &self.settings) {
             return Ok(None);
         }
-        let asked = self.host.now();
+        let requested_at = self.host.now();
         let acquire = Call::Acquire {
             service: service.to_owned(),
             holder: self.holder,
             seen: lease,
         };
         Ok(match self.tables.call(&acquire).await? {
-            (_, Reply::Leased { epoch }) => Some(Held::new(epoch, asked, self.settings.lease)),
+            (_, Reply::Leased { epoch }) => Some(Held::new(epoch, requested_at, self.settings.lease)),
             _ => None,
         })
     }
@@ -276,8 +276,8 @@ impl Shift<'_> {
                             return Ok(());
                         }
                     }
-                    Event::Renewed { asked, reply } => {
-                        if !self.renewed(asked, reply) {
+                    Event::Renewed { requested_at, reply } => {
+                        if !self.renewed(requested_at, reply) {
                             return Ok(());
                         }
                     }
@@ -310,14 +310,14 @@ impl Shift<'_> {
                 };
                 load_requests.into_iter().map(read).collect::<Result<Vec<_>, _>>()
             };
-            let asked =
+            let query =
                 self.worker
                     .tables
                     .with_tables(Consistency::Stale, move |tables, disk, now| {
-                        let answers = tables.read(disk, now, read);
-                        answers.map(|answers| (tables.revocations(), answers))
+                        let results = tables.read(disk, now, read);
+                        results.map(|results| (tables.revocations(), results))
                     });
-            let (revocations, answers) = asked.await??;
+            let (revocations, results) = query.await??;
             let before = self.revocations.replace(revocations);
             if before.is_some_and(|before| before != revocations)
                 && !planted!(self.worker.settings.mutant, RevokedPerformed)
@@ -327,7 +327,7 @@ impl Shift<'_> {
             }
             let now = self.worker.host.now();
             let mut is_all = true;
-            for (request, rows) in answers {
+            for (request, rows) in results {
                 is_all &= rows.len() < at_once;
                 self.work_queue.add(now, request, rows, at_once);
             }
@@ -358,7 +358,7 @@ impl Shift<'_> {
             };
             let task = self.worker.host.spawn(self.worker.service, async move {
                 let end = attempt.await;
-                report.tell(end);
+                report.complete(end);
             });
             self.running.insert(id, task);
         }
@@ -445,21 +445,21 @@ impl Shift<'_> {
         };
         let host = self.worker.host.clone();
         self.worker.host.spawn(self.worker.service, async move {
-            let asked = host.now();
+            let requested_at = host.now();
             let reply = tables.call(&call).await.ok().map(|(_, reply)| reply);
             if reply.is_none() {
                 host.sleep(MIN_BACKOFF).await;
             }
-            let _ = events.send(Event::Renewed { asked, reply });
+            let _ = events.send(Event::Renewed { requested_at, reply });
         });
     }
 
     /// Handles the response to a lease renewal. Returns whether the worker should continue.
-    fn renewed(&mut self, asked: Moment, reply: Option<Reply>) -> bool {
+    fn renewed(&mut self, requested_at: Moment, reply: Option<Reply>) -> bool {
         self.renewing = false;
         match reply {
             Some(Reply::Leased { .. }) => {
-                self.held.renewed(asked);
+                self.held.renewed(requested_at);
                 true
             }
             None => true,
@@ -527,7 +527,7 @@ struct Report {
 }
 
 impl Report {
-    fn tell(mut self, end: End) {
+    fn complete(mut self, end: End) {
         self.end = Some(end);
     }
 }

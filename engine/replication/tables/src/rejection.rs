@@ -17,8 +17,8 @@ pub enum CommandError {
 impl CommandError {
     /// Returns the message.
     pub fn words(self) -> String {
-        let (CommandError::NotFound(words) | CommandError::Invalid(words) | CommandError::Conflict(words)) = self;
-        words
+        let (CommandError::NotFound(message) | CommandError::Invalid(message) | CommandError::Conflict(message)) = self;
+        message
     }
 }
 
@@ -26,18 +26,18 @@ impl CommandError {
 pub type Applied<T = ()> = Result<T, Fault<CommandError>>;
 
 /// Rejects the command with [`CommandError::NotFound`].
-pub fn not_found(words: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::NotFound(words.into()))
+pub fn not_found(message: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::NotFound(message.into()))
 }
 
 /// Rejects the command with [`CommandError::Invalid`].
-pub fn invalid(words: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::Invalid(words.into()))
+pub fn invalid(message: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::Invalid(message.into()))
 }
 
 /// Rejects the command with [`CommandError::Conflict`].
-pub fn conflict(words: impl Into<String>) -> Fault<CommandError> {
-    Fault::Refused(CommandError::Conflict(words.into()))
+pub fn conflict(message: impl Into<String>) -> Fault<CommandError> {
+    Fault::Refused(CommandError::Conflict(message.into()))
 }
 
 /// Separates a rejection from an SQL error.

@@ -255,7 +255,7 @@ impl Tables {
     /// it must happen before any replica uses them.
     pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
         let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
-        let database = self.database.as_mut().expect("open but while replaced");
+        let database = self.database.as_mut().expect("the database is open");
         database.transaction(disk, now, |transaction| {
             for (name, service) in services {
                 let reader = Reader::new(transaction);
@@ -273,7 +273,7 @@ impl Tables {
     }
 
     fn database(&mut self) -> &mut Database {
-        self.database.as_mut().expect("open but while replaced")
+        self.database.as_mut().expect("the database is open")
     }
 
     /// Returns a description of any corruption that SQLite detects in the database file.
@@ -283,7 +283,7 @@ impl Tables {
 }
 
 /// The last data version that nodes do not report to their peers.
-pub(crate) const UNTOLD: u32 = 3;
+pub(crate) const LAST_UNREPORTED_VERSION: u32 = 3;
 /// The capacity of the prepared statement cache.
 const STATEMENTS: usize = 256;
 
@@ -312,7 +312,7 @@ impl DiskMachine for Tables {
         let Tables {
             database, services, ..
         } = self;
-        let database = database.as_mut().expect("open but while replaced");
+        let database = database.as_mut().expect("the database is open");
         let outcomes = database.transaction(disk, now, |transaction| {
             let mut outcomes = Vec::with_capacity(commands.len());
             for command in commands {
@@ -390,7 +390,7 @@ impl DiskMachine for Tables {
         source: &Path,
     ) -> Result<(), DiskMachineError> {
         self.take_back();
-        let database = self.database.take().expect("open but while replaced");
+        let database = self.database.take().expect("the database is open");
         // Close cleanly, so that no write-ahead log remains that could be applied to the copy.
         database.close(disk, now).map_err(fatal)?;
         let path = &self.options.path;
@@ -426,7 +426,7 @@ impl DiskMachine for Tables {
         now: UnixTime,
     ) -> Result<(), DiskMachineError> {
         self.take_back();
-        let database = self.database.take().expect("open but while replaced");
+        let database = self.database.take().expect("the database is open");
         database.close(disk, now).map_err(fatal)
     }
 }
@@ -494,14 +494,14 @@ fn apply_one(
                 &service,
                 &format!("entry {index} of `{service}` panicked: {panic}"),
             );
-            Ok(Carried::Undone(Reply::Deferred))
+            Ok(ApplyResult::Undone(Reply::Deferred))
         })
     } else {
         run()
     };
     let (reply, keeps) = match result {
-        Ok(Carried::Done(reply)) => (reply, true),
-        Ok(Carried::Undone(reply)) => (reply, false),
+        Ok(ApplyResult::Done(reply)) => (reply, true),
+        Ok(ApplyResult::Undone(reply)) => (reply, false),
         Err(error) if is_of_this_machine(&error) => return Err(error),
         // This error is deterministic, because the statement and the tables are the same on every replica.
         Err(error) => (Reply::Failed(error.to_string()), false),
@@ -514,7 +514,7 @@ fn apply_one(
 }
 
 /// The result of applying a command.
-enum Carried {
+enum ApplyResult {
     /// The command's changes are kept.
     Done(Reply),
     /// The command's changes are rolled back.
@@ -528,7 +528,7 @@ fn dispatch(
     command: &DiskCommand,
     unfenced: bool,
     revoked: &Cell<u64>,
-) -> Result<Carried, SqlError> {
+) -> Result<ApplyResult, SqlError> {
     let time = UnixTime::from_nanos(command.time);
     let change = |service: &'static str| Change::new(reader, service, command.index, time, revoked);
     match call {
@@ -538,7 +538,7 @@ fn dispatch(
             command,
         } => {
             let Some((&name, service)) = services.get_key_value(service.as_str()) else {
-                return Ok(Carried::Undone(Reply::Unknown));
+                return Ok(ApplyResult::Undone(Reply::Unknown));
             };
             serve(change(name), name, &**service, caller, &command)
         }
@@ -546,10 +546,10 @@ fn dispatch(
             service,
             holder,
             seen,
-        } => outbox::acquire(reader, &service, holder, seen).map(Carried::Done),
-        Call::Renew { service, epoch } => outbox::renew(reader, &service, epoch).map(Carried::Done),
+        } => outbox::acquire(reader, &service, holder, seen).map(ApplyResult::Done),
+        Call::Renew { service, epoch } => outbox::renew(reader, &service, epoch).map(ApplyResult::Done),
         Call::Release { service, epoch } => {
-            outbox::release(reader, &service, epoch).map(Carried::Done)
+            outbox::release(reader, &service, epoch).map(ApplyResult::Done)
         }
         Call::Settle {
             service,
@@ -557,16 +557,16 @@ fn dispatch(
             settled,
         } => {
             let Some((&name, service)) = services.get_key_value(service.as_str()) else {
-                return Ok(Carried::Undone(Reply::Unknown));
+                return Ok(ApplyResult::Undone(Reply::Unknown));
             };
             if !unfenced && !outbox::is_current(reader, name, epoch)? {
-                return Ok(Carried::Done(Reply::Fenced));
+                return Ok(ApplyResult::Done(Reply::Fenced));
             }
             let mut change = change(name);
             for settled in settled {
                 outbox::settle(&mut change, &**service, settled)?;
             }
-            Ok(Carried::Done(Reply::Settled))
+            Ok(ApplyResult::Done(Reply::Settled))
         }
         Call::Revive { id, caller } => {
             let revived = outbox::revive(reader, id)?;
@@ -576,13 +576,13 @@ fn dispatch(
                 let outcome = if revived { "done" } else { "no such letter" };
                 audit(&change, &caller, BASE.name, outcome)?;
             }
-            Ok(Carried::Done(Reply::Done(encode(&revived).into())))
+            Ok(ApplyResult::Done(Reply::Done(encode(&revived).into())))
         }
         Call::Forget { ids } => {
             for id in ids {
                 reader.execute("DELETE FROM outbox WHERE id = ?1", [id])?;
             }
-            Ok(Carried::Done(Reply::Settled))
+            Ok(ApplyResult::Done(Reply::Settled))
         }
     }
 }
@@ -594,25 +594,25 @@ fn serve(
     service: &dyn AnyService,
     caller: Option<Caller>,
     command: &[u8],
-) -> Result<Carried, SqlError> {
+) -> Result<ApplyResult, SqlError> {
     if let Some(caller) = &caller
         && let Some(reply) = remembered(*change, caller)?
     {
-        return Ok(Carried::Undone(reply));
+        return Ok(ApplyResult::Undone(reply));
     }
     match service.apply(&mut change, command) {
-        Ok(None) => Ok(Carried::Undone(Reply::Unknown)),
+        Ok(None) => Ok(ApplyResult::Undone(Reply::Unknown)),
         Ok(Some(outcome)) => {
-            if service.since() > UNTOLD {
+            if service.since() > LAST_UNREPORTED_VERSION {
                 change.need_version(service.since())?;
             }
             if let Some(caller) = &caller {
                 remember(&change, caller, &outcome)?;
                 audit(&change, caller, name, "done")?;
             }
-            Ok(Carried::Done(Reply::Done(outcome.into())))
+            Ok(ApplyResult::Done(Reply::Done(outcome.into())))
         }
-        Err(Fault::Refused(rejection)) => Ok(Carried::Undone(Reply::Refused(rejection.into()))),
+        Err(Fault::Refused(rejection)) => Ok(ApplyResult::Undone(Reply::Refused(rejection.into()))),
         Err(Fault::Sql(error)) => Err(error),
     }
 }

@@ -144,9 +144,9 @@ impl Raft {
 
     /// Returns whether a leader may be relying on this node not to vote.
     pub fn is_bound_to_leader(&self, now: Nanos) -> bool {
-        let hears = self.leader.is_some()
+        let has_active_leader = self.leader.is_some()
             && now < self.contact.saturating_add(self.config.election_timeout);
-        (self.config.check_quorum && hears)
+        (self.config.check_quorum && has_active_leader)
             || (self.config.lease_reads && now < self.promised_until)
     }
 }

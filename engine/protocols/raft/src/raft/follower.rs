@@ -17,24 +17,24 @@ impl Raft {
                 commit,
                 entries,
             } => {
-                self.stop_resting();
-                self.heard_leader(now, from);
+                self.unquiesce();
+                self.record_leader_contact(now, from);
                 self.handle_append(from, prev_index, prev_term, commit, entries);
             }
             Body::Rest {
                 last,
                 last_term,
                 round,
-            } => self.rest(now, from, (last, last_term), round),
+            } => self.handle_quiesce(now, from, (last, last_term), round),
             Body::Heartbeat { commit, round } => {
-                self.stop_resting();
-                self.heard_leader(now, from);
+                self.unquiesce();
+                self.record_leader_contact(now, from);
                 self.commit_to(commit.min(self.log.last_index()));
                 self.send(from, Body::HeartbeatReply { round });
             }
             Body::Snapshot { meta } => {
-                self.stop_resting();
-                self.heard_leader(now, from);
+                self.unquiesce();
+                self.record_leader_contact(now, from);
                 self.restore(meta);
             }
             Body::TimeoutNow if self.is_promotable() => {
@@ -75,7 +75,7 @@ impl Raft {
         }
     }
 
-    pub(super) fn heard_leader(&mut self, now: Nanos, leader: NodeId) {
+    pub(super) fn record_leader_contact(&mut self, now: Nanos, leader: NodeId) {
         assert!(
             self.leader.is_none_or(|known| known == leader),
             "a term has at most one leader: {:?} and {leader} in term {}",

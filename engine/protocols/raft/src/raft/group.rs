@@ -106,8 +106,8 @@ impl Raft {
     /// former group, which must not regain control of it.
     pub(super) fn is_alone_without(&self, other: NodeId) -> bool {
         let group = &self.configuration;
-        let is_founded = self.joining.is_none();
-        is_founded && group.is_alone(self.config.id) && !group.learners.contains(&other)
+        let is_bootstrapped = self.joining.is_none();
+        is_bootstrapped && group.is_alone(self.config.id) && !group.learners.contains(&other)
     }
 
     /// Returns whether this replica knows that it is no longer a member of the group.
@@ -117,7 +117,7 @@ impl Raft {
     }
 
     /// Records that this replica has been removed from the group.
-    pub(super) fn be_dismissed(&mut self) {
+    pub(super) fn handle_removal(&mut self) {
         if self.role != Role::Leader && !std::mem::replace(&mut self.is_dismissed, true) {
             self.push(Output::Event(Event::Dismissed));
         }
@@ -193,7 +193,7 @@ impl Raft {
             self.release_reads(now);
             self.broadcast_append(now);
         } else {
-            self.send_what_is_new();
+            self.send_new_entries();
         }
         if let Some(to) = self.transferee()
             && !configuration.voters.contains(&to)

@@ -34,19 +34,19 @@ pub(super) const DISMISSED: u64 = 0;
 /// The state of a joining replica, including the responses that it has received.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Joining {
-    next_ask: Nanos,
+    next_query: Nanos,
     /// Replicas to query in addition to the known members.
     others: Vec<NodeId>,
     /// Whether the group already exists, in which case this replica never bootstraps it.
     has_begun: bool,
     /// The index that the replica must reach before it campaigns. Until then, its configuration may be obsolete.
     until: Index,
-    answers: Vec<Answer>,
+    responses: Vec<JoinResponse>,
 }
 
 /// One replica's response.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Answer {
+pub(super) struct JoinResponse {
     pub from: NodeId,
     pub term: Term,
     pub has_log: bool,
@@ -78,11 +78,11 @@ impl Raft {
         if self.log.last_index() == 0 && !is_alone && !planted!(self.config.mutant, EmptyDiskVotes)
         {
             self.joining = Some(Joining {
-                next_ask: now,
+                next_query: now,
                 others,
                 has_begun,
                 until: 0,
-                answers: Vec::new(),
+                responses: Vec::new(),
             });
         }
     }
@@ -92,14 +92,14 @@ impl Raft {
         let joining = self.joining.as_ref()?;
         let mut silent = self.configuration.members();
         silent.retain(|id| {
-            *id != self.config.id && !joining.answers.iter().any(|answer| answer.from == *id)
+            *id != self.config.id && !joining.responses.iter().any(|response| response.from == *id)
         });
-        let with_log = joining.answers.iter().filter(|answer| answer.has_log);
+        let with_log = joining.responses.iter().filter(|response| response.has_log);
         Some(Waiting {
             silent,
             has_log: with_log.clone().count() > 0,
-            is_stranger: with_log.clone().any(|answer| !answer.is_member),
-            leader: with_log.clone().find_map(|answer| answer.leader),
+            is_stranger: with_log.clone().any(|response| !response.is_member),
+            leader: with_log.clone().find_map(|response| response.leader),
         })
     }
 
@@ -108,19 +108,19 @@ impl Raft {
         self.joining.is_some() && self.term == 0
     }
 
-    pub(super) fn next_ask(&self) -> Option<Nanos> {
-        self.joining.as_ref().map(|joining| joining.next_ask)
+    pub(super) fn next_query(&self) -> Option<Nanos> {
+        self.joining.as_ref().map(|joining| joining.next_query)
     }
 
-    pub(super) fn ask(&mut self, now: Nanos) {
-        let pause = self.config.heartbeat_interval;
-        let Some(joining) = self.joining.as_mut().filter(|n| n.next_ask <= now) else {
+    pub(super) fn query_peers(&mut self, now: Nanos) {
+        let interval = self.config.heartbeat_interval;
+        let Some(joining) = self.joining.as_mut().filter(|n| n.next_query <= now) else {
             return;
         };
-        joining.next_ask = now.saturating_add(pause);
+        joining.next_query = now.saturating_add(interval);
         // The membership may have changed, so also query any leader that the known members report.
         let mut others = self.configuration.members();
-        others.extend(joining.answers.iter().filter_map(|answer| answer.leader));
+        others.extend(joining.responses.iter().filter_map(|response| response.leader));
         others.extend(&joining.others);
         others.sort_unstable();
         others.dedup();
@@ -133,7 +133,7 @@ impl Raft {
     }
 
     /// Responds to a query from a replica with an empty log.
-    pub(super) fn answer_joining_member(
+    pub(super) fn handle_join_query(
         &mut self,
         now: Nanos,
         from: NodeId,
@@ -176,7 +176,7 @@ impl Raft {
         self.push(Output::Event(Event::Newcomer { node: from }));
         let next = self.log.last_index() + 1;
         if let Some(progress) = self.progress.iter_mut().find(|p| p.id == from) {
-            progress.begin_anew(next);
+            progress.reset_for_empty_log(next);
         }
         self.append(vec![Bytes::new()]);
         let barrier = self.log.last_index();
@@ -190,28 +190,28 @@ impl Raft {
         false
     }
 
-    pub(super) fn hear_answer(&mut self, now: Nanos, answer: Answer) {
+    pub(super) fn handle_join_response(&mut self, now: Nanos, response: JoinResponse) {
         let Some(joining) = &mut self.joining else {
             return;
         };
-        joining.answers.retain(|known| known.from != answer.from);
-        joining.answers.push(answer);
-        let answers = &joining.answers;
-        if joining.has_begun || answers.iter().any(|answer| answer.has_log) {
+        joining.responses.retain(|known| known.from != response.from);
+        joining.responses.push(response);
+        let responses = &joining.responses;
+        if joining.has_begun || responses.iter().any(|response| response.has_log) {
             return;
         }
-        let is_empty = |id: &NodeId| answers.iter().any(|a| a.from == *id);
+        let is_empty = |id: &NodeId| responses.iter().any(|a| a.from == *id);
         let own = self.config.id;
         let voters = &self.configuration.voters;
         if voters.contains(&own) && voters.iter().all(|id| *id == own || is_empty(id)) {
-            let highest = answers.iter().map(|answer| answer.term).max();
-            self.begin_group(now, highest.unwrap_or(0));
+            let highest = responses.iter().map(|response| response.term).max();
+            self.bootstrap(now, highest.unwrap_or(0));
         }
     }
 
     /// Bootstraps the group: no replica has a log, so nothing was ever committed. This replica may already have voted
     /// in terms up to `highest`.
-    fn begin_group(&mut self, now: Nanos, highest: Term) {
+    fn bootstrap(&mut self, now: Nanos, highest: Term) {
         if self.term == 0 && highest > 0 {
             self.term = highest;
             self.vote = Some(self.config.id);
@@ -221,16 +221,16 @@ impl Raft {
     }
 
     /// Handles this replica's admission by the leader of `term`.
-    pub(super) fn be_admitted(&mut self, now: Nanos, leader: NodeId, term: Term, until: Index) {
+    pub(super) fn handle_admission(&mut self, now: Nanos, leader: NodeId, term: Term, until: Index) {
         if self.is_blank() && term > 0 {
-            self.joining.as_mut().expect("it is blank").until = until;
+            self.joining.as_mut().expect("a blank replica is joining").until = until;
             self.become_follower(now, term, Some(leader));
             self.vote = Some(leader);
         }
     }
 
     /// Ends the joining state once the replica has caught up.
-    pub(super) fn settle_in(&mut self, now: Nanos) {
+    pub(super) fn finish_joining(&mut self, now: Nanos) {
         let has_caught_up = |joining: &Joining| self.log.commit >= joining.until;
         if self.log.last_index() > 0 && self.joining.as_ref().is_some_and(has_caught_up) {
             self.joining = None;

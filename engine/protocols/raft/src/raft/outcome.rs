@@ -11,12 +11,12 @@ impl Raft {
     /// Converts state changes into outputs.
     pub(super) fn finish(&mut self) {
         self.assert_invariants();
-        self.tell();
+        self.emit_events();
         self.persist();
-        self.hand_out();
+        self.emit_committed();
     }
 
-    pub(super) fn tell(&mut self) {
+    pub(super) fn emit_events(&mut self) {
         let now = Seen {
             role: self.role,
             term: self.term,
@@ -62,9 +62,9 @@ impl Raft {
         };
         // The commit of a membership change must survive a restart. A restarted replica uses the last configuration
         // that it knows, and the old members may no longer exist.
-        let tells_change = self.applied_change > self.persisted_change;
+        let persists_change = self.applied_change > self.persisted_change;
         self.persisted_change = self.applied_change;
-        let hard_state = (state != self.persisted_state || tells_change).then(|| HardState {
+        let hard_state = (state != self.persisted_state || persists_change).then(|| HardState {
             commit: self.log.commit.min(durable),
             ..self.hard_state()
         });
@@ -145,7 +145,7 @@ impl Raft {
 
     /// Emits committed, locally durable entries to be applied, at most [`MAX_UNAPPLIED`] entries ahead of the applied
     /// index.
-    pub(super) fn hand_out(&mut self) {
+    pub(super) fn emit_committed(&mut self) {
         let to = self.log.commit.min(self.log.stable);
         let to = to.min(self.log.applied + MAX_UNAPPLIED);
         while self.log.applying < to {

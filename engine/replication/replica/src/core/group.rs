@@ -38,22 +38,22 @@ impl<S: StateMachine> Replica<S> {
         command: &GroupCommand,
     ) -> Result<RequestId, Rejection> {
         // Do this first, because a new leader may receive the request before its first periodic check.
-        self.tell_able(now);
+        self.propose_all_able(now);
         self.propose_change(now, wall, command)
     }
 
     /// Proposes [`GroupCommand::AllAble`] once all members are known to support membership changes.
-    fn tell_able(&mut self, now: Nanos) {
+    fn propose_all_able(&mut self, now: Nanos) {
         let (own, term) = (self.raft.id(), self.raft.term());
         let is_leader = self.raft.role() == Role::Leader;
-        if !is_leader || self.state.members().is_able() || self.told_able == term {
+        if !is_leader || self.state.members().is_able() || self.all_able_term == term {
             return;
         }
         let is_met = |id: &NodeId| *id == own || self.met.contains(id);
         let is_guessed = planted!(self.settings.mutant, AbleUnasked);
         let all_met = self.state.group().members().iter().all(is_met) && !self.met.is_empty();
         if all_met || is_guessed {
-            self.told_able = term;
+            self.all_able_term = term;
             // A timestamp of zero keeps the previous command's time, so no clock is needed.
             let _ = self.propose_change(now, 0, &GroupCommand::AllAble);
         }
@@ -61,22 +61,22 @@ impl<S: StateMachine> Replica<S> {
 
     /// Records a peer's data directory id. The leader proposes to store it in the replicated state.
     pub fn handle_folder(&mut self, peer: NodeId, folder: u64) {
-        self.folders.insert(peer, folder);
+        self.directory_ids.insert(peer, folder);
     }
 
     /// Discards the directory ids that a new leader learned in earlier terms, because a member may have lost its disk
     /// since. Members whose ids are not in the replicated state must be queried again.
-    fn renew_folders(&mut self) {
+    fn renew_directory_ids(&mut self) {
         let (own, term) = (self.raft.id(), self.raft.term());
-        if self.asked_folders == term || self.folders.is_empty() {
+        if self.directory_ids_term == term || self.directory_ids.is_empty() {
             return;
         }
-        self.asked_folders = term;
-        self.folders_until = self.raft.last_index();
+        self.directory_ids_term = term;
+        self.directory_ids_until = self.raft.last_index();
         if planted!(self.settings.mutant, FoldersFromHearsay) {
             return;
         }
-        self.folders.retain(|node, _| *node == own);
+        self.directory_ids.retain(|node, _| *node == own);
         let known = self.state.members().folders();
         let mut members = self.state.group().members();
         members.retain(|node| *node != own && !known.contains_key(node));
@@ -90,30 +90,30 @@ impl<S: StateMachine> Replica<S> {
 
     /// Drops directory ids that were removed from the replicated state. Otherwise a later leader could propose an old
     /// id again.
-    pub(super) fn forget_folders(&mut self) {
+    pub(super) fn forget_directory_ids(&mut self) {
         let known = self.state.members().folders();
-        for node in &self.had_folders {
+        for node in &self.had_directory_ids {
             if !known.contains_key(node) {
-                self.folders.remove(node);
+                self.directory_ids.remove(node);
             }
         }
-        self.had_folders = known.keys().copied().collect();
+        self.had_directory_ids = known.keys().copied().collect();
     }
 
     /// Requests the missing directory ids of caught-up learners, at most once per election timeout. A peer sends its id
     /// only when it connects, and the leader may have dropped it since, after an election, a removal or an admission.
-    fn request_learner_folders(&mut self, now: Nanos) {
+    fn request_learner_directory_ids(&mut self, now: Nanos) {
         let is_planted = planted!(self.settings.mutant, FolderNotAsked);
-        if now < self.next_folder_request || is_planted {
+        if now < self.next_directory_id_request || is_planted {
             return;
         }
 
-        let is_missing = |node: &NodeId| !self.is_known(*node) && !self.folders.contains_key(node);
+        let is_missing = |node: &NodeId| !self.is_known(*node) && !self.directory_ids.contains_key(node);
         let learners = self.state.group().learners.iter().copied();
         let blocked = learners.filter(|node| is_missing(node) && self.is_caught_up(*node));
         let blocked: Vec<NodeId> = blocked.collect();
         if !blocked.is_empty() {
-            self.next_folder_request = now.saturating_add(self.settings.raft.election_timeout);
+            self.next_directory_id_request = now.saturating_add(self.settings.raft.election_timeout);
             self.unasked_folders.extend(blocked);
         }
     }
@@ -129,44 +129,44 @@ impl<S: StateMachine> Replica<S> {
 
     /// Returns true if the replicated state has a member's directory id, or if directory ids are not in use.
     fn is_known(&self, node: NodeId) -> bool {
-        self.folders.is_empty() || self.state.members().folders().contains_key(&node)
+        self.directory_ids.is_empty() || self.state.members().folders().contains_key(&node)
     }
 
     /// Proposes the directory ids that are missing from the replicated state.
-    fn keep_folders(&mut self, now: Nanos) {
+    fn propose_missing_directory_ids(&mut self, now: Nanos) {
         let members = self.state.group().members();
         let known = self.state.members().folders();
         let unknown =
             |(node, _): &(&NodeId, &u64)| members.contains(*node) && !known.contains_key(*node);
-        let found = self.folders.iter().filter(unknown);
-        let found: Vec<_> = found.map(|(node, folder)| (*node, *folder)).collect();
-        for (node, folder) in found {
-            self.tell_folder(now, node, folder);
+        let missing = self.directory_ids.iter().filter(unknown);
+        let missing: Vec<_> = missing.map(|(node, folder)| (*node, *folder)).collect();
+        for (node, folder) in missing {
+            self.propose_directory_id(now, node, folder);
         }
     }
 
     /// Proposes a member's directory id, at most once per election timeout. Zero removes the id.
-    fn tell_folder(&mut self, now: Nanos, node: NodeId, folder: u64) {
+    fn propose_directory_id(&mut self, now: Nanos, node: NodeId, folder: u64) {
         let timeout = self.settings.raft.election_timeout;
         let is_due = |at: &Nanos| now >= at.saturating_add(timeout);
-        if self.told_folders.get(&(node, folder)).is_none_or(is_due) {
-            self.told_folders.insert((node, folder), now);
+        if self.directory_ids_proposed_at.get(&(node, folder)).is_none_or(is_due) {
+            self.directory_ids_proposed_at.insert((node, folder), now);
             let _ = self.propose_change(now, 0, &GroupCommand::Know { node, folder });
-            self.folders_until = self.raft.last_index();
+            self.directory_ids_until = self.raft.last_index();
         }
     }
 
     /// Returns true if a member that has lost its disk may be admitted. Until then, proposes to remove its old
     /// directory id.
     pub(super) fn may_admit(&mut self, now: Nanos, node: NodeId) -> bool {
-        self.folders.remove(&node);
+        self.directory_ids.remove(&node);
         let is_vacant = !self.state.members().folders().contains_key(&node);
         if !is_vacant {
-            self.tell_folder(now, node, 0);
+            self.propose_directory_id(now, node, 0);
         }
         // An unapplied entry may contain the old directory id, which would lock out the new directory.
         let is_hasty = planted!(self.settings.mutant, FoldersFromHearsay);
-        is_vacant && (self.state.applied() >= self.folders_until || is_hasty)
+        is_vacant && (self.state.applied() >= self.directory_ids_until || is_hasty)
     }
 
     /// Proposes a cluster id if the data has none yet, using this incarnation's random id.
@@ -199,15 +199,15 @@ impl<S: StateMachine> Replica<S> {
             self.removal = None;
             return;
         }
-        self.renew_folders();
+        self.renew_directory_ids();
         let (group, own) = (self.state.group().clone(), self.raft.id());
         if !self.state.members().is_able() {
-            self.tell_able(now);
+            self.propose_all_able(now);
             return;
         }
         self.mark_data(now);
-        self.keep_folders(now);
-        self.request_learner_folders(now);
+        self.propose_missing_directory_ids(now);
+        self.request_learner_directory_ids(now);
         if self.state.members().has_work(&group) {
             self.raft.wake(now);
         }
@@ -254,11 +254,11 @@ impl<S: StateMachine> Replica<S> {
         let known = self.removal.filter(|(of, _)| *of == term);
         let (_, since) = known.unwrap_or((term, sent.map_or(0, |own| own.round())));
         self.removal = Some((term, since));
-        let answers = |id: &&NodeId| {
+        let is_responsive = |id: &&NodeId| {
             let mut progress = progress.iter();
             **id == own || progress.any(|p| p.id() == **id && p.is_active() && p.round() > since)
         };
-        after.voters.iter().filter(answers).count() * 2 > after.voters.len()
+        after.voters.iter().filter(is_responsive).count() * 2 > after.voters.len()
     }
 
     /// Handles an event from the Raft core and forwards it to the host.

@@ -158,19 +158,19 @@ pub struct Replica<S> {
     /// Peers known to support membership changes.
     met: BTreeSet<NodeId>,
     /// The last term in which this replica proposed `AllAble`.
-    told_able: Term,
+    all_able_term: Term,
     /// The data directory ids reported by peers and by this replica.
-    folders: BTreeMap<NodeId, u64>,
+    directory_ids: BTreeMap<NodeId, u64>,
     /// The members whose directory ids were in the replicated state at its last change.
-    had_folders: BTreeSet<NodeId>,
+    had_directory_ids: BTreeSet<NodeId>,
     /// The term in which this leader last requested directory ids.
-    asked_folders: Term,
+    directory_ids_term: Term,
     /// The highest log index that may contain a directory id, as far as this leader knows.
-    folders_until: Index,
+    directory_ids_until: Index,
     unasked_folders: Vec<NodeId>,
-    next_folder_request: Nanos,
+    next_directory_id_request: Nanos,
     /// The time at which each directory id was last proposed.
-    told_folders: BTreeMap<(NodeId, u64), Nanos>,
+    directory_ids_proposed_at: BTreeMap<(NodeId, u64), Nanos>,
     /// The last term in which this replica proposed a cluster id.
     marked: Term,
     /// While a removal is pending: this leader's term, and its last heartbeat round before the removal became due.
@@ -230,15 +230,15 @@ impl<S: StateMachine> Replica<S> {
             is_lending: false,
             wants_snapshot: false,
             met: BTreeSet::new(),
-            told_able: 0,
+            all_able_term: 0,
             marked: 0,
-            folders: BTreeMap::new(),
-            had_folders: BTreeSet::new(),
-            asked_folders: 0,
-            folders_until: 0,
+            directory_ids: BTreeMap::new(),
+            had_directory_ids: BTreeSet::new(),
+            directory_ids_term: 0,
+            directory_ids_until: 0,
             unasked_folders: Vec::new(),
-            next_folder_request: 0,
-            told_folders: BTreeMap::new(),
+            next_directory_id_request: 0,
+            directory_ids_proposed_at: BTreeMap::new(),
             removal: None,
             bytes_since_snapshot: 0,
             disk_backlog: 0,
@@ -249,7 +249,7 @@ impl<S: StateMachine> Replica<S> {
         let group = replica.raft.configuration().clone();
         replica.state.set_group(group.clone());
         replica.state.plant(replica.settings.mutant);
-        replica.tell_sendable();
+        replica.update_sendable();
         if group.is_alone(replica.raft.id()) {
             // The only voter can campaign immediately, unless it must query other replicas first.
             replica.raft.campaign_soon(now);
@@ -363,8 +363,8 @@ impl<S: StateMachine> Replica<S> {
                     let message =
                         Message::chunk(self.raft.id(), self.raft.term(), file, offset, bytes);
                     self.outputs.push_back(Output::Send { to, message });
-                    if let Some(piece) = self.transfers.next_piece(to) {
-                        self.request_chunk(piece);
+                    if let Some(chunk) = self.transfers.next_chunk(to) {
+                        self.request_chunk(chunk);
                     }
                 }
             }
@@ -474,7 +474,7 @@ impl<S: StateMachine> Replica<S> {
             return results;
         }
         let count = payloads.len() as u64;
-        let refused = match self.raft.propose(now, payloads) {
+        let rejected = match self.raft.propose(now, payloads) {
             Ok(Proposal::Appended { .. }) => None,
             Ok(Proposal::Forwarded { number, .. }) => {
                 let requests = self.next_request - count..self.next_request;
@@ -485,7 +485,7 @@ impl<S: StateMachine> Replica<S> {
             Err(_) => Some(Rejection::Overloaded),
         };
         for result in &mut results {
-            match (*result, refused) {
+            match (*result, rejected) {
                 (Ok(_), Some(rejection)) => *result = Err(rejection),
                 (Ok(request), None) => self.await_outcome(now, request.number, Kind::Command),
                 (Err(_), _) => {}
@@ -614,7 +614,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Rejects the requests in a forwarded proposal that the leader rejected. They will never be applied.
-    fn refused(&mut self, number: u64) {
+    fn reject_forwarded(&mut self, number: u64) {
         let passed_on = self.forwarded.iter().find(|(n, _)| *n == number);
         let requests = passed_on.map_or(0..0, |(_, requests)| requests.clone());
         for request in requests {
@@ -627,7 +627,7 @@ impl<S: StateMachine> Replica<S> {
     fn reject_older_than(&mut self, term: Term) {
         let ready: BTreeSet<u64> = self.ready_reads.iter().map(|(_, number)| *number).collect();
         let is_lost = |(number, waiting): &(&u64, &Waiting)| {
-            waiting.term.is_some_and(|asked| asked < term) && !ready.contains(number)
+            waiting.term.is_some_and(|sent_in| sent_in < term) && !ready.contains(number)
         };
         let lost: Vec<u64> = self
             .pending
@@ -679,7 +679,7 @@ impl<S: StateMachine> Replica<S> {
                 holdfast_raft::Output::ReadReady { context, index } => {
                     self.ready_reads.insert((index, context));
                 }
-                holdfast_raft::Output::ProposalRefused { number } => self.refused(number),
+                holdfast_raft::Output::ProposalRefused { number } => self.reject_forwarded(number),
                 holdfast_raft::Output::ReadRefused { context } => {
                     self.reject(context, Rejection::Overloaded);
                 }
@@ -699,8 +699,8 @@ impl<S: StateMachine> Replica<S> {
         if matches!(message.body, Body::Snapshot { .. }) {
             match self.sendable() {
                 Some(file) => {
-                    let piece = self.transfers.begin(now, to, file);
-                    self.request_chunk(piece);
+                    let chunk = self.transfers.begin(now, to, file);
+                    self.request_chunk(chunk);
                 }
                 None => self
                     .raft
@@ -741,7 +741,7 @@ impl<S: StateMachine> Replica<S> {
         }
         if self.state.members().changed() != changed {
             self.raft.keep_commit();
-            self.forget_folders();
+            self.forget_directory_ids();
         }
         if let Some(last) = entries.last() {
             let event = Event::Applied { index: last.index };

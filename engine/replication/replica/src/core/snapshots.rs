@@ -2,7 +2,7 @@
 
 use super::{Event, Output, Replica};
 use crate::{
-    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand, transfer::Piece,
+    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand, transfer::ChunkRead,
 };
 use bytes::Bytes;
 use holdfast_planted::planted;
@@ -116,7 +116,7 @@ impl<S: StateMachine> Replica<S> {
             file,
             needed_at: now,
         });
-        self.tell_sendable();
+        self.update_sendable();
     }
 
     /// Returns the snapshot to send to followers.
@@ -126,7 +126,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Notifies Raft of the snapshot that can be sent.
-    pub(super) fn tell_sendable(&mut self) {
+    pub(super) fn update_sendable(&mut self) {
         let is_partial = self.snapshot.as_ref().is_some_and(|own| !own.is_whole);
         let lent = || self.lent.as_ref().map(|lent| lent.file.meta.clone());
         let other = is_partial.then(|| lent().unwrap_or_default());
@@ -152,7 +152,7 @@ impl<S: StateMachine> Replica<S> {
 
     pub(super) fn take_back(&mut self) {
         if self.lent.take().is_some() {
-            self.tell_sendable();
+            self.update_sendable();
             self.outputs.push_back(Output::DropWholeSnapshot);
         }
     }
@@ -186,7 +186,7 @@ impl<S: StateMachine> Replica<S> {
             self.raft.compact(keep_from);
         }
         self.snapshot = Some(file);
-        self.tell_sendable();
+        self.update_sendable();
         let sent = self.raft.oldest_snapshot_sent();
         self.outputs.push_back(Output::Store(StoreCommand::Compact {
             before: keep_from + 1,
@@ -196,8 +196,8 @@ impl<S: StateMachine> Replica<S> {
             .push_back(Output::Event(Event::SnapshotTaken { index }));
     }
 
-    pub(super) fn request_chunk(&mut self, piece: Piece) {
-        let Piece { to, file, offset } = piece;
+    pub(super) fn request_chunk(&mut self, chunk: ChunkRead) {
+        let ChunkRead { to, file, offset } = chunk;
         self.outputs
             .push_back(Output::Store(StoreCommand::ReadChunk { to, file, offset }));
     }
@@ -216,8 +216,8 @@ impl<S: StateMachine> Replica<S> {
                 self.raft
                     .report_snapshot(now, from, holdfast_raft::SnapshotStatus::Finished);
             }
-        } else if let Some(piece) = self.transfers.advance(now, from, index, received) {
-            self.request_chunk(piece);
+        } else if let Some(chunk) = self.transfers.advance(now, from, index, received) {
+            self.request_chunk(chunk);
         }
     }
 
@@ -299,7 +299,7 @@ impl<S: StateMachine> Replica<S> {
         self.outputs
             .push_back(Output::InstallOnDisk { file: file.clone() });
         self.snapshot = Some(file);
-        self.tell_sendable();
+        self.update_sendable();
         let event = Event::SnapshotInstalled { index };
         self.outputs.push_back(Output::Event(event));
         self.outputs

@@ -35,7 +35,7 @@ impl Followed {
 }
 
 /// Wakes a replica whenever the cluster state changes, because a quiesced group does not poll.
-pub(super) fn tell_of_cluster(
+pub(super) fn wake_on_cluster_change(
     host: &Host,
     mut cluster: watch::Receiver<Arc<Cluster>>,
     arrivals: mpsc::Sender<Arrival>,
@@ -54,13 +54,13 @@ impl<S: StateMachine> Driver<S> {
     pub(super) fn publish_cluster(&mut self) {
         let state = self.replica.state();
         let wanted = state.members();
-        let is_told = |(group, members): &(Arc<Configuration>, Members)| {
+        let is_published = |(group, members): &(Arc<Configuration>, Members)| {
             Arc::ptr_eq(group, state.group()) && members == wanted
         };
-        if self.told_cluster.as_ref().is_some_and(is_told) {
+        if self.published_cluster.as_ref().is_some_and(is_published) {
             return;
         }
-        self.told_cluster = Some((state.group().clone(), wanted.clone()));
+        self.published_cluster = Some((state.group().clone(), wanted.clone()));
         let own = self.replica.raft().id();
         let staying = state
             .group()
@@ -80,11 +80,11 @@ impl<S: StateMachine> Driver<S> {
             groups: wanted.groups().clone(),
         };
         self.cluster.send_if_modified(|known| {
-            let is_news = **known != cluster;
-            if is_news {
+            let changed = **known != cluster;
+            if changed {
                 *known = Arc::new(cluster);
             }
-            is_news
+            changed
         });
     }
 

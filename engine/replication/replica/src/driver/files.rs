@@ -16,7 +16,7 @@ use std::{
 use tokio::sync::{mpsc, watch};
 
 /// Maximum delay between two maintenance steps.
-const MAX_PAUSE: Duration = Duration::from_millis(100);
+const MAX_DELAY: Duration = Duration::from_millis(100);
 
 /// The latest durable snapshot, until the task takes it. Keeping a state here would keep deleted files allocated on
 /// disk.
@@ -29,7 +29,7 @@ fn swap<S>(newest: &Newest<S>, other: Option<(Index, S)>) -> Option<(Index, S)> 
 /// The tasks that write and remove the state machine's files.
 pub(super) struct FileWork<S> {
     /// The index of the latest durable snapshot, and the task that compacts its files.
-    tidier: Option<(watch::Sender<Index>, TaskHandle)>,
+    compactor: Option<(watch::Sender<Index>, TaskHandle)>,
     newest: Newest<S>,
     /// The task that is writing a snapshot, or that wrote the last one.
     pub writer: Option<TaskHandle>,
@@ -40,7 +40,7 @@ pub(super) struct FileWork<S> {
 impl<S> Default for FileWork<S> {
     fn default() -> Self {
         FileWork {
-            tidier: None,
+            compactor: None,
             newest: Arc::default(),
             writer: None,
             stop: Arc::default(),
@@ -51,7 +51,7 @@ impl<S> Default for FileWork<S> {
 impl<S: StateMachine> Driver<S> {
     /// Records the state of a durable snapshot that the replica has adopted.
     pub(super) fn note_durable(&mut self, index: Index, machine: S) {
-        match &self.files.tidier {
+        match &self.files.compactor {
             Some((durable, _)) if *durable.borrow() <= index => {
                 if let Some((_, passed)) = swap(&self.files.newest, Some((index, machine))) {
                     self.let_go(passed);
@@ -60,9 +60,9 @@ impl<S: StateMachine> Driver<S> {
             }
             None if crate::state_machine::has_files(&machine) => {
                 let (sender, durable) = watch::channel(index);
-                let tidier = Tidier {
+                let compactor = Compactor {
                     host: self.host.clone(),
-                    folder: state_folder(&self.directory),
+                    state_directory: state_folder(&self.directory),
                     durable,
                     newest: self.files.newest.clone(),
                     stop: self.files.stop.clone(),
@@ -70,8 +70,8 @@ impl<S: StateMachine> Driver<S> {
                 };
                 let task = self
                     .host
-                    .spawn("replica-tidy", tidier.run((index, machine)));
-                self.files.tidier = Some((sender, task));
+                    .spawn("replica-tidy", compactor.run((index, machine)));
+                self.files.compactor = Some((sender, task));
             }
             _ => {}
         }
@@ -121,32 +121,32 @@ impl<S: StateMachine> Driver<S> {
     /// Waits until no task modifies the files, because the replica may restart in the same process.
     pub(super) async fn end_file_work(&mut self) {
         self.files.stop.store(true, Ordering::Relaxed);
-        let tidier = self.files.tidier.take().map(|(_, task)| task);
-        for task in tidier.into_iter().chain(self.files.writer.take()) {
+        let compactor = self.files.compactor.take().map(|(_, task)| task);
+        for task in compactor.into_iter().chain(self.files.writer.take()) {
             task.await;
         }
     }
 }
 
-struct Tidier<S> {
+struct Compactor<S> {
     host: Host,
-    folder: PathBuf,
+    state_directory: PathBuf,
     durable: watch::Receiver<Index>,
     newest: Newest<S>,
     stop: Arc<AtomicBool>,
     done: mpsc::UnboundedSender<Done<S>>,
 }
 
-impl<S: StateMachine> Tidier<S> {
+impl<S: StateMachine> Compactor<S> {
     /// Runs maintenance steps while there is work, sleeping after each for about as long as it took.
     async fn run(mut self, mut held: (Index, S)) {
         while !self.stop.load(Ordering::Relaxed) {
             let newer = swap(&self.newest, None);
-            let (folder, stop, began) = (self.folder.clone(), self.stop.clone(), self.host.now());
+            let (state_directory, stop, began) = (self.state_directory.clone(), self.stop.clone(), self.host.now());
             let step = self.host.blocking(move |disk| {
                 let (index, mut machine) = newer.unwrap_or(held);
-                let files = machine.files_mut().expect("it has had files");
-                let step = files.tidy(disk, &folder, index, &stop);
+                let files = machine.files_mut().expect("the state machine has files");
+                let step = files.tidy(disk, &state_directory, index, &stop);
                 ((index, machine), step)
             });
             let has_worked;
@@ -155,7 +155,7 @@ impl<S: StateMachine> Tidier<S> {
                 Ok(true) => {
                     let _ = self.done.send(Done::Tidied);
                     let took = self.host.now().since(began);
-                    self.host.sleep(took.min(MAX_PAUSE)).await;
+                    self.host.sleep(took.min(MAX_DELAY)).await;
                 }
                 Ok(false) if self.durable.changed().await.is_ok() => {}
                 Ok(false) => return,

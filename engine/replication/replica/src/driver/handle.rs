@@ -75,7 +75,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
 
     /// Returns the replica's status.
     pub async fn status(&self) -> Result<Status, RequestError> {
-        let (status, _) = self.ask_status(false).await?;
+        let (status, _) = self.request_status(false).await?;
         Ok(status)
     }
 
@@ -83,7 +83,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     /// does not block the replica.
     pub async fn status_with_digest(&self) -> Result<Status, RequestError> {
         let _one_at_a_time = self.digesting.lock().await;
-        let (mut status, state) = self.ask_status(true).await?;
+        let (mut status, state) = self.request_status(true).await?;
         if let Some(state) = state {
             status.digest = Some(self.host.blocking(move |_| state.digest()).await);
         }
@@ -92,7 +92,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
 
     /// Returns the status and, if `with_state` is set, a clone of the state, so that the digest is computed outside the
     /// driver.
-    async fn ask_status(
+    async fn request_status(
         &self,
         with_state: bool,
     ) -> Result<(Status, Option<State<S>>), RequestError> {

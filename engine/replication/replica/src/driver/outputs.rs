@@ -17,7 +17,7 @@ impl<S: StateMachine> Driver<S> {
         }
     }
 
-    pub(super) fn carry_out(&mut self) {
+    pub(super) fn drain_outputs(&mut self) {
         while let Some(output) = self.replica.poll_output() {
             if let Some(observer) = &self.observer {
                 observer.output(&self.replica, &output);
@@ -45,7 +45,7 @@ impl<S: StateMachine> Driver<S> {
                 Output::Store(StoreCommand::ReadChunk { to, file, offset })
                     if self.whole.as_ref().is_some_and(|w| *w.file() == file) =>
                 {
-                    self.read_piece(to, offset);
+                    self.read_chunk(to, offset);
                 }
                 Output::ApplyOnDisk { command, request } => {
                     self.on_disk(Work::Apply { command, request });
@@ -106,7 +106,7 @@ impl<S: StateMachine> Driver<S> {
         {
             supervisor.stop(self.name().unwrap_or(FIRST_MACHINE), reason);
         }
-        self.tell_waiting();
+        self.warn_if_waiting();
         self.publish_standing();
     }
 

@@ -79,7 +79,7 @@ impl<S: StateMachine> Driver<S> {
                 Err(rejection) => work(Err(self.explained(rejection).into())),
             },
         }
-        self.carry_out();
+        self.drain_outputs();
     }
 
     /// Replaces "no leader" with the actual reason if this replica is no longer a member.

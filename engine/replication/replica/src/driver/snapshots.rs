@@ -38,7 +38,7 @@ impl<S: StateMachine> Driver<S> {
         let (host, done) = (self.host.clone(), self.done_sender.clone());
         let (directory, group) = (self.directory.clone(), self.group);
         let (stop, mutant) = (self.files.stop.clone(), self.replica.settings().mutant);
-        let piece_bytes = self.snapshot_chunk_bytes / 4;
+        let chunk_bytes = self.snapshot_chunk_bytes / 4;
         let (Due { meta, mut state }, OnDisk { applied, held }) = (due, on_disk);
         let work = async move {
             let written = host.blocking(move |disk| {
@@ -56,7 +56,7 @@ impl<S: StateMachine> Driver<S> {
                      reduce the write rate"
                 );
                 let whole = host.blocking(move |disk| {
-                    WholeSnapshot::of_files(disk, name, &state, (applied, held), piece_bytes, &stop)
+                    WholeSnapshot::of_files(disk, name, &state, (applied, held), chunk_bytes, &stop)
                 });
                 let whole = whole.await?.map(Arc::new);
                 let _ = done.send(whole.map_or(Done::NotWhole, Done::Whole));
@@ -73,7 +73,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Reads a chunk of the full snapshot kept for followers.
-    pub(super) fn read_piece(&self, to: NodeId, offset: u64) {
+    pub(super) fn read_chunk(&self, to: NodeId, offset: u64) {
         let Some(whole) = self.whole.clone() else {
             return;
         };

@@ -147,8 +147,8 @@ impl Incoming {
             (self.handle, state_at..state_at + of_state),
         ];
         for (handle, range) in parts {
-            Source::new(disk, handle, range).pass_on(|_, piece| {
-                machine.checksum = crc32c::crc32c_append(machine.checksum, piece);
+            Source::new(disk, handle, range).pass_on(|_, chunk| {
+                machine.checksum = crc32c::crc32c_append(machine.checksum, chunk);
                 Ok(())
             })?;
         }
@@ -214,8 +214,8 @@ impl Incoming {
         {
             let (offset, bytes) = first.remove_entry();
             let known = (self.received - offset) as usize;
-            if let Some(news) = bytes.get(known..) {
-                self.append(disk, news)?;
+            if let Some(new_bytes) = bytes.get(known..) {
+                self.append(disk, new_bytes)?;
             }
         }
         Ok(())
@@ -223,10 +223,10 @@ impl Incoming {
 
     fn append(&mut self, disk: &mut dyn Disk, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
-            let room = self.stride - self.received % self.stride;
-            let (now, later) = bytes.split_at(bytes.len().min(room as usize));
+            let remaining = self.stride - self.received % self.stride;
+            let (now, later) = bytes.split_at(bytes.len().min(remaining as usize));
             self.learn(disk, now)?;
-            self.place(disk, now)?;
+            self.write_next(disk, now)?;
             self.received += now.len() as u64;
             bytes = later;
             // Sync before writing further, so that the file length shows how much is synced.
@@ -259,13 +259,13 @@ impl Incoming {
     }
 
     /// Writes the next bytes to the main file or the disk state machine's file, according to their offset.
-    fn place(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> io::Result<()> {
+    fn write_next(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> io::Result<()> {
         let at = self.received;
         let Some(machine) = &mut self.machine else {
             return write_all_at(disk, self.handle, at, bytes);
         };
         let end = at + bytes.len() as u64;
-        let cut = |place: u64| (place.clamp(at, end) - at) as usize;
+        let cut = |position: u64| (position.clamp(at, end) - at) as usize;
         let (start, behind) = (cut(machine.range.start), cut(machine.range.end));
         if start > 0 {
             write_all_at(disk, self.handle, at, &bytes[..start])?;

@@ -8,10 +8,10 @@ use std::{
 };
 
 /// Generates the chunk at a cursor and returns it with the next cursor.
-type Piece = Box<dyn Fn(u64) -> (Vec<u8>, Option<u64>) + Send + Sync>;
+type ChunkFn = Box<dyn Fn(u64) -> (Vec<u8>, Option<u64>) + Send + Sync>;
 
 pub struct Made {
-    piece: Piece,
+    chunk: ChunkFn,
     /// The offset and cursor of each chunk.
     starts: Vec<(u64, u64)>,
     bytes: u64,
@@ -27,10 +27,10 @@ impl fmt::Debug for Made {
 impl Made {
     /// Generates all chunks once to compute their offsets and checksum. Returns `None` if `stop` is set in the
     /// meantime.
-    pub fn of(machine: impl StateMachine, piece_bytes: usize, stop: &AtomicBool) -> Option<Made> {
-        let piece = move |cursor| {
-            let files = machine.files().expect("it has files");
-            files.piece(cursor, piece_bytes)
+    pub fn of(machine: impl StateMachine, chunk_bytes: usize, stop: &AtomicBool) -> Option<Made> {
+        let chunk = move |cursor| {
+            let files = machine.files().expect("the state machine has files");
+            files.piece(cursor, chunk_bytes)
         };
         let (mut starts, mut bytes, mut checksum, mut next) = (Vec::new(), 0, 0, Some(0));
         while let Some(cursor) = next {
@@ -39,12 +39,12 @@ impl Made {
             }
             starts.push((bytes, cursor));
             let made;
-            (made, next) = piece(cursor);
+            (made, next) = chunk(cursor);
             bytes += made.len() as u64;
             checksum = crc32c::crc32c_append(checksum, &made);
         }
         Some(Made {
-            piece: Box::new(piece),
+            chunk: Box::new(chunk),
             starts,
             bytes,
             checksum,
@@ -63,11 +63,11 @@ impl Made {
     /// Appends a range of the bytes to `out`.
     pub fn read(&self, range: Range<u64>, out: &mut Vec<u8>) {
         let first = self.starts.partition_point(|(at, _)| *at <= range.start) - 1;
-        let pieces = self.starts[first..].iter();
-        for (at, cursor) in pieces.take_while(|(at, _)| *at < range.end) {
-            let (piece, _) = (self.piece)(*cursor);
-            let cut = |place: u64| piece.len().min(place.saturating_sub(*at) as usize);
-            out.extend_from_slice(&piece[cut(range.start)..cut(range.end)]);
+        let chunks = self.starts[first..].iter();
+        for (at, cursor) in chunks.take_while(|(at, _)| *at < range.end) {
+            let (chunk, _) = (self.chunk)(*cursor);
+            let cut = |position: u64| chunk.len().min(position.saturating_sub(*at) as usize);
+            out.extend_from_slice(&chunk[cut(range.start)..cut(range.end)]);
         }
     }
 }

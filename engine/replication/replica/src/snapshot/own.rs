@@ -46,15 +46,15 @@ impl OwnParts {
                 KnownParts::Found(parts) => self.parts = Some(parts),
             }
         }
-        let parts = self.parts.as_mut().expect("they were told above");
-        let Some(place) = parts.iter().position(|(range, _)| range.contains(&at)) else {
+        let parts = self.parts.as_mut().expect("the parts were set above");
+        let Some(index) = parts.iter().position(|(range, _)| range.contains(&at)) else {
             return Ok(None);
         };
-        let (range, path) = &parts[place];
+        let (range, path) = &parts[index];
         let file = match disk.open(path, OpenMode::Read) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                parts.remove(place);
+                parts.remove(index);
                 return Ok(None);
             }
             Err(error) => return Err(error),

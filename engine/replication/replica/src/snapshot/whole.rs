@@ -62,7 +62,7 @@ impl WholeSnapshot {
         })
     }
 
-    /// Like `new`, for a file-backed state, which is serialized during the transfer in chunks of about `piece_bytes`.
+    /// Like `new`, for a file-backed state, which is serialized during the transfer in chunks of about `chunk_bytes`.
     /// `on_disk` and `held` are the disk state machine's last index and file. Also returns `None` if `stop` is set in
     /// the meantime.
     pub fn of_files<S: StateMachine>(
@@ -70,11 +70,11 @@ impl WholeSnapshot {
         (identity, meta): (u64, SnapshotMeta),
         state: &State<S>,
         (on_disk, held): (Index, HeldFile),
-        piece_bytes: usize,
+        chunk_bytes: usize,
         stop: &AtomicBool,
     ) -> Result<Option<Self>, StoreError> {
         WholeSnapshot::while_held(disk, held, |disk, held| {
-            let Some(made) = Made::of(state.machine().clone(), piece_bytes, stop) else {
+            let Some(made) = Made::of(state.machine().clone(), chunk_bytes, stop) else {
                 return Ok(None);
             };
             let mut prelude = Vec::new();
@@ -127,8 +127,8 @@ impl WholeSnapshot {
             match part {
                 Part::Bytes(bytes) => checksum = crc32c::crc32c_append(checksum, bytes),
                 Part::File(path, range) => with_file(disk, path, |disk, file| {
-                    Source::new(disk, file, range.clone()).pass_on(|_, piece| {
-                        checksum = crc32c::crc32c_append(checksum, piece);
+                    Source::new(disk, file, range.clone()).pass_on(|_, chunk| {
+                        checksum = crc32c::crc32c_append(checksum, chunk);
                         Ok(())
                     })
                 })?,

@@ -15,13 +15,13 @@ const FILE: u8 = 5;
 /// Maximum size of a request, in bytes.
 const MAX_REQUEST_BYTES: usize = 512;
 /// The chunk size for reading and writing.
-const PIECE_BYTES: u64 = 256 << 10;
+const CHUNK_BYTES: u64 = 256 << 10;
 /// The timeout for receiving one chunk.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request for a file.
 #[derive(Serialize, Deserialize)]
-struct Wanted {
+struct FileRequest {
     /// The cluster's identity, including the recovery id.
     cluster: u64,
     name: String,
@@ -41,46 +41,46 @@ pub enum Fetched {
 /// Serves a file request.
 pub(super) async fn give(link: &Link, stream: &mut Stream, body: &mut Vec<u8>) -> io::Result<()> {
     let request = read_frame(stream, body, MAX_REQUEST_BYTES);
-    let wanted: Wanted = link
+    let file_request: FileRequest = link
         .host
         .timeout(link.ack_timeout, request)
         .await
         .map_err(|_| io::ErrorKind::TimedOut)??;
     let files = link.files.as_ref();
-    let files = files.filter(|_| wanted.cluster == link.cluster);
-    let path = files.and_then(|files| files.path(&wanted.name));
+    let files = files.filter(|_| file_request.cluster == link.cluster);
+    let path = files.and_then(|files| files.path(&file_request.name));
     let (mut at, mut length) = (0, 0);
     loop {
         let path = path.clone();
         let read = link.host.blocking(move |disk| match path {
-            Some(path) => piece(disk, &path, at),
+            Some(path) => read_chunk(disk, &path, at),
             None => Ok((0, Vec::new())),
         });
-        let (found, piece) = read.await?;
+        let (found, chunk) = read.await?;
         if at == 0 {
             length = found;
             link.write(stream, &[FILE]).await?;
             link.write(stream, &length.to_le_bytes()).await?;
         }
-        link.write(stream, &piece).await?;
-        at += piece.len() as u64;
-        if at >= length || piece.is_empty() {
+        link.write(stream, &chunk).await?;
+        at += chunk.len() as u64;
+        if at >= length || chunk.is_empty() {
             return Ok(());
         }
     }
 }
 
 /// Reads a chunk of a file. Returns the file's total length, which is zero if it does not exist, and the chunk.
-fn piece(disk: &mut dyn Disk, path: &Path, at: u64) -> io::Result<(u64, Vec<u8>)> {
+fn read_chunk(disk: &mut dyn Disk, path: &Path, at: u64) -> io::Result<(u64, Vec<u8>)> {
     let file = match disk.open(path, OpenMode::Read) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((0, Vec::new())),
         Err(error) => return Err(error),
     };
     let read = disk.len(file).and_then(|length| {
-        let mut piece = vec![0; length.saturating_sub(at).min(PIECE_BYTES) as usize];
-        read_exact_at(disk, file, at, &mut piece)?;
-        Ok((length, piece))
+        let mut chunk = vec![0; length.saturating_sub(at).min(CHUNK_BYTES) as usize];
+        read_exact_at(disk, file, at, &mut chunk)?;
+        Ok((length, chunk))
     });
     disk.close(file);
     read
@@ -98,7 +98,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         ) else {
             return Fetched::Unknown;
         };
-        let mut answer = Fetched::Nowhere;
+        let mut result = Fetched::Nowhere;
         for (peer, address) in cluster.members.iter().filter(|(peer, _)| **peer != own) {
             let hello = Hello {
                 group: record.number,
@@ -110,11 +110,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 Ok(false) => {}
                 Err(error) => {
                     tracing::debug!(peer, %error, "failed to fetch a file from a peer");
-                    answer = Fetched::Unknown;
+                    result = Fetched::Unknown;
                 }
             }
         }
-        answer
+        result
     }
 
     /// Fetches a file from one member. Returns false if the member does not have it.
@@ -129,12 +129,12 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (mut stream, length) = host
             .timeout(TIMEOUT, async {
                 let mut stream = call(host, address, hello).await?;
-                let wanted = Wanted {
+                let request = FileRequest {
                     cluster: self.port.link().cluster,
                     name: name.to_owned(),
                 };
                 let mut frame = Vec::new();
-                wire::encode(&wanted, &mut frame);
+                wire::encode(&request, &mut frame);
                 stream.write_all(&frame).await?;
                 stream.flush().await?;
                 // Earlier versions send a different response byte. They have no such files.
@@ -151,18 +151,18 @@ impl<S: StateMachine> ReplicaHandle<S> {
         }
         let mut at = 0;
         while at < length {
-            let mut piece = vec![0; (length - at).min(PIECE_BYTES) as usize];
-            let read = host.timeout(TIMEOUT, stream.read_exact(&mut piece)).await;
+            let mut chunk = vec![0; (length - at).min(CHUNK_BYTES) as usize];
+            let read = host.timeout(TIMEOUT, stream.read_exact(&mut chunk)).await;
             read.map_err(|_| io::ErrorKind::TimedOut)??;
-            let (path, place) = (target.to_owned(), at);
-            at += piece.len() as u64;
+            let (path, offset) = (target.to_owned(), at);
+            at += chunk.len() as u64;
             let written = host.blocking(move |disk| {
                 let file = disk.open(&path, OpenMode::Create)?;
-                let written = match place {
+                let written = match offset {
                     0 => disk.set_len(file, 0),
                     _ => Ok(()),
                 };
-                let written = written.and_then(|()| write_all_at(disk, file, place, &piece));
+                let written = written.and_then(|()| write_all_at(disk, file, offset, &chunk));
                 disk.close(file);
                 written
             });

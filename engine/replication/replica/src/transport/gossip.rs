@@ -20,15 +20,15 @@ use tokio::{
 /// The marker of a gossip connection, whose [`Hello`] has the group's identity XORed with this value.
 const GOSSIP: u64 = 0x676f_7373_6970;
 /// Maximum number of messages queued per peer and per local subscriber. Beyond this limit, messages are dropped.
-const WAITING: usize = 256;
+const MAX_QUEUED: usize = 256;
 /// Maximum size of one gossip message, in bytes.
 pub const MAX_GOSSIP_BYTES: usize = 64 << 10;
 /// The delay before reconnecting to an unreachable peer.
-const AGAIN: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// The delay before reconnecting to a peer that rejected the connection. Earlier versions do not support gossip.
-const REFUSED: Duration = Duration::from_secs(300);
+const REJECTED_DELAY: Duration = Duration::from_secs(300);
 /// The idle timeout of a connection.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A handle for broadcasting messages to all other members and receiving theirs. Messages are not stored and may be
 /// lost.
@@ -39,7 +39,7 @@ struct Shared {
     link: Link,
     hints: PeerHints,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
-    heard: broadcast::Sender<Bytes>,
+    received: broadcast::Sender<Bytes>,
 }
 
 struct Peer {
@@ -55,7 +55,7 @@ impl Gossip {
             link: link.clone(),
             hints: hints.clone(),
             peers: Mutex::default(),
-            heard: broadcast::Sender::new(WAITING),
+            received: broadcast::Sender::new(MAX_QUEUED),
         }))
     }
 
@@ -71,43 +71,43 @@ impl Gossip {
     }
 
     /// Broadcasts a message to all other members. A message longer than [`MAX_GOSSIP_BYTES`] is dropped.
-    pub fn tell(&self, news: &Bytes) {
-        if news.len() > MAX_GOSSIP_BYTES || !self.0.link.standing.borrow().is_upgraded {
+    pub fn tell(&self, message: &Bytes) {
+        if message.len() > MAX_GOSSIP_BYTES || !self.0.link.standing.borrow().is_upgraded {
             return;
         }
         let now = self.0.link.host.now();
         let mut peers = self.0.peers.lock().expect("no panic under this lock");
         for (id, peer) in peers.iter_mut().filter(|(_, peer)| peer.not_before <= now) {
             let queue = peer.queue.get_or_insert_with(|| {
-                let (queue, waiting) = mpsc::channel(WAITING);
+                let (queue, waiting) = mpsc::channel(MAX_QUEUED);
                 let task = self.clone().send(*id, peer.address.clone(), waiting);
                 self.0.link.host.spawn("replica-gossip", task);
                 queue
             });
             // Drop the message if a slow peer's queue is full.
-            let _ = queue.try_send(news.clone());
+            let _ = queue.try_send(message.clone());
         }
     }
 
     /// Subscribes to future messages from other members.
     pub fn listen(&self) -> broadcast::Receiver<Bytes> {
-        self.0.heard.subscribe()
+        self.0.received.subscribe()
     }
 
     /// Sends messages to a peer until it becomes unreachable or the connection is idle.
     async fn send(self, id: NodeId, address: String, mut waiting: mpsc::Receiver<Bytes>) {
-        let mut is_heard = false;
-        let ended = self.talk(id, &address, &mut waiting, &mut is_heard).await;
+        let mut is_acknowledged = false;
+        let ended = self.talk(id, &address, &mut waiting, &mut is_acknowledged).await;
         tracing::debug!(peer = id, ?ended, "gossip connection to peer ended");
-        let pause = match (&ended, is_heard) {
+        let delay = match (&ended, is_acknowledged) {
             (Ok(()), _) => Duration::ZERO,
-            (Err(error), false) if error.kind() == io::ErrorKind::UnexpectedEof => REFUSED,
-            (Err(_), _) => AGAIN,
+            (Err(error), false) if error.kind() == io::ErrorKind::UnexpectedEof => REJECTED_DELAY,
+            (Err(_), _) => RECONNECT_DELAY,
         };
         let mut peers = self.0.peers.lock().expect("no panic under this lock");
         if let Some(peer) = peers.get_mut(&id) {
             peer.queue = None;
-            peer.not_before = self.0.link.host.now().saturating_add(pause);
+            peer.not_before = self.0.link.host.now().saturating_add(delay);
         }
     }
 
@@ -116,7 +116,7 @@ impl Gossip {
         id: NodeId,
         address: &str,
         waiting: &mut mpsc::Receiver<Bytes>,
-        is_heard: &mut bool,
+        is_acknowledged: &mut bool,
     ) -> io::Result<()> {
         let link = &self.0.link;
         let hello = link.hello(link.cluster ^ GOSSIP, id);
@@ -130,22 +130,22 @@ impl Gossip {
         let mut batch = Vec::new();
         loop {
             // The peer sends one byte to accept the connection, and one to acknowledge each batch.
-            let answer = link.host.timeout(link.ack_timeout, stream.read_u8());
-            if answer.await.map_err(late)?? != ACKNOWLEDGED {
+            let response = link.host.timeout(link.ack_timeout, stream.read_u8());
+            if response.await.map_err(late)?? != ACKNOWLEDGED {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
-            *is_heard = true;
-            let Ok(Some(first)) = link.host.timeout(IDLE, waiting.recv()).await else {
+            *is_acknowledged = true;
+            let Ok(Some(first)) = link.host.timeout(IDLE_TIMEOUT, waiting.recv()).await else {
                 return Ok(());
             };
-            let mut news = vec![first];
-            while news.len() < WAITING / 4
+            let mut messages = vec![first];
+            while messages.len() < MAX_QUEUED / 4
                 && let Ok(more) = waiting.try_recv()
             {
-                news.push(more);
+                messages.push(more);
             }
             batch.clear();
-            wire::encode(&news, &mut batch);
+            wire::encode(&messages, &mut batch);
             link.write(&mut stream, &batch).await?;
         }
     }
@@ -161,19 +161,19 @@ impl Gossip {
     }
 
     /// Forwards a peer's messages to local subscribers until the connection closes.
-    pub(super) async fn hear(&self, mut stream: Stream) -> io::Result<()> {
+    pub(super) async fn receive(&self, mut stream: Stream) -> io::Result<()> {
         let mut body = Vec::new();
         loop {
             stream.write_all(&[ACKNOWLEDGED]).await?;
             stream.flush().await?;
             let frame = read_frame(&mut stream, &mut body, wire::MAX_BODY_BYTES);
             // The timeout detects a dead peer.
-            let frame = self.0.link.host.timeout(IDLE * 2, frame).await;
-            let news: Vec<Bytes> =
+            let frame = self.0.link.host.timeout(IDLE_TIMEOUT * 2, frame).await;
+            let messages: Vec<Bytes> =
                 frame.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
-            for one in news {
+            for message in messages {
                 // It is not an error if there are no subscribers.
-                let _ = self.0.heard.send(one);
+                let _ = self.0.received.send(message);
             }
         }
     }

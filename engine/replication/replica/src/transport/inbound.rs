@@ -48,7 +48,7 @@ pub(super) async fn receive(
         return files::give(link, &mut stream, &mut body).await;
     }
     if gossip.is_for(&hello, callable) {
-        return gossip.hear(stream).await;
+        return gossip.receive(stream).await;
     }
     let is_other = hello.cluster != link.cluster || link.is_foreign(hello.cluster_id);
     let mut first = None;
@@ -59,8 +59,8 @@ pub(super) async fn receive(
     let is_ahead = first.as_ref().is_some_and(|first| link.is_behind(first));
     let is_member = callable.has(hello.from) && (is_ahead || !link.is_replaced(&hello));
     if is_other || !link.is_meant(&hello) || !is_member {
-        if callable.turned_away.is_due(hello.from, link.host.now()) {
-            tell_turned_away(link, from, &hello);
+        if callable.rejected_callers.is_due(hello.from, link.host.now()) {
+            log_rejected_caller(link, from, &hello);
         }
         if !is_other && hello.to == link.id {
             // A caller that expects a different data directory gets no response, so it tries another address.
@@ -92,14 +92,14 @@ pub(super) async fn receive(
         return Ok(());
     }
     link.write(&mut stream, &[ACKNOWLEDGED]).await?;
-    if hello.folder != 0 {
-        let called = Arrival::Called(hello.from, hello.folder);
+    if hello.directory_id != 0 {
+        let called = Arrival::Called(hello.from, hello.directory_id);
         let _ = link.arrivals.send(called).await;
     }
     if let Some(first) = first.filter(|first| first.from() == hello.from) {
         let _ = link.arrivals.send(Arrival::Message(first)).await;
     }
-    let ended = callers.note(hello.from, hello.folder);
+    let ended = callers.note(hello.from, hello.directory_id);
     let is_over = Notify::new();
     let mut messages = pin!(take_messages(link, stream, hello, body, &is_over));
     match first_of(ended, messages.as_mut()).await {
@@ -147,7 +147,7 @@ impl Link {
     }
 }
 
-fn tell_turned_away(link: &Link, from: SocketAddr, hello: &Hello) {
+fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
     let (caller, called) = (hello.from, hello.to);
     let why = match () {
         () if !link.is_meant(hello) => "it was addressed to a different node",
@@ -184,22 +184,22 @@ async fn take_messages(
         _ => READ_AHEAD / 8,
     };
     let mut stream = tokio::io::BufReader::with_capacity(ahead, stream);
-    let mut is_told = false;
+    let mut is_shut_down = false;
     loop {
-        if !is_told
+        if !is_shut_down
             && matches!(
                 first_of(is_over.notified(), stream.fill_buf()).await,
                 First::One(())
             )
         {
             stream.get_mut().shutdown().await?;
-            is_told = true;
+            is_shut_down = true;
         }
         let header = read_header(&mut stream, &mut body, wire::MAX_BODY_BYTES).await?;
-        let mut pieces = body.chunks_mut(SILENT_BYTES).peekable();
-        while let Some(piece) = pieces.next() {
-            stream.read_exact(piece).await?;
-            if pieces.peek().is_some() && !is_told {
+        let mut chunks = body.chunks_mut(SILENT_BYTES).peekable();
+        while let Some(chunk) = chunks.next() {
+            stream.read_exact(chunk).await?;
+            if chunks.peek().is_some() && !is_shut_down {
                 link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
                 let _ = link.arrivals.send(Arrival::Partial(hello.from)).await;
             }
@@ -214,7 +214,7 @@ async fn take_messages(
             return Ok(());
         }
         // Acknowledge the batch once it has been read completely.
-        if stream.buffer().is_empty() && !is_told {
+        if stream.buffer().is_empty() && !is_shut_down {
             link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
         }
     }

@@ -60,23 +60,23 @@ pub struct Met {
 impl Met {
     /// Encodes a response: [`OTHER_GROUP`] and the fields after it.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut answer = vec![OTHER_GROUP];
-        answer.extend(self.group.to_le_bytes());
-        answer.push(self.founders.len() as u8);
-        answer.extend(self.founders.iter().flat_map(|id| id.to_le_bytes()));
-        answer.extend(self.recovery.0.to_le_bytes());
+        let mut response = vec![OTHER_GROUP];
+        response.extend(self.group.to_le_bytes());
+        response.push(self.founders.len() as u8);
+        response.extend(self.founders.iter().flat_map(|id| id.to_le_bytes()));
+        response.extend(self.recovery.0.to_le_bytes());
         let bits = [
             (self.has_leader, HAS_LEADER),
             (self.is_settled, IS_SETTLED),
             (self.is_waiting, IS_WAITING),
             (self.is_alone, IS_ALONE),
         ];
-        answer.push(bits.iter().map(|(is_so, bit)| u8::from(*is_so) * bit).sum());
-        answer.extend(self.last.0.to_le_bytes());
-        answer.extend(self.last.1.to_le_bytes());
-        answer.extend(self.birth.to_le_bytes());
-        answer.push(DATA_VERSION as u8);
-        answer
+        response.push(bits.iter().map(|(is_so, bit)| u8::from(*is_so) * bit).sum());
+        response.extend(self.last.0.to_le_bytes());
+        response.extend(self.last.1.to_le_bytes());
+        response.extend(self.birth.to_le_bytes());
+        response.push(DATA_VERSION as u8);
+        response
     }
 
     /// Reads the fields after [`OTHER_GROUP`].
@@ -119,7 +119,7 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
         to,
         cluster_id: 0,
         group: 0,
-        folder: 0,
+        directory_id: 0,
         expected: 0,
     };
     let mut stream = call(host, address, hello).await?;
@@ -166,12 +166,12 @@ pub async fn await_members(
         ..own.clone()
     });
     let open = Arc::new(AtomicUsize::new(0));
-    let (send, mut heard) = mpsc::channel(1);
+    let (send, mut callers) = mpsc::channel(1);
     let until = host.now().saturating_add(timeout);
     while let Some(left) = left(host, until) {
         let mut accepting = pin!(listener.accept());
         let next = poll_fn(|cx| {
-            if let Poll::Ready(peer) = heard.poll_recv(cx) {
+            if let Poll::Ready(peer) = callers.poll_recv(cx) {
                 return Poll::Ready(Err(peer));
             }
             accepting.as_mut().poll(cx).map(Ok)
@@ -193,7 +193,7 @@ pub async fn await_members(
         let (own, send, open) = (own.clone(), send.clone(), open.clone());
         let inner = host.clone();
         host.spawn("recovery-caller", async move {
-            if let Ok(Ok(Some(peer))) = inner.timeout(left, hear(stream, id, &own)).await {
+            if let Ok(Ok(Some(peer))) = inner.timeout(left, handle_caller(stream, id, &own)).await {
                 let _ = send.send(peer).await;
             }
             open.fetch_sub(1, Ordering::Relaxed);
@@ -208,7 +208,7 @@ fn left(host: &Host, until: Moment) -> Option<Duration> {
 }
 
 /// Handles one connection. Returns the caller's id if it is a leader of the group from before the recovery.
-async fn hear(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<NodeId>> {
+async fn handle_caller(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<NodeId>> {
     let mut body = Vec::new();
     let hello = read_hello(&mut stream, &mut body).await?;
     if hello.cluster == ASKING {

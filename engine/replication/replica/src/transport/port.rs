@@ -47,7 +47,7 @@ pub(crate) struct Callers(Arc<Mutex<BTreeMap<NodeId, Caller>>>);
 /// A connection from a peer.
 struct Caller {
     /// The peer's data directory id at the time that it connected.
-    folder: u64,
+    directory_id: u64,
     /// Closes the connection: immediately if dropped, or after all sent data has been read if signaled.
     end: oneshot::Sender<()>,
 }
@@ -55,10 +55,10 @@ struct Caller {
 impl Callers {
     /// Registers a peer's connection. The receiver completes when the connection should close, with an error if its
     /// remaining messages must be discarded.
-    pub fn note(&self, peer: NodeId, folder: u64) -> oneshot::Receiver<()> {
+    pub fn note(&self, peer: NodeId, directory_id: u64) -> oneshot::Receiver<()> {
         let (end, ended) = oneshot::channel();
-        let before = self.lock().insert(peer, Caller { folder, end });
-        if let Some(before) = before.filter(|before| before.folder == folder) {
+        let before = self.lock().insert(peer, Caller { directory_id, end });
+        if let Some(before) = before.filter(|before| before.directory_id == directory_id) {
             let _ = before.end.send(());
         }
         ended
@@ -66,7 +66,7 @@ impl Callers {
 
     /// Closes a peer's connection after all sent data has been read. The peer then reconnects and resends its data
     /// directory id.
-    fn ask_again(&self, peer: NodeId) {
+    fn request_again(&self, peer: NodeId) {
         if let Some(caller) = self.lock().remove(&peer) {
             let _ = caller.end.send(());
         }
@@ -118,8 +118,8 @@ impl PeerPort {
 
     /// Updates the members' data directory ids. A member whose id was removed is disconnected, so that it resends the
     /// id.
-    pub fn set_folders(&self, folders: &BTreeMap<NodeId, u64>) {
-        let forgotten = self.link().folders.set(folders);
+    pub fn set_directory_ids(&self, directory_ids: &BTreeMap<NodeId, u64>) {
+        let forgotten = self.link().directory_ids.set(directory_ids);
         if planted!(self.0.mutant, FolderNotAsked) {
             return;
         }
@@ -128,12 +128,12 @@ impl PeerPort {
     }
 
     /// Makes a member resend its data directory id.
-    pub fn ask_folder(&self, peer: NodeId) {
+    pub fn request_directory_id(&self, peer: NodeId) {
         let callers = &self.0.first.callers;
         if planted!(self.0.mutant, MessagesCutOff) {
             callers.hang_up(peer)
         } else {
-            callers.ask_again(peer)
+            callers.request_again(peer)
         }
     }
 

@@ -18,8 +18,8 @@ fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<Arrival>)
         initial_members: Arc::new(vec![1, 2, 3]),
         recovery: RecoveryId::default(),
         cluster_id: Arc::default(),
-        folder: 0,
-        folders: Folders::default(),
+        directory_id: 0,
+        directory_ids: DirectoryIds::default(),
         standing: watch::channel(Standing::default()).1,
         same_cluster_check: None,
         files: None,
@@ -405,9 +405,9 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
         cluster_id: Arc::new(AtomicU64::new(9)),
         ..link
     };
-    link.folders.set(&BTreeMap::from([(2, 50)]));
+    link.directory_ids.set(&BTreeMap::from([(2, 50)]));
     let other = Link {
-        folder: 60,
+        directory_id: 60,
         ..link.clone()
     };
     let says = |body| {

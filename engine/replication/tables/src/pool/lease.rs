@@ -13,16 +13,16 @@ pub(super) struct Held {
 }
 
 impl Held {
-    pub fn new(epoch: u64, asked: Moment, length: Duration) -> Self {
+    pub fn new(epoch: u64, requested_at: Moment, length: Duration) -> Self {
         Held {
             epoch,
-            since: asked,
+            since: requested_at,
             length,
         }
     }
 
-    pub fn renewed(&mut self, asked: Moment) {
-        self.since = self.since.max(asked);
+    pub fn renewed(&mut self, requested_at: Moment) {
+        self.since = self.since.max(requested_at);
     }
 
     pub fn until(&self) -> Moment {
@@ -46,7 +46,7 @@ pub(super) struct Contender {
 
 impl Contender {
     /// Records the current state of the lease.
-    pub fn look(&mut self, now: Moment, wall: UnixTime, lease: LeaseView) {
+    pub fn observe(&mut self, now: Moment, wall: UnixTime, lease: LeaseView) {
         if self.seen.is_none_or(|(seen, ..)| seen != lease) {
             self.seen = Some((lease, now, wall));
         }
@@ -65,7 +65,7 @@ impl Contender {
     }
 
     /// Returns the delay before the next check.
-    pub fn pause(&self, now: Moment, settings: &PoolSettings) -> Duration {
+    pub fn next_check_delay(&self, now: Moment, settings: &PoolSettings) -> Duration {
         let whole = expiry_timeout(settings);
         self.seen.map_or(whole, |(_, since, _)| {
             let left = since.saturating_add(whole).since(now);
@@ -96,14 +96,14 @@ mod tests {
         };
         let wall = UnixTime::from_nanos(0);
         // Seen as soon as it is there.
-        contender.look(start, wall, view);
+        contender.observe(start, wall, view);
         let renewed = start.saturating_add(second);
         held.renewed(renewed);
         view.renewals = 1;
-        contender.look(renewed, wall, view);
+        contender.observe(renewed, wall, view);
         for tenths in 0..60 {
             let now = renewed.saturating_add(second / 10 * tenths);
-            contender.look(now, wall, view);
+            contender.observe(now, wall, view);
             let may = contender.may_take((now, wall), &settings);
             assert!(!(held.holds(now) && may), "both at {tenths}");
         }
@@ -125,7 +125,7 @@ mod tests {
                 renewals: 0,
             };
             let now = Moment::from_nanos(5);
-            contender.look(now, UnixTime::from_nanos(0), view);
+            contender.observe(now, UnixTime::from_nanos(0), view);
             let set = UnixTime::from_nanos(3_600_000_000_000);
             contender.may_take((now, set), &settings)
         };
@@ -138,7 +138,7 @@ mod tests {
         let mut contender = Contender::default();
         let now = (Moment::from_nanos(5), UnixTime::from_nanos(5));
         assert!(!contender.may_take(now, &PoolSettings::default()));
-        contender.look(now.0, now.1, LeaseView::default());
+        contender.observe(now.0, now.1, LeaseView::default());
         assert!(contender.may_take(now, &PoolSettings::default()));
     }
 }

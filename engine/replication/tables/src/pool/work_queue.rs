@@ -113,7 +113,7 @@ impl WorkQueue {
             }
             load_requests.push(LoadRequest {
                 lane: Some(name.clone()),
-                after: lane.left_at.expect("it wants a refill"),
+                after: lane.left_at.expect("a lane to refill has a cursor"),
             });
         }
         if self.rows < self.bounds.rows {
@@ -125,9 +125,9 @@ impl WorkQueue {
         load_requests
     }
 
-    /// Adds the rows from a read. Fewer than `asked` rows means that there are no more.
-    pub fn add(&mut self, now: Moment, request: LoadRequest, rows: Vec<Waiting>, asked: usize) {
-        let is_all = rows.len() < asked;
+    /// Adds the rows from a read. Fewer than `limit` rows means that there are no more.
+    pub fn add(&mut self, now: Moment, request: LoadRequest, rows: Vec<Waiting>, limit: usize) {
+        let is_all = rows.len() < limit;
         match &request.lane {
             None => self.has_all = is_all,
             Some(lane) => {
@@ -178,7 +178,7 @@ impl WorkQueue {
         self.suspects.extend(self.under_way.keys());
         for effect in std::mem::take(&mut self.later).into_values() {
             let lane = self.lanes.get_mut(&effect.lane);
-            lane.expect("lanes of known rows are known").rows -= 1;
+            lane.expect("every loaded row has a lane").rows -= 1;
             self.rows -= 1;
         }
         for lane in self.lanes.values_mut() {
@@ -204,13 +204,13 @@ impl WorkQueue {
         }
         for _ in 0..self.turns.len() {
             let name = self.turns.pop_front()?;
-            let lane = self.lanes.get_mut(&name).expect("lanes in turn are known");
+            let lane = self.lanes.get_mut(&name).expect("every queued lane exists");
             if lane.under_way >= per_lane {
                 // The lane rejoins the rotation when one of its rows completes.
                 self.in_turn.remove(&name);
                 continue;
             }
-            let effect = lane.ready.pop_front().expect("lanes in turn have rows");
+            let effect = lane.ready.pop_front().expect("every queued lane has rows");
             lane.under_way += 1;
             if lane.ready.is_empty() {
                 self.in_turn.remove(&name);
@@ -245,7 +245,7 @@ impl WorkQueue {
         let lane = self
             .lanes
             .get_mut(&name)
-            .expect("lanes under way are known");
+            .expect("every in-flight row has a lane");
         lane.under_way -= 1;
         match &settled.end {
             End::Retry { after, reason }
@@ -261,7 +261,7 @@ impl WorkQueue {
                 self.rows -= 1;
             }
         }
-        let lane = self.lanes.get_mut(&name).expect("seen above");
+        let lane = self.lanes.get_mut(&name).expect("the lane was found above");
         if !lane.ready.is_empty() {
             self.take_turn(name);
         } else if lane.rows == 0 && lane.left_at.is_none() {

@@ -9,13 +9,13 @@ use holdfast_raft::{Event as RaftEvent, NodeId, Role, Waiting};
 use std::{sync::atomic::Ordering, time::Duration};
 
 /// Interval between warnings about a replica that is not participating.
-const TELL_WAITING: Duration = Duration::from_secs(30);
+const WAITING_WARN_INTERVAL: Duration = Duration::from_secs(30);
 /// The number of election timeouts that a replica without data waits before it restarts.
-const RESTING: u32 = 5;
+const RESTART_DELAY_TIMEOUTS: u32 = 5;
 /// An fsync slower than this stalls clients and can trigger an election.
 const SLOW_SYNC: Duration = Duration::from_millis(500);
 /// Minimum interval between warnings about slow fsyncs.
-const TELL_SLOW: Duration = Duration::from_secs(10);
+const SLOW_SYNC_WARN_INTERVAL: Duration = Duration::from_secs(10);
 
 impl<S: StateMachine> Driver<S> {
     pub(super) fn note(&mut self, event: Event) {
@@ -33,7 +33,7 @@ impl<S: StateMachine> Driver<S> {
                     self.cluster_id.store(members.cluster_id(), Ordering::Relaxed);
                 }
                 if self.followed.is_none() {
-                    self.port.set_folders(members.folders());
+                    self.port.set_directory_ids(members.folders());
                     self.publish_cluster();
                 }
                 self.applied.send_replace(index);
@@ -66,10 +66,10 @@ impl<S: StateMachine> Driver<S> {
         let now = self.host.now();
         self.stats.last_slow = Some((now, took));
         if self
-            .told_slow_at
-            .is_none_or(|at| now.since(at) >= TELL_SLOW)
+            .slow_sync_logged_at
+            .is_none_or(|at| now.since(at) >= SLOW_SYNC_WARN_INTERVAL)
         {
-            self.told_slow_at = Some(now);
+            self.slow_sync_logged_at = Some(now);
             tracing::warn!(
                 group = self.name(),
                 took_ms = took.as_millis() as u64,
@@ -84,16 +84,16 @@ impl<S: StateMachine> Driver<S> {
         name.filter(|_| self.followed.is_some())
     }
 
-    fn tell_leader(&mut self) {
+    fn log_leader_change(&mut self) {
         let raft = self.replica.raft();
         let Some(leader) = raft.leader() else {
             return;
         };
         let term = raft.term();
-        if self.told_leader == Some((leader, term)) {
+        if self.logged_leader == Some((leader, term)) {
             return;
         }
-        let before = self.told_leader.replace((leader, term));
+        let before = self.logged_leader.replace((leader, term));
         let before = before.map(|(leader, _)| leader);
         let group = self.name();
         match leader == self.replica.raft().id() {
@@ -151,15 +151,15 @@ impl<S: StateMachine> Driver<S> {
 
     /// Publishes the role status to this replica's other tasks.
     pub(super) fn publish_standing(&mut self) {
-        self.tell_leader();
+        self.log_leader_change();
         let raft = self.replica.raft();
         let index = raft.last_index();
         self.last.set((raft.term_at(index).unwrap_or(0), index));
         let standing = self.standing();
         self.standing.send_if_modified(|known| {
-            let is_news = *known != standing;
+            let changed = *known != standing;
             *known = standing;
-            is_news
+            changed
         });
     }
 
@@ -181,7 +181,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Stops a replica that was started without peers and bootstrapped a group that `peer` already belonged to. This
     /// means that the replica lost its disk, and the writes that it has accepted since must not be used.
-    pub(super) fn refuse_second_beginning(&self, peer: NodeId) -> Result<(), StoreError> {
+    pub(super) fn check_duplicate_bootstrap(&self, peer: NodeId) -> Result<(), StoreError> {
         let (raft, state) = (self.replica.raft(), self.replica.state());
         let has_begun = raft.configuration().is_alone(raft.id()) && raft.term() > 0;
         if !has_begun || *state.members() != Members::default() {
@@ -195,7 +195,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Stops a replica that has just bootstrapped its own cluster while its node id belongs to another running cluster.
     /// This means that it lost its disk and was started without its peers.
-    pub(super) fn refuse_other_beginning(&self, peer: NodeId) -> Result<(), StoreError> {
+    pub(super) fn check_conflicting_bootstrap(&self, peer: NodeId) -> Result<(), StoreError> {
         let raft = self.replica.raft();
         let is_alone = raft.configuration().is_alone(raft.id());
         if !self.is_new || !is_alone || self.host.now() >= self.settled_at {
@@ -210,7 +210,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Stops a recently started replica because `peer` has a newer recovery id. A replica that has been running for a
     /// while continues, since it may belong to a healthy majority.
-    pub(super) fn refuse_what_was_given_up(&self, peer: NodeId) -> Result<(), StoreError> {
+    pub(super) fn check_superseded_by_recovery(&self, peer: NodeId) -> Result<(), StoreError> {
         if self.host.now() >= self.settled_at {
             return Ok(());
         }
@@ -229,7 +229,7 @@ impl<S: StateMachine> Driver<S> {
         let has_group = raft.waiting().is_none_or(|waiting| waiting.has_log);
         // If addresses are misconfigured, a restart does not help, so avoid a tight restart loop.
         let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
-        let is_early = self.host.now() < self.started_at.saturating_add(timeout * RESTING);
+        let is_early = self.host.now() < self.started_at.saturating_add(timeout * RESTART_DELAY_TIMEOUTS);
         if raft.last_index() > 0 || has_group || is_early {
             return Ok(());
         }
@@ -247,35 +247,35 @@ impl<S: StateMachine> Driver<S> {
     /// Returns why this replica is not yet participating, or `None` if it is.
     fn waiting(&self) -> Option<Waiting> {
         let mut waiting = self.replica.raft().waiting()?;
-        waiting.is_stranger |= self.is_refused;
+        waiting.is_stranger |= self.is_rejected;
         Some(waiting)
     }
 
     /// Returns whether this replica knows that it is no longer a member of the cluster.
     pub(super) fn is_outside(&self) -> bool {
         let raft = self.replica.raft();
-        let is_told = self.is_refused && raft.leader().is_none() && raft.waiting().is_none();
-        is_told || raft.is_outside()
+        let is_rejected = self.is_rejected && raft.leader().is_none() && raft.waiting().is_none();
+        is_rejected || raft.is_outside()
     }
 
     /// Periodically logs why this replica is not participating or has no leader.
-    pub(super) fn tell_waiting(&mut self) {
+    pub(super) fn warn_if_waiting(&mut self) {
         let waiting = self.waiting();
         let has_leader = self.replica.raft().leader().is_some();
         if waiting.is_none() && has_leader {
-            self.tell_waiting_at = None;
+            self.next_waiting_warning = None;
             return;
         }
         let now = self.host.now();
         // Delay the first warning, because the condition is usually brief.
         let timeout = Duration::from_nanos(10 * self.replica.settings().raft.election_timeout);
         let due = *self
-            .tell_waiting_at
+            .next_waiting_warning
             .get_or_insert(now.saturating_add(timeout));
         if now < due {
             return;
         }
-        self.tell_waiting_at = Some(now.saturating_add(TELL_WAITING));
+        self.next_waiting_warning = Some(now.saturating_add(WAITING_WARN_INTERVAL));
         if self.is_outside() {
             tracing::warn!(
                 "this node was removed from the cluster and can be shut down permanently"

@@ -10,7 +10,7 @@ const MAX_INCARNATIONS: usize = 1024;
 /// Deduplicates the proposals forwarded to a leader in its term, using one sliding window per peer incarnation (as in
 /// RFC 4303, section 3.4.3). Proposals from other terms never reach it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Taken {
+pub(crate) struct SeenProposals {
     windows: BTreeMap<(NodeId, u64), Window>,
 }
 
@@ -21,7 +21,7 @@ struct Window {
     bits: u128,
 }
 
-impl Taken {
+impl SeenProposals {
     /// Marks a proposal as seen and returns whether it was new. A proposal older than the window is treated as a
     /// duplicate.
     pub fn take(&mut self, from: NodeId, incarnation: u64, number: u64) -> bool {
@@ -54,23 +54,23 @@ mod tests {
 
     #[test]
     fn each_is_taken_once_in_any_order() {
-        let mut taken = Taken::default();
+        let mut seen = SeenProposals::default();
         for number in [1, 3, 2, 200, 199, 73] {
-            assert!(taken.take(1, 7, number), "{number}");
-            assert!(!taken.take(1, 7, number), "{number} again");
+            assert!(seen.take(1, 7, number), "{number}");
+            assert!(!seen.take(1, 7, number), "{number} again");
         }
-        assert!(!taken.take(1, 7, 72), "too late to tell");
-        assert!(taken.take(2, 7, 200), "of another peer");
-        assert!(taken.take(1, 8, 1), "of another incarnation");
+        assert!(!seen.take(1, 7, 72), "too late to tell");
+        assert!(seen.take(2, 7, 200), "of another peer");
+        assert!(seen.take(1, 8, 1), "of another incarnation");
     }
 
     #[test]
     fn memory_is_bounded() {
-        let mut taken = Taken::default();
+        let mut seen = SeenProposals::default();
         for incarnation in 0..2_000 {
-            taken.take(1, incarnation, 1);
+            seen.take(1, incarnation, 1);
         }
-        assert_eq!(taken.windows.len(), MAX_INCARNATIONS);
-        assert!(taken.take(1, 5, 2), "who is known is still heard");
+        assert_eq!(seen.windows.len(), MAX_INCARNATIONS);
+        assert!(seen.take(1, 5, 2), "who is known is still heard");
     }
 }

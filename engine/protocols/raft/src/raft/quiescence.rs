@@ -12,40 +12,40 @@ use crate::{Body, Event, Index, Message, Nanos, NodeId, Output, progress::Mode};
 
 /// The quiescence state of a replica.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rest {
+pub(super) struct Quiescence {
     /// The idle time after which the group quiesces.
     after: Nanos,
     /// The time of the last request.
-    asked: Nanos,
+    last_request: Nanos,
     /// The first heartbeat round that requested the followers to quiesce.
     since: Option<u64>,
-    is_resting: bool,
+    is_quiesced: bool,
 }
 
 impl Raft {
     /// Enables quiescence after the group has been idle for `quiet`. Call this immediately after [`new`](Raft::new),
     /// with the same value on all replicas. By default a group never quiesces.
     pub fn rest_after(&mut self, now: Nanos, quiet: Nanos) {
-        self.rest = Some(Rest {
+        self.quiescence = Some(Quiescence {
             after: quiet,
-            asked: now,
+            last_request: now,
             since: None,
-            is_resting: false,
+            is_quiesced: false,
         });
     }
 
     /// Returns whether the replica is quiesced. If so, no timer runs until the next request.
     pub fn is_resting(&self) -> bool {
-        self.rest.is_some_and(|rest| rest.is_resting)
+        self.quiescence.is_some_and(|quiescence| quiescence.is_quiesced)
     }
 
     /// Wakes the replica, or keeps it awake, because there is work to do. Waking resets the election timer.
     pub fn wake(&mut self, now: Nanos) {
-        let Some(rest) = &mut self.rest else {
+        let Some(quiescence) = &mut self.quiescence else {
             return;
         };
-        (rest.asked, rest.since) = (now, None);
-        if !std::mem::take(&mut rest.is_resting) {
+        (quiescence.last_request, quiescence.since) = (now, None);
+        if !std::mem::take(&mut quiescence.is_quiesced) {
             return;
         }
         self.reset_election_clock(now);
@@ -58,9 +58,9 @@ impl Raft {
     /// Wakes a follower for a vote request. The candidate may merely have restarted, so the leader gets two heartbeat
     /// intervals to make contact.
     fn wake_for_candidate(&mut self, now: Nanos) {
-        let was_resting = self.is_resting();
+        let was_quiesced = self.is_resting();
         self.wake(now);
-        if was_resting && self.role != Role::Leader {
+        if was_quiesced && self.role != Role::Leader {
             let spent =
                 (self.config.election_timeout).saturating_sub(2 * self.config.heartbeat_interval);
             self.contact = now.saturating_sub(spent);
@@ -85,12 +85,12 @@ impl Raft {
 
     /// Returns whether the leader can request its followers to quiesce: the group is idle and all responsive followers
     /// are up to date.
-    pub(crate) fn wants_rest(&self, now: Nanos) -> bool {
-        let Some(rest) = self.rest else {
+    pub(crate) fn can_quiesce(&self, now: Nanos) -> bool {
+        let Some(quiescence) = self.quiescence else {
             return false;
         };
         let last = self.log.last_index();
-        let is_quiet = now >= rest.asked.saturating_add(rest.after)
+        let is_quiet = now >= quiescence.last_request.saturating_add(quiescence.after)
             && self.log.applied == last
             && self.reads.len() == 0
             && self.transferee().is_none()
@@ -100,13 +100,13 @@ impl Raft {
     }
 
     /// Builds the heartbeat or quiesce request for one follower.
-    pub(crate) fn heartbeat(&self, to: NodeId, commit: Index, round: u64, is_rest: bool) -> Body {
+    pub(crate) fn heartbeat(&self, to: NodeId, commit: Index, round: u64, is_quiesce: bool) -> Body {
         let last = self.log.last_index();
         let has_all = self
             .progress
             .iter()
             .any(|p| p.id == to && p.matched == last);
-        match is_rest && has_all {
+        match is_quiesce && has_all {
             true => Body::Rest {
                 last,
                 last_term: self.log.last_term(),
@@ -116,50 +116,50 @@ impl Raft {
         }
     }
 
-    /// Records the start of a heartbeat round. `is_rest` is whether the round requests quiescence.
-    pub(crate) fn note_rest(&mut self, round: u64, is_rest: bool) {
-        if let Some(rest) = &mut self.rest {
-            rest.since = is_rest.then(|| rest.since.unwrap_or(round));
+    /// Records the start of a heartbeat round. `is_quiesce` is whether the round requests quiescence.
+    pub(crate) fn record_quiesce_round(&mut self, round: u64, is_quiesce: bool) {
+        if let Some(quiescence) = &mut self.quiescence {
+            quiescence.since = is_quiesce.then(|| quiescence.since.unwrap_or(round));
         }
     }
 
     /// Quiesces the leader once every responsive follower has acknowledged the request.
-    pub(crate) fn rest_if_agreed(&mut self) {
-        let Some((rest, since)) = self.rest.and_then(|rest| Some((rest, rest.since?))) else {
+    pub(crate) fn quiesce_if_acknowledged(&mut self) {
+        let Some((quiescence, since)) = self.quiescence.and_then(|quiescence| Some((quiescence, quiescence.since?))) else {
             return;
         };
         let own = self.config.id;
         let mut others = self.progress.iter().filter(|p| p.id != own);
         let have_agreed = others.all(|p| p.is_silent || p.round >= since);
-        if have_agreed && !rest.is_resting {
-            self.fall_asleep();
+        if have_agreed && !quiescence.is_quiesced {
+            self.quiesce();
         }
     }
 
     /// Handles the leader's quiesce request. The follower quiesces only if it is up to date.
-    pub(super) fn rest(&mut self, now: Nanos, from: NodeId, last: (Index, u64), round: u64) {
-        self.heard_leader(now, from);
+    pub(super) fn handle_quiesce(&mut self, now: Nanos, from: NodeId, last: (Index, u64), round: u64) {
+        self.record_leader_contact(now, from);
         if self.log.matches(last.0, last.1) {
             self.commit_to(last.0);
         }
         self.send(from, Body::HeartbeatReply { round });
         let is_whole = self.log.commit == self.log.last_index() && self.log.commit == last.0;
-        if is_whole && self.rest.is_some_and(|rest| !rest.is_resting) {
-            self.fall_asleep();
+        if is_whole && self.quiescence.is_some_and(|quiescence| !quiescence.is_quiesced) {
+            self.quiesce();
         }
     }
 
-    fn fall_asleep(&mut self) {
-        if let Some(rest) = &mut self.rest {
-            rest.is_resting = true;
+    fn quiesce(&mut self) {
+        if let Some(quiescence) = &mut self.quiescence {
+            quiescence.is_quiesced = true;
             self.push(Output::Event(Event::Rests));
         }
     }
 
     /// Ends quiescence on a follower because the leader is active, so that the election timer runs again.
-    pub(super) fn stop_resting(&mut self) {
-        if let Some(rest) = &mut self.rest {
-            rest.is_resting = false;
+    pub(super) fn unquiesce(&mut self) {
+        if let Some(quiescence) = &mut self.quiescence {
+            quiescence.is_quiesced = false;
         }
     }
 }
