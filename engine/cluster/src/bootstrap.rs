@@ -12,8 +12,8 @@ use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
 /// The number of retries when another process holds the directory lock, and the interval between them.
-const LOCK_TRIES: u32 = 20;
-const LOCK_PAUSE: Duration = Duration::from_millis(100);
+const LOCK_RETRIES: u32 = 20;
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The reason a node may not join its cluster. The node's own error type has the same variants, with advice for the
 /// operator.
@@ -55,35 +55,35 @@ pub async fn open(
     );
     let id = host.rng("folder").next_u64();
     let mut tries = 0;
-    let folder = loop {
+    let data_dir = loop {
         let (path, identity) = (path.clone(), identity.clone());
         let opened = host.blocking(move |disk| {
-            let mut folder = DataFolder::open(disk, &path, &identity)?;
-            match folder.name(disk, id) {
-                Ok(()) => Ok(folder),
+            let mut data_dir = DataFolder::open(disk, &path, &identity)?;
+            match data_dir.name(disk, id) {
+                Ok(()) => Ok(data_dir),
                 Err(error) => {
-                    folder.close(disk);
+                    data_dir.close(disk);
                     Err(error)
                 }
             }
         });
         match opened.await {
             // A recently killed process may still hold the lock.
-            Err(FolderError::InUse { .. }) if tries < LOCK_TRIES => {
+            Err(FolderError::InUse { .. }) if tries < LOCK_RETRIES => {
                 tries += 1;
-                host.sleep(LOCK_PAUSE).await;
+                host.sleep(LOCK_RETRY_INTERVAL).await;
             }
             opened => break opened?,
         }
     };
-    let folder = match confirm(among_peers, config, folder, mutant).await {
-        Ok(folder) => folder,
-        Err((folder, error)) => {
-            host.blocking(move |disk| folder.close(disk)).await;
+    let data_dir = match confirm(among_peers, config, data_dir, mutant).await {
+        Ok(data_dir) => data_dir,
+        Err((data_dir, error)) => {
+            host.blocking(move |disk| data_dir.close(disk)).await;
             return Err(error);
         }
     };
-    Ok((folder, start))
+    Ok((data_dir, start))
 }
 
 /// Locks the data directory of an embedded node without contacting other members.

@@ -50,12 +50,12 @@ enum Source {
 struct Known {
     source: Source,
     /// The files named in the configuration, which may differ from those in use.
-    wanted: Source,
+    configured: Source,
     texts: Vec<String>,
     /// The reason the other side would reject the certificate in use.
-    flaw: Option<String>,
+    certificate_error: Option<String>,
     /// The error from the last attempt to load the files.
-    fault: Option<String>,
+    load_error: Option<String>,
 }
 
 enum Built {
@@ -137,7 +137,7 @@ impl Source {
 
 impl Built {
     /// Returns the reason the other side would reject this certificate, which is the first of `texts`.
-    fn flaw(&self, host: &Host, texts: &[String]) -> Option<String> {
+    fn certificate_error(&self, host: &Host, texts: &[String]) -> Option<String> {
         match (expiry(texts), self) {
             (Some(end), _) if end < host.unix_time() => {
                 Some(format!("it expired at {}", rfc3339(end)))
@@ -160,7 +160,7 @@ fn expiry(texts: &[String]) -> Option<UnixTime> {
 impl Known {
     /// Returns the earliest expiry among the certificates in use, including chain and CA certificates, and the file
     /// that contains it.
-    fn first_end(&self) -> Option<(UnixTime, &PathBuf)> {
+    fn earliest_expiry(&self) -> Option<(UnixTime, &PathBuf)> {
         let files = self.texts.iter().zip(self.source.files());
         // The second file holds the key. Any certificates in it are unused.
         let ends = files
@@ -172,7 +172,7 @@ impl Known {
     /// Returns a warning if a certificate in use expires soon, or has expired.
     fn expiring(&self, now: UnixTime) -> Option<String> {
         let soon = UnixTime::from_nanos(now.as_nanos() + EXPIRES_SOON.as_nanos() as u64);
-        let (end, file) = self.first_end().filter(|(end, _)| *end < soon)?;
+        let (end, file) = self.earliest_expiry().filter(|(end, _)| *end < soon)?;
         let verb = if end < now { "expired" } else { "expires" };
         let (port, at) = (self.source.port(), rfc3339(end));
         Some(match expiry(&self.texts) == Some(end) {
@@ -206,17 +206,17 @@ impl Credentials {
         for source in Source::all(config) {
             let texts = source.read(host).await?;
             let built = source.build(host, &texts)?;
-            let flaw = built.flaw(host, &texts);
+            let certificate_error = built.certificate_error(host, &texts);
             match built {
                 Built::Clients(acceptor) => loaded.clients = Some(Arc::new(acceptor)),
                 Built::Peers(mutual) => loaded.peers = Some(PeerNetwork::new(host, mutual, plain)),
             }
             loaded.known().push(Known {
-                wanted: source.clone(),
+                configured: source.clone(),
                 source,
                 texts,
-                flaw,
-                fault: None,
+                certificate_error,
+                load_error: None,
             });
         }
         Ok(loaded)
@@ -239,7 +239,7 @@ impl Credentials {
     }
 
     /// Returns the number of failed peer handshakes.
-    pub fn peers_refused(&self) -> u64 {
+    pub fn failed_handshakes(&self) -> u64 {
         self.peers.as_ref().map_or(0, PeerNetwork::failed)
     }
 
@@ -248,27 +248,27 @@ impl Credentials {
         let sources: Vec<Source> = self
             .known()
             .iter()
-            .map(|known| known.wanted.clone())
+            .map(|known| known.configured.clone())
             .collect();
         for source in sources {
-            self.take_up(source).await;
+            self.reload_source(source).await;
         }
     }
 
     /// Loads the files named in a new configuration. TLS is not enabled on a port that started without it.
     pub async fn reload(&self, config: &Config) {
         for source in Source::all(config) {
-            self.take_up(source).await;
+            self.reload_source(source).await;
         }
     }
 
-    async fn take_up(&self, source: Source) {
+    async fn reload_source(&self, source: Source) {
         let (read, port) = (source.read(&self.host).await, source.port());
         let mut all = self.known();
         let Some(known) = all.iter_mut().find(|known| known.source.port() == port) else {
             return;
         };
-        known.wanted = source.clone();
+        known.configured = source.clone();
         let renewed = read.and_then(|texts| {
             if texts == known.texts && source == known.source {
                 return Ok(());
@@ -276,12 +276,12 @@ impl Credentials {
             let built = source.build(&self.host, &texts)?;
             // A change of only the CA is always applied: the node's own certificate is no reason to keep trusting the
             // old CA.
-            match built.flaw(&self.host, &texts) {
+            match built.certificate_error(&self.host, &texts) {
                 Some(detail) if texts[0] != known.texts[0] => {
                     let file = source.files()[0].clone();
                     return Err(CredentialError { file, detail });
                 }
-                flaw => known.flaw = flaw,
+                certificate_error => known.certificate_error = certificate_error,
             }
             match (built, &self.clients, &self.peers) {
                 (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
@@ -293,7 +293,7 @@ impl Credentials {
             tracing::info!(port, expires, "new certificates or keys are in use");
             Ok(())
         });
-        known.fault = renewed.err().map(|error| error.to_string());
+        known.load_error = renewed.err().map(|error| error.to_string());
     }
 
     /// Returns, for each port with a certificate, the earliest expiry of that certificate and its CA certificates.
@@ -301,14 +301,14 @@ impl Credentials {
         let all = self.known();
         let expiries = all
             .iter()
-            .filter_map(|known| Some((known.source.port(), known.first_end()?.0)));
+            .filter_map(|known| Some((known.source.port(), known.earliest_expiry()?.0)));
         expiries.collect()
     }
 
     /// Returns an error for the first certificate in use that the other side would reject.
-    pub fn flaw(&self) -> Option<CredentialError> {
+    pub fn certificate_error(&self) -> Option<CredentialError> {
         self.known().iter().find_map(|known| {
-            let (file, detail) = (known.source.files()[0].clone(), known.flaw.clone()?);
+            let (file, detail) = (known.source.files()[0].clone(), known.certificate_error.clone()?);
             Some(CredentialError { file, detail })
         })
     }
@@ -321,12 +321,12 @@ impl Credentials {
             .iter()
             .filter_map(|known| known.expiring(now))
             .collect();
-        warnings.extend(self.flaw().map(|flaw| flaw.to_string()));
+        warnings.extend(self.certificate_error().map(|error| error.to_string()));
         let all = self.known();
-        let faults = all.iter().filter_map(|known| known.fault.as_ref());
+        let load_errors = all.iter().filter_map(|known| known.load_error.as_ref());
         warnings.extend(
-            faults
-                .map(|fault| format!("{fault}. The node keeps using the previously loaded files")),
+            load_errors
+                .map(|load_error| format!("{load_error}. The node keeps using the previously loaded files")),
         );
         warnings
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     group_bootstrap::GroupBootstrap,
-    groups::{Starter, Want},
+    groups::{Starter, StartCondition},
     replica::VERSION_TIMEOUT,
 };
 use holdfast_api::{
@@ -26,7 +26,7 @@ const TABLES_SNAPSHOT_BYTES: u64 = 16 << 20;
 /// The temporary name of a file fetched from another member.
 const FETCHED: &str = "fetched.tmp";
 /// Interval between attempts to fetch a file.
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+const FETCH_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Shortens the in-memory log of a group of tables.
 pub fn shorten_log(settings: &mut Settings) {
@@ -51,7 +51,7 @@ impl ClusterHandle for Starter {
     }
 
     fn directory(&self, spec: &GroupSpec) -> PathBuf {
-        self.folder.join(spec.name)
+        self.directory.join(spec.name)
     }
 
     fn add_group(
@@ -59,15 +59,15 @@ impl ClusterHandle for Starter {
         spec: &'static GroupSpec,
         open: OpenMachine,
     ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>) {
-        let want = spec.lazy_since.map_or(Want::Always, |_| Want::OnceFounded);
-        self.groups.want(spec.name, want);
+        let condition = spec.lazy_since.map_or(StartCondition::Always, |_| StartCondition::OnceCreated);
+        self.groups.require(spec.name, condition);
 
         let bootstrap = GroupBootstrap {
             starter: self.clone(),
             name: spec.name,
             since: spec.lazy_since.unwrap_or_default(),
         };
-        let (begun, group) = watch::channel(None);
+        let (handle_sender, group) = watch::channel(None);
         let group = LateGroup {
             group: DiskGroup::new(group),
             founder: Arc::new(bootstrap.clone()),
@@ -76,10 +76,10 @@ impl ClusterHandle for Starter {
             spec,
             directory: self.directory(spec).join(spec.files),
             open,
-            begun,
+            handle_sender,
         };
         let started = async move {
-            if want == Want::OnceFounded && !bootstrap.is_founded_later().await {
+            if condition == StartCondition::OnceCreated && !bootstrap.wait_until_created().await {
                 return None;
             }
             start.run(bootstrap.starter).await
@@ -94,7 +94,7 @@ struct DiskStart {
     /// The directory of its files.
     directory: PathBuf,
     open: OpenMachine,
-    begun: watch::Sender<Option<Result<DiskHandle, String>>>,
+    handle_sender: watch::Sender<Option<Result<DiskHandle, String>>>,
 }
 
 impl DiskStart {
@@ -106,20 +106,20 @@ impl DiskStart {
         starter.settings.keep_entries = starter.settings.keep_entries.min(KEPT_ENTRIES);
         let GroupSpec { name, title, .. } = *self.spec;
         let machine = match self.open(&starter).await {
-            Ok((machine, damage)) => {
-                if let Some(damage) = damage {
-                    starter.is_spare = true;
+            Ok((machine, corruption)) => {
+                if let Some(corruption) = corruption {
+                    starter.tolerates_failure = true;
                     let remedy = self.remedy(&starter);
-                    starter.groups.note(name, &format!("{damage}. {remedy}"));
+                    starter.groups.record_corruption(name, &format!("{corruption}. {remedy}"));
                 }
                 machine
             }
             // No other member could replace the file.
             Err(error @ SegmentsError::Damaged { .. }) => {
                 let remedy = self.remedy(&starter);
-                let fault = format!("{title} cannot be used: {error}. {remedy}");
-                starter.groups.give_up(name, &fault);
-                self.begun.send_replace(Some(Err(fault)));
+                let message = format!("{title} cannot be used: {error}. {remedy}");
+                starter.groups.abandon(name, &message);
+                self.handle_sender.send_replace(Some(Err(message)));
                 return None;
             }
             Err(error) => {
@@ -138,18 +138,18 @@ impl DiskStart {
                 return None;
             }
         };
-        self.begun.send_replace(Some(Ok(replica.disk())));
+        self.handle_sender.send_replace(Some(Ok(replica.disk())));
         // Other corruption is repaired at the next start.
-        let advice = match starter.is_spare {
+        let advice = match starter.tolerates_failure {
             true => format!(". {}", self.remedy(&starter)),
             false => String::new(),
         };
-        let (mut failed, begun) = (replica.failed(), self.begun);
+        let (mut failed, handle_sender) = (replica.failed(), self.handle_sender);
         starter.host.spawn("disk-group-failure", async move {
             if let Ok(why) = failed.wait_for(Option::is_some).await {
                 let why = why.as_deref().unwrap_or_default();
-                let fault = format!("{title} cannot be used: {why}{advice}");
-                begun.send_replace(Some(Err(fault)));
+                let message = format!("{title} cannot be used: {why}{advice}");
+                handle_sender.send_replace(Some(Err(message)));
             }
         });
         Some(replica.disk())
@@ -171,15 +171,15 @@ impl DiskStart {
         &self,
         starter: &Starter,
     ) -> Result<(Box<dyn DiskMachine>, Option<String>), SegmentsError> {
-        let (host, mut damage) = (&starter.host, None);
+        let (host, mut corruption) = (&starter.host, None);
         loop {
-            let (open, repairs) = (self.open.clone(), damage.is_none());
+            let (open, repairs) = (self.open.clone(), corruption.is_none());
             let opened = host.blocking(move |disk| open(disk, repairs)).await;
             let (file, why) = match opened {
                 Err(SegmentsError::Damaged { file, why }) if repairs => (file, why),
                 opened => {
                     starter.groups.mark_repaired(self.spec.name);
-                    return opened.map(|machine| (machine, damage));
+                    return opened.map(|machine| (machine, corruption));
                 }
             };
             let copy = self.directory.join(FETCHED);
@@ -196,26 +196,26 @@ impl DiskStart {
                         ),
                         Err(error) => {
                             tracing::warn!(%error, "cannot use a file fetched from another member");
-                            host.sleep(ASK_AGAIN).await;
+                            host.sleep(FETCH_RETRY_INTERVAL).await;
                         }
                     }
                 }
                 Fetched::Nowhere => {
                     let known =
                         format!("the file {file} is corrupt ({why}), and no other member has it");
-                    damage = Some(known);
+                    corruption = Some(known);
                 }
                 Fetched::Unknown => {
-                    if !starter.groups.faults().contains_key(self.spec.name) {
-                        let fault = format!(
+                    if !starter.groups.corruptions().contains_key(self.spec.name) {
+                        let message = format!(
                             "the file {file} of {} is corrupt ({why}). This node keeps requesting it from the other \
                              members until all have responded. If it is corrupt on all members, replace it with an \
                              intact copy on one of them",
                             self.spec.title
                         );
-                        starter.groups.note(self.spec.name, &fault);
+                        starter.groups.record_corruption(self.spec.name, &message);
                     }
-                    host.sleep(ASK_AGAIN).await;
+                    host.sleep(FETCH_RETRY_INTERVAL).await;
                 }
             }
         }

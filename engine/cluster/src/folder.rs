@@ -1,18 +1,18 @@
 //! The data directory: its identity, and the lock that restricts it to one process.
 //!
 //! ```text
-//! <data>/lock        held by the process that uses the folder
-//! <data>/identity    whose data this is: TOML, its last line a CRC-32C of the lines before
+//! <data>/lock        held by the process that uses the directory
+//! <data>/identity    the cluster and node (TOML); the last line is a CRC-32C of the preceding lines
 //! <data>/replica/    log, hard state, snapshots
-//! <data>/groups/     the same of each group beside the first
+//! <data>/groups/     the same for each group except the first
 //! <data>/tables.db   the tables of the services, as of one index of the log
 //! <data>/blobs/      content-addressed blobs
-//! <data>/dht/        what the node knows of the DHT
+//! <data>/dht/        the node's DHT tables
 //! <data>/gnutella/   shares, hashes, known hosts and downloads of Gnutella
 //! <data>/warc/       the archives of crawl jobs
-//! <data>/peers       the members' addresses as they were told last (TOML)
-//! <data>/roster      where the members are, as last found through the DHT; signed
-//! <data>/restoring   there while `engine restore` fills the folder
+//! <data>/peers       the last configured member addresses (TOML)
+//! <data>/roster      the signed member list last discovered through the DHT
+//! <data>/restoring   exists while `engine restore` writes the directory
 //! ```
 
 use crate::{config::group_of, lineage::Lineage, replica::store_options};
@@ -30,7 +30,7 @@ const FORMAT: u32 = 2;
 /// reject the directory.
 const SEALED: u32 = 3;
 /// Held while a running node changes its identity file, which two tasks can do.
-static AMENDING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+static IDENTITY_WRITE_LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
 /// Maximum size of the identity file.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the tables file.
@@ -125,7 +125,7 @@ impl Identity {
     }
 
     /// Returns this identity with the given data ID, where zero means unknown.
-    pub(crate) fn born(mut self, data_id: u64) -> Self {
+    pub(crate) fn with_data_id(mut self, data_id: u64) -> Self {
         self.birth = match data_id {
             0 => String::new(),
             data_id => format!("{data_id:016x}"),
@@ -134,7 +134,7 @@ impl Identity {
     }
 
     /// Returns this identity with a directory ID, unless it already has one.
-    fn named(mut self, id: u64) -> Self {
+    fn with_directory_id(mut self, id: u64) -> Self {
         if self.folder.is_empty() {
             self.folder = format!("{:016x}", id.max(1));
         }
@@ -143,7 +143,7 @@ impl Identity {
 
     /// Returns the random ID of the directory, or zero if it has none.
     #[doc(hidden)]
-    pub fn folder_id(&self) -> u64 {
+    pub fn directory_id(&self) -> u64 {
         u64::from_str_radix(&self.folder, 16).unwrap_or(0)
     }
 
@@ -166,10 +166,10 @@ impl Identity {
         }
     }
 
-    /// Reads the identity file of `folder`. Returns `None` if there is none.
+    /// Reads the identity file of `data_dir`. Returns `None` if there is none.
     #[doc(hidden)]
-    pub fn find(disk: &mut dyn Disk, folder: &Path) -> Result<Option<Identity>, FolderError> {
-        let path = folder.join("identity");
+    pub fn find(disk: &mut dyn Disk, data_dir: &Path) -> Result<Option<Identity>, FolderError> {
+        let path = data_dir.join("identity");
         match read_file(disk, &path, MAX_IDENTITY_BYTES) {
             Ok(text) => match Identity::decode(&text) {
                 Some(identity) => Ok(Some(identity)),
@@ -180,31 +180,31 @@ impl Identity {
         }
     }
 
-    /// Writes the identity file of `folder`.
-    pub(crate) fn write(&self, disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+    /// Writes the identity file of `data_dir`.
+    pub(crate) fn write(&self, disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
         let text = self.encode();
-        let written = write_durably(disk, folder, "identity", text.as_bytes());
+        let written = write_durably(disk, data_dir, "identity", text.as_bytes());
         written.map_err(|error| FolderError::Disk {
-            path: folder.join("identity"),
+            path: data_dir.join("identity"),
             error,
         })
     }
 
     /// Writes the identity file while the node runs.
-    pub(crate) fn amend(&self, disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
-        let _alone = AMENDING.lock();
-        self.write(disk, folder)
+    pub(crate) fn update(&self, disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
+        let _guard = IDENTITY_WRITE_LOCK.lock();
+        self.write(disk, data_dir)
     }
 
-    /// Makes programs older than data version 14 reject `folder`. Call it periodically, because a later write of the
-    /// data ID can undo it.
+    /// Makes programs older than data version 14 reject `data_dir`. Call it periodically, because a later write of
+    /// the data ID can undo it.
     #[doc(hidden)]
-    pub fn seal(disk: &mut dyn Disk, folder: &Path) {
-        let _alone = AMENDING.lock();
-        let sealed = Identity::find(disk, folder).and_then(|found| match found {
+    pub fn seal(disk: &mut dyn Disk, data_dir: &Path) {
+        let _guard = IDENTITY_WRITE_LOCK.lock();
+        let sealed = Identity::find(disk, data_dir).and_then(|found| match found {
             Some(own) if own.format == FORMAT => {
                 let format = SEALED;
-                Identity { format, ..own }.write(disk, folder)
+                Identity { format, ..own }.write(disk, data_dir)
             }
             _ => Ok(()),
         });
@@ -363,7 +363,7 @@ impl DataFolder {
             },
             _ => failed(&lock_path)(error),
         })?;
-        let mut folder = DataFolder {
+        let mut data_dir = DataFolder {
             path: path.to_owned(),
             lock,
             identity: identity.clone(),
@@ -371,18 +371,18 @@ impl DataFolder {
         let file = path.join("identity");
         let checked = match read_file(disk, &file, MAX_IDENTITY_BYTES) {
             Ok(text) => compare(path, &text, identity).map(|found| {
-                folder.identity = found;
+                data_dir.identity = found;
             }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                refuse_half_restored(disk, path)
-                    .and_then(|()| folder.identify(disk, identity.clone()))
+                reject_partial_restore(disk, path)
+                    .and_then(|()| data_dir.set_identity(disk, identity.clone()))
             }
             Err(error) => Err(failed(&file)(error)),
         };
-        match checked.and_then(|()| folder.prepare_replica(disk)) {
-            Ok(()) => Ok(folder),
+        match checked.and_then(|()| data_dir.prepare_replica(disk)) {
+            Ok(()) => Ok(data_dir),
             Err(error) => {
-                folder.close(disk);
+                data_dir.close(disk);
                 Err(error)
             }
         }
@@ -394,7 +394,7 @@ impl DataFolder {
         if !self.identity.is_only_initial_member() || has_replica(disk, &self.path)? {
             return Ok(());
         }
-        refuse_used(disk, &self.path, &self.identity)?;
+        ensure_unused(disk, &self.path, &self.identity)?;
         let path = self.replica().join("log");
         disk.create_dir(&path)
             .map_err(|error| FolderError::Disk { path, error })
@@ -408,7 +408,7 @@ impl DataFolder {
         match read_file(disk, &file, MAX_IDENTITY_BYTES) {
             Ok(text) => check_parts(disk, path, &compare(path, &text, identity)?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                refuse_half_restored(disk, path)
+                reject_partial_restore(disk, path)
             }
             Err(error) => Err(FolderError::Disk { path: file, error }),
         }
@@ -416,14 +416,14 @@ impl DataFolder {
 
     /// Assigns the directory an ID, unless it has one.
     pub(crate) fn name(&mut self, disk: &mut dyn Disk, id: u64) -> Result<(), FolderError> {
-        match self.identity.folder_id() {
-            0 => self.identify(disk, self.identity.clone().named(id)),
+        match self.identity.directory_id() {
+            0 => self.set_identity(disk, self.identity.clone().with_directory_id(id)),
             _ => Ok(()),
         }
     }
 
     /// Replaces the directory's identity.
-    pub(crate) fn identify(
+    pub(crate) fn set_identity(
         &mut self,
         disk: &mut dyn Disk,
         identity: Identity,
@@ -442,9 +442,9 @@ impl DataFolder {
         if lineage.initial_members != self.identity.members {
             clear(disk, &self.replica())?;
         }
-        let mut identity = self.identity.clone().after(lineage.recovery).born(0);
+        let mut identity = self.identity.clone().after(lineage.recovery).with_data_id(0);
         identity.members = lineage.initial_members;
-        self.identify(disk, identity)
+        self.set_identity(disk, identity)
     }
 
     /// Returns the directory's identity: its cluster, its node and the initial members.
@@ -514,22 +514,22 @@ impl DataFolder {
 }
 
 /// Decodes a directory's identity file and checks that it matches the expected cluster and node.
-fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
-    let folder = folder.to_owned();
+fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
+    let data_dir = data_dir.to_owned();
     let Some(found) = Identity::decode(text) else {
         return Err(FolderError::Damaged {
-            file: folder.join("identity"),
+            file: data_dir.join("identity"),
         });
     };
     if ![FORMAT, SEALED].contains(&found.format) {
         return Err(FolderError::OtherFormat {
-            folder,
+            folder: data_dir,
             found: found.format,
         });
     }
     if found.cluster_id != expected.cluster_id {
         return Err(FolderError::OtherCluster {
-            folder,
+            folder: data_dir,
             found: found.cluster,
             found_id: found.cluster_id,
             expected: expected.cluster.clone(),
@@ -538,7 +538,7 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
     }
     if found.node != expected.node {
         return Err(FolderError::OtherNode {
-            folder,
+            folder: data_dir,
             found: found.node,
             expected: expected.node,
         });
@@ -547,16 +547,16 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
 }
 
 /// Checks that a directory with this identity has the log, snapshot and tables needed to start.
-fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
-    if identity.is_only_initial_member() && !has_replica(disk, folder)? {
-        return refuse_used(disk, folder, identity);
+fn check_parts(disk: &mut dyn Disk, data_dir: &Path, identity: &Identity) -> Result<(), FolderError> {
+    if identity.is_only_initial_member() && !has_replica(disk, data_dir)? {
+        return ensure_unused(disk, data_dir, identity);
     }
-    let directory = replica_of(folder);
+    let directory = replica_of(data_dir);
     let needs_tables = check_files(disk, &directory, &identity.store_options())
         .map_err(|error| FolderError::Replica { directory, error })?;
-    match needs_tables && !has_tables(disk, folder)? {
+    match needs_tables && !has_tables(disk, data_dir)? {
         true => Err(FolderError::PartLost {
-            folder: folder.to_owned(),
+            folder: data_dir.to_owned(),
             part: TABLES,
         }),
         false => Ok(()),
@@ -564,22 +564,22 @@ fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Resul
 }
 
 /// Rejects a directory without a replica if there is evidence that it had one.
-fn refuse_used(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
-    match identity.data_id() != 0 || has_tables(disk, folder)? {
+fn ensure_unused(disk: &mut dyn Disk, data_dir: &Path, identity: &Identity) -> Result<(), FolderError> {
+    match identity.data_id() != 0 || has_tables(disk, data_dir)? {
         true => Err(FolderError::PartLost {
-            folder: folder.to_owned(),
+            folder: data_dir.to_owned(),
             part: "replica",
         }),
         false => Ok(()),
     }
 }
 
-fn has_replica(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
-    Ok(!names_in(disk, replica_of(folder))?.is_empty())
+fn has_replica(disk: &mut dyn Disk, data_dir: &Path) -> Result<bool, FolderError> {
+    Ok(!names_in(disk, replica_of(data_dir))?.is_empty())
 }
 
-fn has_tables(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
-    Ok(names_in(disk, folder.to_owned())?
+fn has_tables(disk: &mut dyn Disk, data_dir: &Path) -> Result<bool, FolderError> {
+    Ok(names_in(disk, data_dir.to_owned())?
         .iter()
         .any(|name| name == TABLES))
 }
@@ -594,13 +594,13 @@ fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, FolderErr
 
 /// Rejects a partially restored directory. A restore writes the identity last; without this check, a node would adopt
 /// the partial data as its own.
-fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+fn reject_partial_restore(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
     match disk
-        .list(folder)
+        .list(data_dir)
         .is_ok_and(|names| names.iter().any(|name| name == RESTORING))
     {
         true => Err(FolderError::HalfRestored {
-            folder: folder.to_owned(),
+            folder: data_dir.to_owned(),
         }),
         false => Ok(()),
     }
@@ -608,8 +608,8 @@ fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), Folder
 
 /// Returns the path of the file with the last discovered member addresses in a data directory.
 #[doc(hidden)]
-pub fn roster_file(folder: &Path) -> PathBuf {
-    folder.join("roster")
+pub fn roster_file(data_dir: &Path) -> PathBuf {
+    data_dir.join("roster")
 }
 
 /// Returns the members of the cluster that a data directory belongs to, or `None` if it belongs to none yet. Does not
@@ -618,14 +618,14 @@ pub fn roster_file(folder: &Path) -> PathBuf {
 /// # Errors
 /// If the identity file exists but cannot be read. Its cluster and node are checked only when the directory is opened.
 #[doc(hidden)]
-pub fn members_of(disk: &mut dyn Disk, folder: &Path) -> Result<Option<Vec<u64>>, FolderError> {
-    Ok(Identity::find(disk, folder)?.map(|identity| identity.members))
+pub fn members_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<Option<Vec<u64>>, FolderError> {
+    Ok(Identity::find(disk, data_dir)?.map(|identity| identity.members))
 }
 
-/// Removes all files below `folder`, keeping the directories.
-pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
-    for name in disk.list(folder).unwrap_or_default() {
-        let path = folder.join(name);
+/// Removes all files below `directory`, keeping the directories.
+pub(crate) fn clear(disk: &mut dyn Disk, directory: &Path) -> Result<(), FolderError> {
+    for name in disk.list(directory).unwrap_or_default() {
+        let path = directory.join(name);
         match disk.remove(&path) {
             Ok(()) => {}
             Err(_) if disk.list(&path).is_ok() => clear(disk, &path)?,
@@ -636,8 +636,8 @@ pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderErro
 }
 
 /// Returns the directory of the first group's log within a data directory.
-pub(crate) fn replica_of(folder: &Path) -> PathBuf {
-    folder.join("replica")
+pub(crate) fn replica_of(data_dir: &Path) -> PathBuf {
+    data_dir.join("replica")
 }
 
 #[cfg(test)]
@@ -647,7 +647,7 @@ mod tests {
     #[test]
     fn an_identity_survives_and_damage_is_seen() {
         let identity = Identity::new("demo", 7, 3, [3, 1, 2]).after(RecoveryId(0x0123));
-        let identity = identity.born(0x0456);
+        let identity = identity.with_data_id(0x0456);
         assert_eq!(identity.data_id(), 0x0456);
         assert_eq!(identity.members, [1, 2, 3]);
         let text = identity.encode();

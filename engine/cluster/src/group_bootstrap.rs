@@ -17,10 +17,10 @@ pub(crate) struct GroupBootstrap {
 
 impl GroupBootstrap {
     /// Waits until the cluster has the group. Returns false if the node stops first.
-    pub async fn is_founded_later(&self) -> bool {
+    pub async fn wait_until_created(&self) -> bool {
         let mut cluster = self.starter.first.cluster();
-        let founded = cluster.wait_for(|cluster| cluster.groups.contains_key(self.name));
-        founded.await.is_ok()
+        let created = cluster.wait_for(|cluster| cluster.groups.contains_key(self.name));
+        created.await.is_ok()
     }
 
     fn is_known(&self) -> bool {
@@ -92,7 +92,7 @@ impl GroupCreator for GroupBootstrap {
             if self.is_founded().await? {
                 return Ok(());
             }
-            let refused = |why: String| {
+            let unavailable = |why: String| {
                 Problem::new(
                     ProblemKind::Unavailable,
                     format!("{} cannot start yet: {why}", self.name),
@@ -100,14 +100,14 @@ impl GroupCreator for GroupBootstrap {
             };
             let command = GroupCommand::Found {
                 name: self.name.to_owned(),
-                founders: self.initial_members().await.map_err(refused)?,
+                founders: self.initial_members().await.map_err(unavailable)?,
             };
             self.starter
                 .first
                 .change_group(command)
                 .await
                 .map_err(unread)?
-                .map_err(|rejection| refused(rejection.to_string()))
+                .map_err(|rejection| unavailable(rejection.to_string()))
         })
     }
 }

@@ -21,7 +21,7 @@ use std::{
 use tokio::sync::watch;
 
 /// The number of election timeouts without a request after which a group quiesces.
-const RESTS_AFTER: u32 = 10;
+const QUIESCE_AFTER_TIMEOUTS: u32 = 10;
 
 /// The groups running on this node. Clones share state.
 #[derive(Clone)]
@@ -32,16 +32,16 @@ pub struct Groups {
     /// Whether a restart resolves the failure.
     starts_again: Arc<AtomicBool>,
     /// Corruption that does not stop the node, by group name.
-    faults: Arc<Mutex<BTreeMap<String, String>>>,
+    corruptions: Arc<Mutex<BTreeMap<String, String>>>,
     /// The groups that the node should run, whether or not they have started.
-    wanted: Arc<Mutex<BTreeMap<String, Want>>>,
+    required: Arc<Mutex<BTreeMap<String, StartCondition>>>,
 }
 
 /// The condition under which a node should run a group.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Want {
+pub enum StartCondition {
     Always,
-    OnceFounded,
+    OnceCreated,
 }
 
 impl Default for Groups {
@@ -50,8 +50,8 @@ impl Default for Groups {
             by_name: Arc::default(),
             failed: watch::Sender::new(None),
             starts_again: Arc::default(),
-            faults: Arc::default(),
-            wanted: Arc::default(),
+            corruptions: Arc::default(),
+            required: Arc::default(),
         }
     }
 }
@@ -62,7 +62,7 @@ trait Group: Send + Sync {
     fn capture(
         &self,
         consistency: Consistency,
-        spare: PathBuf,
+        temp_path: PathBuf,
     ) -> BoxFuture<'_, Result<Taken, Problem>>;
     fn tasks(&self) -> Vec<TaskStatus>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
@@ -76,9 +76,9 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
     fn capture(
         &self,
         consistency: Consistency,
-        spare: PathBuf,
+        temp_path: PathBuf,
     ) -> BoxFuture<'_, Result<Taken, Problem>> {
-        Box::pin(async move { Ok(Taken::of(self, consistency, spare).await?.0) })
+        Box::pin(async move { Ok(Taken::of(self, consistency, temp_path).await?.0) })
     }
 
     fn tasks(&self) -> Vec<TaskStatus> {
@@ -120,19 +120,19 @@ impl Groups {
         &self,
         name: &str,
         consistency: Consistency,
-        spare: PathBuf,
+        temp_path: PathBuf,
     ) -> Option<Result<Taken, Problem>> {
-        let wanted = self
-            .wanted
+        let required = self
+            .required
             .lock()
             .expect("no panic under this lock")
             .contains_key(name);
-        if !wanted {
+        if !required {
             return None;
         }
         let group = self.lock().get(name).cloned();
-        Some(match group.filter(|_| !self.faults().contains_key(name)) {
-            Some(group) => group.capture(consistency, spare).await,
+        Some(match group.filter(|_| !self.corruptions().contains_key(name)) {
+            Some(group) => group.capture(consistency, temp_path).await,
             None => Err(Problem::new(
                 ProblemKind::Unavailable,
                 format!(
@@ -144,20 +144,20 @@ impl Groups {
     }
 
     /// Registers a group that the node should run, and without which it is not ready.
-    pub fn want(&self, name: &str, want: Want) {
-        let mut wanted = self.wanted.lock().expect("no panic under this lock");
-        wanted.insert(name.to_owned(), want);
+    pub fn require(&self, name: &str, condition: StartCondition) {
+        let mut required = self.required.lock().expect("no panic under this lock");
+        required.insert(name.to_owned(), condition);
     }
 
     /// Returns the cluster's groups that are disabled on this node.
-    pub(crate) fn switched_off(&self, cluster: &Cluster) -> Vec<String> {
-        let wanted = self
-            .wanted
+    pub(crate) fn disabled(&self, cluster: &Cluster) -> Vec<String> {
+        let required = self
+            .required
             .lock()
             .expect("no panic under this lock")
             .clone();
         let is_off =
-            |name: &&String| !wanted.contains_key(*name) && !self.lock().contains_key(*name);
+            |name: &&String| !required.contains_key(*name) && !self.lock().contains_key(*name);
         cluster.groups.keys().filter(is_off).cloned().collect()
     }
 
@@ -170,22 +170,22 @@ impl Groups {
         cluster: watch::Receiver<Arc<Cluster>>,
     ) -> Option<String> {
         let cluster = cluster.borrow().clone();
-        let mut wanted = self
-            .wanted
+        let mut required = self
+            .required
             .lock()
             .expect("no panic under this lock")
             .clone();
-        wanted.retain(|name, want| *want == Want::Always || cluster.groups.contains_key(name));
-        wanted.retain(|name, _| !host.is_stopped(name));
-        if wanted.is_empty() {
+        required.retain(|name, condition| *condition == StartCondition::Always || cluster.groups.contains_key(name));
+        required.retain(|name, _| !host.is_stopped(name));
+        if required.is_empty() {
             return None;
         }
-        let (known, faults) = (self.status().await, self.faults());
-        wanted.into_keys().find_map(|name| {
+        let (known, corruptions) = (self.status().await, self.corruptions());
+        required.into_keys().find_map(|name| {
             let status = known.iter().find(|(known, _)| *known == name);
             let why = match status {
-                _ if faults.contains_key(&name) && cluster.members.len() < 2 => return None,
-                _ if faults.contains_key(&name) => "is corrupt: see `engine status` for details",
+                _ if corruptions.contains_key(&name) && cluster.members.len() < 2 => return None,
+                _ if corruptions.contains_key(&name) => "is corrupt: see `engine status` for details",
                 None => "is starting",
                 Some((_, status)) if status.waiting.is_some() => {
                     "has no data yet and is waiting to receive it from the other members"
@@ -229,8 +229,8 @@ impl Groups {
     pub async fn failed(&self) -> String {
         let mut failed = self.failed.subscribe();
         let why = failed.wait_for(Option::is_some).await;
-        let why = why.expect("this is the sender");
-        why.clone().expect("it was waited for")
+        let why = why.expect("`self` holds the sender");
+        why.clone().expect("`wait_for` saw a reason")
     }
 
     /// Returns whether a group failed only because the node must restart.
@@ -245,30 +245,30 @@ impl Groups {
     }
 
     /// Records corruption in a group's data that does not stop the node.
-    pub(crate) fn note(&self, name: &str, fault: &str) {
-        tracing::error!(group = name, "{fault}");
-        let mut faults = self.faults.lock().expect("no panic under this lock");
-        faults.insert(name.to_owned(), fault.to_owned());
+    pub(crate) fn record_corruption(&self, name: &str, message: &str) {
+        tracing::error!(group = name, "{message}");
+        let mut corruptions = self.corruptions.lock().expect("no panic under this lock");
+        corruptions.insert(name.to_owned(), message.to_owned());
     }
 
     /// Clears the record of corruption that has been repaired.
     pub(crate) fn mark_repaired(&self, name: &str) {
-        self.faults
+        self.corruptions
             .lock()
             .expect("no panic under this lock")
             .remove(name);
     }
 
     /// Continues without a group whose data cannot be used.
-    pub(crate) fn give_up(&self, name: &str, why: &str) {
+    pub(crate) fn abandon(&self, name: &str, why: &str) {
         self.lock().remove(name);
-        self.note(name, why);
+        self.record_corruption(name, why);
     }
 
     /// Returns the recorded corruption, by group name.
-    pub(crate) fn faults(&self) -> BTreeMap<String, String> {
-        let faults = self.faults.lock().expect("no panic under this lock");
-        faults.clone()
+    pub(crate) fn corruptions(&self) -> BTreeMap<String, String> {
+        let corruptions = self.corruptions.lock().expect("no panic under this lock");
+        corruptions.clone()
     }
 
     /// Spawns a task that records the failure of a group.
@@ -277,7 +277,7 @@ impl Groups {
         host: &Host,
         name: &str,
         group: &ReplicaHandle<S>,
-        is_spare: bool,
+        tolerates_failure: bool,
     ) {
         let (mut failed, groups, name) = (group.failed(), self.clone(), name.to_owned());
         let group = group.clone();
@@ -285,12 +285,12 @@ impl Groups {
         host.spawn("group-failure", async move {
             if let Ok(why) = failed.wait_for(Option::is_some).await {
                 if own.is_stopped(&name) {
-                    return groups.give_up(&name, why.as_deref().unwrap_or_default());
+                    return groups.abandon(&name, why.as_deref().unwrap_or_default());
                 }
-                if is_spare {
-                    let known = groups.faults().remove(&name).unwrap_or_default();
+                if tolerates_failure {
+                    let known = groups.corruptions().remove(&name).unwrap_or_default();
                     let why = why.as_deref().unwrap_or_default();
-                    return groups.give_up(&name, &format!("it has stopped: {why}; {known}"));
+                    return groups.abandon(&name, &format!("it has stopped: {why}; {known}"));
                 }
                 groups
                     .starts_again
@@ -330,14 +330,14 @@ pub struct Starter {
     pub first: ReplicaHandle<Kv>,
     pub groups: Groups,
     /// The directory that has a subdirectory for each group.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     pub segment_bytes: u64,
     pub snapshot_chunk_bytes: usize,
     /// The first group's settings.
     pub settings: Settings,
     /// Whether the node continues if the group fails, because its data is permanently corrupt and a restart would not
     /// help.
-    pub is_spare: bool,
+    pub tolerates_failure: bool,
 }
 
 impl Starter {
@@ -350,15 +350,15 @@ impl Starter {
         let timeout = Duration::from_nanos(self.settings.raft.election_timeout);
         let config = GroupConfig {
             name: name.to_owned(),
-            directory: self.folder.join(name),
+            directory: self.directory.join(name),
             segment_bytes: self.segment_bytes,
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             settings: self.settings.clone(),
-            rest_after: timeout * RESTS_AFTER,
+            rest_after: timeout * QUIESCE_AFTER_TIMEOUTS,
         };
         let started = self.first.start_group(config, machine, extras);
         let group = started.await?;
-        self.groups.watch(&self.host, name, &group, self.is_spare);
+        self.groups.watch(&self.host, name, &group, self.tolerates_failure);
         let known = Arc::new(group.clone());
         self.groups.lock().insert(name.to_owned(), known);
         Ok(group)
@@ -381,11 +381,11 @@ pub(crate) fn reply((name, status): (String, Status), role: &str) -> GroupReply 
 }
 
 /// Builds the entry of a failed group that the node runs without.
-pub(crate) fn given_up((name, fault): (String, String)) -> GroupReply {
+pub(crate) fn failed_reply((name, message): (String, String)) -> GroupReply {
     GroupReply {
         name,
         role: "failed".to_owned(),
-        fault: Some(fault),
+        fault: Some(message),
         ..GroupReply::default()
     }
 }

@@ -15,8 +15,8 @@ struct Peers {
 }
 
 /// Returns the addresses saved in a data directory, or an empty map if they cannot be read.
-pub async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
-    let path = folder.join(FILE);
+pub async fn read(host: &Host, data_dir: &Path) -> BTreeMap<u64, String> {
+    let path = data_dir.join(FILE);
     let read = host.blocking(move |disk| read_file(disk, &path, MAX_BYTES));
     let text = read.await.unwrap_or_default();
     let known: Peers = toml::from_slice(&text).unwrap_or_default();
@@ -28,7 +28,7 @@ pub async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
 
 /// Returns the addresses from the last start, for a configuration without any. They are only hints: the log determines
 /// the membership.
-pub async fn recall(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
+pub async fn last_configured(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
     let mut peers = read(host, &node.data).await;
     if peers.len() < 2 || !peers.contains_key(&node.id) {
         return BTreeMap::new();
@@ -43,7 +43,7 @@ pub async fn recall(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
 }
 
 /// Saves the addresses in the data directory.
-pub async fn keep(host: &Host, config: &Config) {
+pub async fn save(host: &Host, config: &Config) {
     let peers = config.cluster.peers.iter();
     let peers = peers.map(|(node, address)| (node.to_string(), address.clone()));
     let peers = Peers {
@@ -53,11 +53,11 @@ pub async fn keep(host: &Host, config: &Config) {
         return;
     }
     let text = toml::to_string(&peers).expect("addresses encode");
-    let folder = config.node.data.clone();
+    let data_dir = config.node.data.clone();
     let kept = host.blocking(
-        move |disk| match read_file(disk, &folder.join(FILE), MAX_BYTES) {
+        move |disk| match read_file(disk, &data_dir.join(FILE), MAX_BYTES) {
             Ok(known) if known == text.as_bytes() => Ok(()),
-            _ => write_durably(disk, &folder, FILE, text.as_bytes()),
+            _ => write_durably(disk, &data_dir, FILE, text.as_bytes()),
         },
     );
     if let Err(error) = kept.await {

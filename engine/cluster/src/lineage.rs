@@ -23,11 +23,11 @@ use tokio::sync::{mpsc, watch};
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of election timeouts that a recovered node waits for connections from members that are still active. A
 /// leader reconnects to an unresponsive member at least once every four timeouts.
-const WAITING: u32 = 5;
+const RECOVERY_WAIT_TIMEOUTS: u32 = 5;
 /// The number of election timeouts that a node waits for connections before it bootstraps a cluster alone. A member
 /// without a leader connects less often: it must first detect the leader's absence, and it backs off after each failed
 /// attempt.
-const BEGINNING: u32 = 10;
+const BOOTSTRAP_WAIT_TIMEOUTS: u32 = 10;
 
 /// The initial members and the last recovery of a cluster. Nodes with different lineages have different data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,14 +58,14 @@ pub struct Start {
 
 /// Another member's response.
 #[derive(Clone, Debug)]
-struct Answer {
+struct PeerResponse {
     peer: u64,
     lineage: Lineage,
     met: Met,
 }
 
-impl Answer {
-    fn is_of_working(&self, lineage: &Lineage) -> bool {
+impl PeerResponse {
+    fn is_active_in(&self, lineage: &Lineage) -> bool {
         self.lineage == *lineage && self.met.has_leader && self.met.is_settled
     }
 }
@@ -89,20 +89,20 @@ pub(crate) async fn lineage(
         is_settled: false,
         has_begun: false,
     };
-    let folder = config.node.data.clone();
+    let data_dir = config.node.data.clone();
     let known = host
-        .blocking(move |disk| Identity::find(disk, &folder))
+        .blocking(move |disk| Identity::find(disk, &data_dir))
         .await;
     let identity = match known {
         Ok(None) => {
-            begin_alone(host, config, &configured, mutant).await?;
-            let answers = ask(host, config, None).await;
-            let has_begun = answers.iter().any(|answer| {
-                answer.lineage != configured || answer.met.has_leader || answer.met.last.1 > 0
+            wait_before_bootstrap(host, config, &configured, mutant).await?;
+            let responses = query_peers(host, config, None).await;
+            let has_begun = responses.iter().any(|response| {
+                response.lineage != configured || response.met.has_leader || response.met.last.1 > 0
             });
             return Ok(Start {
                 has_begun,
-                ..start(joined(configured, &answers))
+                ..start(joined(configured, &responses))
             });
         }
         Ok(Some(identity)) if identity.cluster_number() == config.cluster.identity() => identity,
@@ -116,26 +116,26 @@ pub(crate) async fn lineage(
         Recovered::New => return Ok(start(own)),
         Recovered::Refused => return Err(JoinError::RecoveryRefused),
     }
-    let mut answers = ask(host, config, Some(&own)).await;
-    refuse_foreign(&identity, &answers)?;
-    if let Some(lineage) = take_over(host, config, identity, &answers).await? {
+    let mut responses = query_peers(host, config, Some(&own)).await;
+    reject_other_data_id(&identity, &responses)?;
+    if let Some(lineage) = adopt_lineage(host, config, identity, &responses).await? {
         return Ok(Start {
             has_begun: true,
             ..start(lineage)
         });
     }
-    refuse_second(&own, config.node.id, &answers)?;
+    reject_separate_bootstrap(&own, config.node.id, &responses)?;
     if config.members().len() > 2 {
         // A single node is not a quorum that continued without this node: it lost its disk and bootstrapped a new
         // cluster.
-        answers.retain(|a| !(a.met.is_alone && a.lineage.recovery.is_before(own.recovery)));
+        responses.retain(|a| !(a.met.is_alone && a.lineage.recovery.is_before(own.recovery)));
     }
-    let checked = check(&own, None, &answers);
+    let checked = check(&own, None, &responses);
     if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
         // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
         // with other stale nodes.
-        let (folder, why) = (folder::replica_of(&config.node.data), error.to_string());
-        let marked = host.blocking(move |disk| refuse(disk, &folder, &why)).await;
+        let (directory, why) = (folder::replica_of(&config.node.data), error.to_string());
+        let marked = host.blocking(move |disk| refuse(disk, &directory, &why)).await;
         if let Err(error) = marked {
             tracing::error!(%error, "cannot mark the data as rejected");
         }
@@ -154,12 +154,12 @@ pub fn same_cluster_check(config: &Config) -> SameClusterCheck {
 }
 
 /// Rejects a start if active members have a different data ID.
-fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
-    let is_foreign = |answer: &&Answer| {
-        let marks = (own.data_id(), answer.met.birth);
-        answer.met.has_leader && marks.0 != 0 && marks.1 != 0 && marks.0 != marks.1
+fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<(), JoinError> {
+    let is_foreign = |response: &&PeerResponse| {
+        let data_ids = (own.data_id(), response.met.birth);
+        response.met.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
     };
-    let others: Vec<u64> = answers.iter().filter(is_foreign).map(|a| a.peer).collect();
+    let others: Vec<u64> = responses.iter().filter(is_foreign).map(|a| a.peer).collect();
     match others.is_empty() {
         true => Ok(()),
         false => Err(JoinError::OtherData { others }),
@@ -168,11 +168,11 @@ fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
 
 /// Rejects a start with the data of a single-member cluster if the peers are active in another cluster, because this
 /// node would continue alone.
-fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), JoinError> {
-    let is_other = |answer: &&Answer| {
-        own.initial_members == [node] && answer.lineage.initial_members != own.initial_members && answer.met.has_leader
+fn reject_separate_bootstrap(own: &Lineage, node: u64, responses: &[PeerResponse]) -> Result<(), JoinError> {
+    let is_other = |response: &&PeerResponse| {
+        own.initial_members == [node] && response.lineage.initial_members != own.initial_members && response.met.has_leader
     };
-    let others: Vec<u64> = answers.iter().filter(is_other).map(|a| a.peer).collect();
+    let others: Vec<u64> = responses.iter().filter(is_other).map(|a| a.peer).collect();
     match others.is_empty() {
         true => Ok(()),
         false => Err(JoinError::BeganAnew { others }),
@@ -183,10 +183,10 @@ fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), Joi
 /// replica stops.
 pub fn persist_data_id(
     host: &Host,
-    folder: &DataFolder,
+    data_dir: &DataFolder,
     mut standing: watch::Receiver<Standing>,
 ) -> TaskHandle {
-    let (path, identity) = (folder.path().to_owned(), folder.identity().clone());
+    let (path, identity) = (data_dir.path().to_owned(), data_dir.identity().clone());
     let inner = host.clone();
     host.spawn("birth", async move {
         let known = standing.wait_for(|standing| standing.birth != 0).await;
@@ -194,8 +194,8 @@ pub fn persist_data_id(
             return;
         };
         if data_id != identity.data_id() {
-            let identity = identity.born(data_id);
-            let written = inner.blocking(move |disk| identity.amend(disk, &path));
+            let identity = identity.with_data_id(data_id);
+            let written = inner.blocking(move |disk| identity.update(disk, &path));
             if let Err(error) = written.await {
                 tracing::warn!(%error, "cannot write the data ID to the identity file");
             }
@@ -205,39 +205,39 @@ pub fn persist_data_id(
 
 /// Assigns the cluster's lineage to a directory without data, if the cluster was bootstrapped without this node.
 /// Returns `None` if the directory has data or no member has a different lineage.
-async fn take_over(
+async fn adopt_lineage(
     host: &Host,
     config: &Config,
     identity: Identity,
-    answers: &[Answer],
+    responses: &[PeerResponse],
 ) -> Result<Option<Lineage>, JoinError> {
     let own = identity.lineage();
-    let has_data = |answer: &Answer| answer.met.has_leader || answer.met.last.1 > 0;
-    if answers
+    let has_data = |response: &PeerResponse| response.met.has_leader || response.met.last.1 > 0;
+    if responses
         .iter()
-        .any(|answer| answer.lineage == own && has_data(answer))
+        .any(|response| response.lineage == own && has_data(response))
     {
         return Ok(None);
     }
-    let theirs = answers
+    let theirs = responses
         .iter()
-        .filter(|answer| match answer.lineage.initial_members == own.initial_members {
-            true => own.recovery.is_before(answer.lineage.recovery),
-            false => answer.met.has_leader,
+        .filter(|response| match response.lineage.initial_members == own.initial_members {
+            true => own.recovery.is_before(response.lineage.recovery),
+            false => response.met.has_leader,
         });
-    let theirs = theirs.map(|answer| &answer.lineage);
+    let theirs = theirs.map(|response| &response.lineage);
     let Some(newest) = theirs.max_by_key(|lineage| lineage.recovery.0).cloned() else {
         return Ok(None);
     };
     let (path, lineage) = (config.node.data.clone(), newest.clone());
     let is_taken = host.blocking(move |disk| {
-        let mut folder = DataFolder::open(disk, &path, &identity)?;
-        let is_empty = reach_in(disk, &folder).is_ok_and(|reach| reach.last_index == 0);
+        let mut data_dir = DataFolder::open(disk, &path, &identity)?;
+        let is_empty = reach_in(disk, &data_dir).is_ok_and(|reach| reach.last_index == 0);
         let result = match is_empty {
-            true => folder.join(disk, lineage),
+            true => data_dir.join(disk, lineage),
             false => Ok(()),
         };
-        folder.close(disk);
+        data_dir.close(disk);
         result.map(|()| is_empty)
     });
     Ok(is_taken.await?.then_some(newest))
@@ -251,21 +251,21 @@ async fn take_over(
 pub(crate) async fn confirm(
     host: &Host,
     config: &Config,
-    folder: DataFolder,
+    data_dir: DataFolder,
     mutant: Option<Mutant>,
 ) -> Result<DataFolder, (DataFolder, JoinError)> {
-    if folder.identity().recovery_state() != Recovered::New {
-        return Ok(folder);
+    if data_dir.identity().recovery_state() != Recovered::New {
+        return Ok(data_dir);
     }
-    let looked = host.blocking(move |disk| {
-        let last = reach_in(disk, &folder).map_or((0, 0), |reach| reach.written);
-        (folder, last)
+    let inspected = host.blocking(move |disk| {
+        let last = reach_in(disk, &data_dir).map_or((0, 0), |reach| reach.written);
+        (data_dir, last)
     });
-    let (mut folder, last) = looked.await;
+    let (mut data_dir, last) = inspected.await;
     let verdict = if planted!(mutant, RecoveryUnconfirmed) {
         Ok(())
     } else {
-        wait(host, config, &folder.identity().lineage(), last).await
+        wait(host, config, &data_dir.identity().lineage(), last).await
     };
     let recovered = match &verdict {
         Ok(()) => Recovered::Accepted,
@@ -273,14 +273,14 @@ pub(crate) async fn confirm(
         Err(_) => Recovered::Refused,
     };
     let decided = host.blocking(move |disk| {
-        let identity = folder.identity().clone().recovered(recovered);
-        let kept = folder.identify(disk, identity);
-        (folder, kept)
+        let identity = data_dir.identity().clone().recovered(recovered);
+        let kept = data_dir.set_identity(disk, identity);
+        (data_dir, kept)
     });
     match (decided.await, verdict) {
-        ((folder, Ok(())), Ok(())) => Ok(folder),
-        ((folder, _), Err(error)) => Err((folder, error)),
-        ((folder, Err(error)), Ok(())) => Err((folder, error.into())),
+        ((data_dir, Ok(())), Ok(())) => Ok(data_dir),
+        ((data_dir, _), Err(error)) => Err((data_dir, error)),
+        ((data_dir, Err(error)), Ok(())) => Err((data_dir, error.into())),
     }
 }
 
@@ -290,7 +290,7 @@ pub(crate) async fn confirm(
 ///
 /// # Errors
 /// If a member of another cluster connects.
-async fn begin_alone(
+async fn wait_before_bootstrap(
     host: &Host,
     config: &Config,
     configured: &Lineage,
@@ -302,7 +302,7 @@ async fn begin_alone(
     if !config.cluster.peers.is_empty() || !is_known || is_planted {
         return Ok(());
     }
-    let timeout = config.raft.election_timeout * BEGINNING;
+    let timeout = config.raft.election_timeout * BOOTSTRAP_WAIT_TIMEOUTS;
     tracing::info!(
         "patience" = ?timeout,
         "no --peer given: this node will bootstrap its own cluster unless members of an existing one contact it now"
@@ -327,32 +327,32 @@ async fn wait(
     own: &Lineage,
     last: (u64, u64),
 ) -> Result<(), JoinError> {
-    let look = async || check(own, Some(last), &ask(host, config, Some(own)).await);
-    look().await?;
-    let timeout = config.raft.election_timeout * WAITING;
+    let check_peers = async || check(own, Some(last), &query_peers(host, config, Some(own)).await);
+    check_peers().await?;
+    let timeout = config.raft.election_timeout * RECOVERY_WAIT_TIMEOUTS;
     let address = config.node.peer_listen;
     tracing::info!(
         "patience" = ?timeout,
         "this node was recovered: checking for members that are still active before it participates"
     );
-    let told = Met {
+    let handshake = Met {
         group: own.group(config),
         founders: own.initial_members.clone(),
         recovery: own.recovery,
         last,
         ..Met::default()
     };
-    let called = await_members(host, address, config.node.id, &told, timeout);
+    let called = await_members(host, address, config.node.id, &handshake, timeout);
     // Two recovered nodes that start together can detect each other only while both are waiting.
-    let refused = async {
+    let rejected = async {
         loop {
             host.sleep(config.raft.election_timeout).await;
-            if let Err(error) = look().await {
+            if let Err(error) = check_peers().await {
                 return error;
             }
         }
     };
-    let called = match first(called, refused).await {
+    let called = match first(called, rejected).await {
         First::One(called) => called.map_err(|error| StartError::Listen { address, error })?,
         First::Other(error) => return Err(error),
     };
@@ -361,15 +361,15 @@ async fn wait(
         return Err(JoinError::StillThere { others });
     }
     // Other nodes may have been recovered and started in the meantime.
-    look().await.map(|_| ())
+    check_peers().await.map(|_| ())
 }
 
 /// Requests the lineage of all other members and returns the responses that arrive in time. Stops early if a response
 /// shows that members with this node's lineage are active.
-async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer> {
+async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<PeerResponse> {
     let timeout = TIMEOUT.min(config.raft.election_timeout);
     let id = config.node.id;
-    let (send, mut answers) = mpsc::channel(1);
+    let (send, mut responses) = mpsc::channel(1);
     for (peer, address) in config.members() {
         if peer == id {
             continue;
@@ -385,7 +385,7 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
     }
     drop(send);
     let mut known = Vec::new();
-    while let Some((peer, met)) = answers.recv().await {
+    while let Some((peer, met)) = responses.recv().await {
         let lineage = Lineage {
             initial_members: met.founders.clone(),
             recovery: met.recovery,
@@ -394,24 +394,24 @@ async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer>
         if lineage.group(config) != met.group {
             continue;
         }
-        known.push(Answer { peer, lineage, met });
-        let last = known.last().expect("it was just put there");
-        if own.is_some_and(|own| last.is_of_working(own)) {
+        known.push(PeerResponse { peer, lineage, met });
+        let last = known.last().expect("a response was just pushed");
+        if own.is_some_and(|own| last.is_active_in(own)) {
             break;
         }
     }
-    known.sort_unstable_by_key(|answer| answer.peer);
+    known.sort_unstable_by_key(|response| response.peer);
     known
 }
 
 /// Returns the most frequent lineage among the responses. In a tie, one with a recovery wins.
-fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
+fn joined(configured: Lineage, responses: &[PeerResponse]) -> Lineage {
     let weight = |lineage: &Lineage| {
-        let same = answers.iter().filter(|answer| answer.lineage == *lineage);
+        let same = responses.iter().filter(|response| response.lineage == *lineage);
         (same.count(), !lineage.recovery.is_none())
     };
-    let said = answers.iter().map(|answer| &answer.lineage);
-    match said.max_by_key(|lineage| weight(lineage)) {
+    let reported = responses.iter().map(|response| &response.lineage);
+    match reported.max_by_key(|lineage| weight(lineage)) {
         Some(lineage) if *lineage != configured => {
             let initial_members = &lineage.initial_members;
             tracing::info!("founders" = ?initial_members, "joining the cluster bootstrapped by these nodes");
@@ -431,45 +431,45 @@ fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
 fn check(
     own: &Lineage,
     recovered: Option<(u64, u64)>,
-    answers: &[Answer],
+    responses: &[PeerResponse],
 ) -> Result<bool, JoinError> {
     let is_new = recovered.is_some();
-    if answers.iter().any(|answer| answer.is_of_working(own)) {
+    if responses.iter().any(|response| response.is_active_in(own)) {
         return Ok(true);
     }
-    let others = |is_so: &dyn Fn(&Answer) -> bool| -> Vec<u64> {
-        let related = answers.iter().filter(|answer| {
-            answer.lineage.initial_members == own.initial_members && answer.lineage.recovery != own.recovery
+    let others = |is_so: &dyn Fn(&PeerResponse) -> bool| -> Vec<u64> {
+        let related = responses.iter().filter(|response| {
+            response.lineage.initial_members == own.initial_members && response.lineage.recovery != own.recovery
         });
-        related.filter(|answer| is_so(answer)).map(|a| a.peer).collect()
+        related.filter(|response| is_so(response)).map(|a| a.peer).collect()
     };
     // Ignore a node that is still waiting, because its own recovery may yet be rejected.
     let ahead =
-        others(&|answer| !answer.met.is_waiting && own.recovery.is_before(answer.lineage.recovery));
+        others(&|response| !response.met.is_waiting && own.recovery.is_before(response.lineage.recovery));
     if !ahead.is_empty() {
         return Err(JoinError::LeftBehind { others: ahead });
     }
-    if answers.iter().any(|answer| answer.lineage == *own) {
+    if responses.iter().any(|response| response.lineage == *own) {
         return Ok(false);
     }
-    let is_older = |answer: &Answer| answer.lineage.recovery.is_before(own.recovery);
-    let conflicting_peers = others(&|answer| {
+    let is_older = |response: &PeerResponse| response.lineage.recovery.is_before(own.recovery);
+    let conflicting_peers = others(&|response| {
         // Of two waiting nodes, the one with the newer data proceeds.
-        let age = (answer.met.last, answer.lineage.recovery.0);
+        let age = (response.met.last, response.lineage.recovery.0);
         let yields =
-            answer.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
-        !is_older(answer) && (answer.met.has_leader || is_new && !yields)
+            response.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
+        !is_older(response) && (response.met.has_leader || is_new && !yields)
     });
     if !conflicting_peers.is_empty() {
         return Err(JoinError::RecoveredToo { others: conflicting_peers });
     }
-    let working = others(&|answer| {
-        is_older(answer) && answer.met.has_leader && (is_new || answer.met.is_settled)
+    let working = others(&|response| {
+        is_older(response) && response.met.has_leader && (is_new || response.met.is_settled)
     });
     if !working.is_empty() {
         return Err(JoinError::StillThere { others: working });
     }
-    let newer = others(&|answer| is_older(answer) && Some(answer.met.last) > recovered);
+    let newer = others(&|response| is_older(response) && Some(response.met.last) > recovered);
     match is_new && !newer.is_empty() {
         true => Err(JoinError::NewerData { others: newer }),
         false => Ok(false),
@@ -487,8 +487,8 @@ mod tests {
         }
     }
 
-    /// An answer from a member that has a leader, has belonged to its group for a while, and waits, as `state` says.
-    fn say(peer: u64, lineage: &Lineage, state: [bool; 3]) -> Answer {
+    /// Builds a response. `state` is `[has_leader, is_settled, is_waiting]`.
+    fn peer_response(peer: u64, lineage: &Lineage, state: [bool; 3]) -> PeerResponse {
         let [has_leader, is_settled, is_waiting] = state;
         let met = Met {
             has_leader,
@@ -496,7 +496,7 @@ mod tests {
             is_waiting,
             ..Met::default()
         };
-        Answer {
+        PeerResponse {
             peer,
             lineage: lineage.clone(),
             met,
@@ -512,9 +512,9 @@ mod tests {
     fn a_new_node_joins_what_most_members_belong_to() {
         let configured = lineage(&[3, 4], 0);
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
-        let joined = |answers: &[&Lineage]| {
-            let answers = answers.iter().map(|lineage| say(1, lineage, WORKING));
-            joined(configured.clone(), &answers.collect::<Vec<_>>())
+        let joined = |responses: &[&Lineage]| {
+            let responses = responses.iter().map(|lineage| peer_response(1, lineage, WORKING));
+            joined(configured.clone(), &responses.collect::<Vec<_>>())
         };
         assert_eq!(joined(&[]), configured);
         assert_eq!(joined(&[&old]), old);
@@ -528,26 +528,26 @@ mod tests {
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
         let strange = lineage(&[1], 1);
         assert!(check(&old, None, &[]).is_ok());
-        let other = [say(1, &strange, WORKING)];
+        let other = [peer_response(1, &strange, WORKING)];
         assert!(check(&old, None, &other).is_ok(), "told later");
-        let answers = [say(1, &old, LED), say(2, &new, LED)];
-        let refused = check(&old, None, &answers);
-        assert!(matches!(refused, Err(JoinError::LeftBehind { others }) if others == [2]));
-        assert!(check(&old, None, &[say(2, &new, WAITS)]).is_ok());
-        assert!(check(&new, None, &[say(1, &old, LED)]).is_ok());
-        let refused = check(&new, None, &[say(1, &old, NOTHING), say(2, &old, WORKING)]);
-        assert!(matches!(refused, Err(JoinError::StillThere { others }) if others == [2]));
-        let with_another = [say(1, &new, NOTHING), say(2, &old, WORKING)];
+        let responses = [peer_response(1, &old, LED), peer_response(2, &new, LED)];
+        let rejected = check(&old, None, &responses);
+        assert!(matches!(rejected, Err(JoinError::LeftBehind { others }) if others == [2]));
+        assert!(check(&old, None, &[peer_response(2, &new, WAITS)]).is_ok());
+        assert!(check(&new, None, &[peer_response(1, &old, LED)]).is_ok());
+        let rejected = check(&new, None, &[peer_response(1, &old, NOTHING), peer_response(2, &old, WORKING)]);
+        assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));
+        let with_another = [peer_response(1, &new, NOTHING), peer_response(2, &old, WORKING)];
         assert!(check(&new, None, &with_another).is_ok());
     }
 
     #[test]
     fn a_working_cluster_goes_on_whatever_was_recovered_beside_it() {
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
-        let answers = [say(1, &new, WORKING), say(2, &old, WORKING)];
-        assert!(check(&old, None, &answers).expect("it starts"));
-        let refused = check(&new, Some((1, 9)), &[say(2, &old, LED)]);
-        assert!(matches!(refused, Err(JoinError::StillThere { others }) if others == [2]));
+        let responses = [peer_response(1, &new, WORKING), peer_response(2, &old, WORKING)];
+        assert!(check(&old, None, &responses).expect("it starts"));
+        let rejected = check(&new, Some((1, 9)), &[peer_response(2, &old, LED)]);
+        assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));
     }
 
     #[test]
@@ -557,30 +557,30 @@ mod tests {
             recovery: RecoveryId(1 << 48 | random),
         });
         let beside = |lineage, state, last| {
-            let mut answer = say(2, lineage, state);
-            answer.met.last = last;
-            [answer]
+            let mut response = peer_response(2, lineage, state);
+            response.met.last = last;
+            [response]
         };
         for state in [WAITS, LED] {
-            let refused = check(&low, Some((1, 9)), &beside(&high, state, (1, 9)));
-            assert!(matches!(refused, Err(JoinError::RecoveredToo { others }) if others == [2]));
+            let rejected = check(&low, Some((1, 9)), &beside(&high, state, (1, 9)));
+            assert!(matches!(rejected, Err(JoinError::RecoveredToo { others }) if others == [2]));
         }
         assert!(check(&high, Some((1, 9)), &beside(&low, WAITS, (1, 9))).is_ok());
         let newer = beside(&low, WAITS, (1, 10));
         assert!(check(&high, Some((1, 9)), &newer).is_err(), "newer data");
-        assert!(check(&high, Some((1, 9)), &[say(1, &low, LED)]).is_err());
+        assert!(check(&high, Some((1, 9)), &[peer_response(1, &low, LED)]).is_err());
     }
 
     #[test]
     fn a_recovered_node_does_not_go_on_beside_newer_data() {
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
-        let mut answer = say(2, &old, NOTHING);
-        answer.met.last = (2, 24);
-        let refused = check(&new, Some((2, 4)), std::slice::from_ref(&answer));
-        assert!(matches!(refused, Err(JoinError::NewerData { others }) if others == [2]));
-        assert!(check(&new, Some((2, 24)), std::slice::from_ref(&answer)).is_ok());
+        let mut response = peer_response(2, &old, NOTHING);
+        response.met.last = (2, 24);
+        let rejected = check(&new, Some((2, 4)), std::slice::from_ref(&response));
+        assert!(matches!(rejected, Err(JoinError::NewerData { others }) if others == [2]));
+        assert!(check(&new, Some((2, 24)), std::slice::from_ref(&response)).is_ok());
         assert!(
-            check(&new, None, &[answer]).is_ok(),
+            check(&new, None, &[response]).is_ok(),
             "it was decided before"
         );
     }

@@ -47,11 +47,11 @@ pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("other-cluster", true),
 ];
 /// Interval between checks of the certificate files and the alarms.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// A disk counts as hung if a log write has been in flight for this long.
-const HUNG: Duration = Duration::from_secs(5);
+const HUNG_DISK_THRESHOLD: Duration = Duration::from_secs(5);
 /// Interval between checks for a hung disk.
-const LOOK_AT_DISK: Duration = Duration::from_secs(1);
+const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The parts of a node that need background maintenance. Clones share state.
 #[derive(Clone)]
@@ -130,9 +130,9 @@ impl Maintenance {
     async fn watch_disk(&self) {
         let mut hung = false;
         loop {
-            self.host.sleep(LOOK_AT_DISK).await;
+            self.host.sleep(DISK_POLL_INTERVAL).await;
             let writing_for = self.replica.writing_for();
-            let hangs = writing_for >= HUNG;
+            let hangs = writing_for >= HUNG_DISK_THRESHOLD;
             if hangs && !hung {
                 tracing::warn!(alarm = "slow-disk", "{}", alarms::stalled(writing_for));
             }
@@ -146,11 +146,11 @@ impl Maintenance {
     async fn watch(&self) {
         let mut raised: Vec<Alarm> = Vec::new();
         loop {
-            self.host.sleep(LOOK).await;
+            self.host.sleep(POLL_INTERVAL).await;
             if !planted!(self.mutant, FilesReadOnce) {
                 self.credentials.renew().await;
             }
-            self.split_brain.look(&self.replica).await;
+            self.split_brain.probe(&self.replica).await;
             let mut now = self.read(None).await.alarms();
             now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
             // Compare other alarms by name only, because their text contains numbers that change.
@@ -213,14 +213,14 @@ impl Maintenance {
             now: self.host.now(),
             main,
             groups,
-            switched_off: self.groups.switched_off(&cluster),
+            disabled: self.groups.disabled(&cluster),
             size: size.unwrap_or_default(),
             quota: self.keeper.bounds().quota_bytes,
             free_bytes,
             writing_for,
-            peers_refused: self.credentials.peers_refused(),
+            failed_handshakes: self.credentials.failed_handshakes(),
             credentials: self.credentials.warnings(),
-            conflicting_peers: self.split_brain.found(),
+            conflicting_peers: self.split_brain.conflicting_peers(),
         }
     }
 }

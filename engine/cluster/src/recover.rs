@@ -13,8 +13,8 @@ use std::{io, path::Path, time::Duration};
 /// payouts have not been paused since.
 const UNPAUSED: &str = "pause-after-recovery";
 /// The number of attempts to pause invoices and payouts, and the interval between them.
-const PAUSE_TRIES: u32 = 100;
-const PAUSE_AGAIN: Duration = Duration::from_millis(200);
+const PAUSE_ATTEMPTS: u32 = 100;
+const PAUSE_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The result of a recovery: a cluster with this node as its only member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub enum RecoverError {
     },
 }
 
-/// Makes the node whose data is in `folder` the only member of its cluster. The directory must not be in use.
+/// Makes the node whose data is in `data_dir` the only member of its cluster. The directory must not be in use.
 /// Afterwards, all entries in its log count as committed. `random` becomes part of the recovery ID, which excludes
 /// nodes with older data. A node that was removed from its cluster is rejected unless `may_be_removed` is set.
 ///
@@ -54,28 +54,28 @@ pub enum RecoverError {
 /// [`RecoverError`]; the directory is left unchanged.
 pub fn recover_alone(
     disk: &mut dyn Disk,
-    folder: &Path,
+    data_dir: &Path,
     random: u64,
     may_be_removed: bool,
 ) -> Result<Alone, RecoverError> {
-    let Some(identity) = Identity::find(disk, folder)? else {
-        return Err(RecoverError::Nothing(folder.display().to_string()));
+    let Some(identity) = Identity::find(disk, data_dir)? else {
+        return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
-    let mut taken = DataFolder::open(disk, folder, &identity)?;
+    let mut locked = DataFolder::open(disk, data_dir, &identity)?;
     let recovered = identity
         .clone()
-        .after(taken.recovery().next(random))
+        .after(locked.recovery().next(random))
         .recovered(Recovered::New);
-    let (mark, was_marked) = (folder.join(UNPAUSED), is_unpaused(disk, folder));
-    let result = write_durably(disk, folder, UNPAUSED, b"")
+    let (mark, was_marked) = (data_dir.join(UNPAUSED), is_unpaused(disk, data_dir));
+    let result = write_durably(disk, data_dir, UNPAUSED, b"")
         .map_err(|error| FolderError::Disk {
             path: mark.clone(),
             error,
         })
-        .and_then(|()| taken.identify(disk, recovered))
+        .and_then(|()| locked.set_identity(disk, recovered))
         .map_err(RecoverError::Folder)
         .and_then(|()| {
-            in_store(&taken, |directory, options| {
+            in_store(&locked, |directory, options| {
                 let initial_members = &identity.members;
                 go_on_alone(
                     disk,
@@ -88,8 +88,8 @@ pub fn recover_alone(
             })
         });
     let result = match result {
-        Err(error) => taken
-            .identify(disk, identity.clone())
+        Err(error) => locked
+            .set_identity(disk, identity.clone())
             .map_err(RecoverError::Folder)
             .and(Err(error)),
         done => done,
@@ -98,7 +98,7 @@ pub fn recover_alone(
         // A leftover marker only pauses the services unnecessarily.
         let _ = disk.remove(&mark);
     }
-    taken.close(disk);
+    locked.close(disk);
     let (last_index, members) = result?;
     Ok(Alone {
         node: identity.node,
@@ -108,8 +108,8 @@ pub fn recover_alone(
 }
 
 /// Returns whether the marker file exists, or true if that cannot be determined.
-fn is_unpaused(disk: &mut dyn Disk, folder: &Path) -> bool {
-    let read = read_file(disk, &folder.join(UNPAUSED), 0);
+fn is_unpaused(disk: &mut dyn Disk, data_dir: &Path) -> bool {
+    let read = read_file(disk, &data_dir.join(UNPAUSED), 0);
     !read.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
@@ -117,23 +117,23 @@ fn is_unpaused(disk: &mut dyn Disk, folder: &Path) -> bool {
 /// sent money that this node has no record of. The pause is replicated through the log, so members that join later
 /// pause too.
 #[doc(hidden)]
-pub async fn pause_money<'a>(
+pub async fn pause_if_recovered<'a>(
     host: &Host,
-    folder: &Path,
+    data_dir: &Path,
     pause: impl Fn() -> BoxFuture<'a, Result<(), CallError>>,
 ) -> Result<(), FolderError> {
-    let own = folder.to_owned();
+    let own = data_dir.to_owned();
     if !host.blocking(move |disk| is_unpaused(disk, &own)).await {
         return Ok(());
     }
     let failed = |error| FolderError::Disk {
-        path: folder.join(UNPAUSED),
+        path: data_dir.join(UNPAUSED),
         error,
     };
     for tried in 1.. {
         match pause().await {
             Ok(()) => break,
-            Err(_) if tried < PAUSE_TRIES => host.sleep(PAUSE_AGAIN).await,
+            Err(_) if tried < PAUSE_ATTEMPTS => host.sleep(PAUSE_RETRY_INTERVAL).await,
             Err(error) => {
                 return Err(failed(io::Error::other(format!(
                     "cannot pause invoices and payouts: {error}"
@@ -141,7 +141,7 @@ pub async fn pause_money<'a>(
             }
         }
     }
-    let own = folder.to_owned();
+    let own = data_dir.to_owned();
     let removed = host.blocking(move |disk| {
         disk.remove(&own.join(UNPAUSED))
             .and_then(|()| disk.sync_dir(&own))
@@ -149,13 +149,13 @@ pub async fn pause_money<'a>(
     removed.await.map_err(failed)
 }
 
-/// Returns the ID of the node whose data is in `folder`, and its log position. The directory must not be in use.
+/// Returns the ID of the node whose data is in `data_dir`, and its log position. The directory must not be in use.
 ///
 /// # Errors
 /// [`RecoverError`]
-pub fn data_of(disk: &mut dyn Disk, folder: &Path) -> Result<(u64, Reach), RecoverError> {
-    in_folder(disk, folder, |disk, taken| {
-        Ok((taken.identity().node, reach_in(disk, taken)?))
+pub fn data_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<(u64, Reach), RecoverError> {
+    with_data_dir(disk, data_dir, |disk, locked| {
+        Ok((locked.identity().node, reach_in(disk, locked)?))
     })
 }
 
@@ -163,48 +163,48 @@ pub fn data_of(disk: &mut dyn Disk, folder: &Path) -> Result<(u64, Reach), Recov
 ///
 /// # Errors
 /// [`RecoverError`]
-pub fn groups_of(disk: &mut dyn Disk, folder: &Path) -> Result<GroupReaches, RecoverError> {
-    in_folder(disk, folder, |disk, taken| {
-        in_store(taken, |first, options| {
+pub fn groups_of(disk: &mut dyn Disk, data_dir: &Path) -> Result<GroupReaches, RecoverError> {
+    with_data_dir(disk, data_dir, |disk, locked| {
+        in_store(locked, |first, options| {
             reach_of_groups(
                 disk,
                 first,
                 options,
                 Kv::new(),
-                taken.members(),
-                &taken.groups(),
+                locked.members(),
+                &locked.groups(),
             )
         })
     })
 }
 
-fn in_folder<T>(
+fn with_data_dir<T>(
     disk: &mut dyn Disk,
-    folder: &Path,
-    look: impl FnOnce(&mut dyn Disk, &DataFolder) -> Result<T, RecoverError>,
+    data_dir: &Path,
+    read: impl FnOnce(&mut dyn Disk, &DataFolder) -> Result<T, RecoverError>,
 ) -> Result<T, RecoverError> {
-    let Some(identity) = Identity::find(disk, folder)? else {
-        return Err(RecoverError::Nothing(folder.display().to_string()));
+    let Some(identity) = Identity::find(disk, data_dir)? else {
+        return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
-    let taken = DataFolder::open(disk, folder, &identity)?;
-    let found = look(disk, &taken);
-    taken.close(disk);
+    let locked = DataFolder::open(disk, data_dir, &identity)?;
+    let found = read(disk, &locked);
+    locked.close(disk);
     found
 }
 
 /// Returns the log position of the data in a directory.
-pub(crate) fn reach_in(disk: &mut dyn Disk, folder: &DataFolder) -> Result<Reach, RecoverError> {
-    in_store(folder, |directory, options| {
-        reach(disk, directory, options, Kv::new(), folder.members())
+pub(crate) fn reach_in(disk: &mut dyn Disk, data_dir: &DataFolder) -> Result<Reach, RecoverError> {
+    in_store(data_dir, |directory, options| {
+        reach(disk, directory, options, Kv::new(), data_dir.members())
     })
 }
 
 fn in_store<T>(
-    folder: &DataFolder,
+    data_dir: &DataFolder,
     work: impl FnOnce(&Path, StoreOptions) -> Result<T, StoreError>,
 ) -> Result<T, RecoverError> {
-    let directory = folder.replica();
-    work(&directory, folder.identity().store_options()).map_err(|error| RecoverError::Store {
+    let directory = data_dir.replica();
+    work(&directory, data_dir.identity().store_options()).map_err(|error| RecoverError::Store {
         folder: directory.display().to_string(),
         error,
     })

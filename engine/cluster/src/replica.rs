@@ -16,7 +16,7 @@ pub const MAX_COMMAND_BYTES: usize = 8 << 20;
 pub const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns a function that queries the other members for the lowest data version in the cluster.
-pub fn ask_version(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
+pub fn version_query(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
     let (host, cluster, standing) = (host.clone(), replica.cluster(), replica.disk().standing());
     Arc::new(move || {
         let (host, id) = (host.clone(), standing.borrow().id);

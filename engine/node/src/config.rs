@@ -67,7 +67,7 @@ impl NodeConfig {
 
     /// Validates the configuration. The error names the invalid key.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        match self.first_fault() {
+        match self.first_error() {
             None => Ok(()),
             Some(message) => Err(ConfigError {
                 file: None,
@@ -77,15 +77,15 @@ impl NodeConfig {
         }
     }
 
-    fn first_fault(&self) -> Option<String> {
+    fn first_error(&self) -> Option<String> {
         let base = self.base();
-        let has_no_folder = self.node.data.as_os_str().is_empty();
-        (has_no_folder
+        let has_no_data_dir = self.node.data.as_os_str().is_empty();
+        (has_no_data_dir
             .then(|| "node.data is empty: specify a directory, or omit the key".to_owned()))
         .or_else(|| base.check_members())
         .or_else(|| base.check_exposure())
-        .or_else(|| self.http.fault(self.auth.is_on()))
-        .or_else(|| self.auth.fault())
+        .or_else(|| self.http.validation_error(self.auth.is_on()))
+        .or_else(|| self.auth.validation_error())
         .or_else(|| self.etcd.fault())
         .or_else(|| {
             let node = base.settings();
@@ -94,8 +94,8 @@ impl NodeConfig {
                 .iter()
                 .find_map(|launcher| launcher.validate(&node))
         })
-        .or_else(|| self.tls.fault())
-        .or_else(|| self.peer_tls.fault())
+        .or_else(|| self.tls.validation_error())
+        .or_else(|| self.peer_tls.validation_error())
         .or_else(|| base.check_times())
         .or_else(|| base.check_sizes())
     }

@@ -279,24 +279,24 @@ impl NodeError {
                 ..
             }) => None,
             NodeError::Tables { error: holdfast_tables::DatabaseError::Disk(error), .. } if error.kind() == io::ErrorKind::Unsupported => None,
-            NodeError::Folder(FolderError::PartLost { .. }) => Some(LOST.to_owned()),
+            NodeError::Folder(FolderError::PartLost { .. }) => Some(MISSING_PART_ADVICE.to_owned()),
             NodeError::Folder(FolderError::Disk { .. }) => advice_on_storage(&self.to_string()),
             NodeError::Folder(FolderError::Damaged { .. } | FolderError::Replica { .. })
             | NodeError::Replica(StartError::Store { .. })
             | NodeError::Tables { .. } => {
-                let told = self.to_string();
-                advice_on_storage(&told)
-                    .or_else(|| (!told.contains("empty one")).then(|| DAMAGED.to_owned()))
+                let message = self.to_string();
+                advice_on_storage(&message)
+                    .or_else(|| (!message.contains("empty one")).then(|| CORRUPTION_ADVICE.to_owned()))
             }
             _ => None,
         }
     }
 }
 
-const DAMAGED: &str = "If its files are corrupt, keep this directory and start the node with an empty one and the --peer list: the other \
+const CORRUPTION_ADVICE: &str = "If its files are corrupt, keep this directory and start the node with an empty one and the --peer list: the other \
  members will replicate the data to it. For a single-member cluster, run `engine restore` with the latest backup";
 
-const LOST: &str = "Put it back if it was moved. Otherwise move this directory away and start the node with an empty one and the --peer \
+const MISSING_PART_ADVICE: &str = "Put it back if it was moved. Otherwise move this directory away and start the node with an empty one and the --peer \
  list. For a single-member cluster, run `engine restore` with the latest backup";
 
 /// Returns advice for a disk failure. It matches on text, because a running node reports failures only as text.
@@ -323,6 +323,6 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
             "Raise the limit (ulimit -n, or LimitNOFILE in systemd)",
         ),
     ];
-    let found = known.iter().find(|(words, _)| failure.contains(words));
+    let found = known.iter().find(|(fragment, _)| failure.contains(fragment));
     found.map(|(_, advice)| (*advice).to_owned())
 }

@@ -27,8 +27,8 @@ impl Remembered {
     ///
     /// # Errors
     /// If the identity file cannot be read.
-    pub async fn find(host: &Host, folder: &Path) -> Result<Option<Remembered>, NodeError> {
-        let path = folder.to_owned();
+    pub async fn find(host: &Host, data_dir: &Path) -> Result<Option<Remembered>, NodeError> {
+        let path = data_dir.to_owned();
         let found = host.blocking(move |disk| Identity::find(disk, &path));
         let Some(identity) = found.await? else {
             return Ok(None);
@@ -36,7 +36,7 @@ impl Remembered {
         let mut cluster = ClusterSection {
             name: identity.cluster.clone(),
             id: None,
-            peers: known_peers::read(host, folder).await,
+            peers: known_peers::read(host, data_dir).await,
         };
         cluster.id = Some(identity.cluster_number()).filter(|id| *id != cluster.identity());
         let node = identity.node;

@@ -6,8 +6,8 @@
 //!
 //! # Running one
 //! ```text
-//! engine serve                                   a cluster of one: data in ./holdfast-data, clients on 127.0.0.1:7480
-//! engine serve --config node.toml                see `config` for what a file may say
+//! engine serve                                   a single node: data in ./holdfast-data, clients on 127.0.0.1:7480
+//! engine serve --config node.toml                see `config` for the file format
 //! engine kv put greeting hello
 //! curl http://127.0.0.1:7480/v1/kv/keys/greeting
 //! engine status --endpoint 127.0.0.1:7480        role, term, commit and applied index; --digest compares replicas
@@ -21,7 +21,7 @@
 //! peer_listen = "10.0.0.1:7481"
 //!
 //! [peer_tls]
-//! cluster_key = "/etc/holdfast/cluster.key"      # `engine cluster key FILE` makes it; the same on all members
+//! cluster_key = "/etc/holdfast/cluster.key"      # `engine cluster key FILE` creates it; the same on all members
 //!
 //! [cluster]
 //! name = "demo"
@@ -32,7 +32,7 @@
 //! 3 = "10.0.0.3:7481"
 //!
 //! [auth]
-//! mode = "keys"              # clients are: `engine keys new --scope ...` prints a key, and the lines that follow here
+//! mode = "keys"              # authenticate clients; `engine keys new --scope ...` prints a key and these lines
 //!
 //! [[auth.keys]]
 //! id = "..."
@@ -43,7 +43,7 @@
 //! node:
 //! ```text
 //! engine keys create --scope kv:read --name ci   with the first key in HOLDFAST_API_KEY; prints a key, once
-//! engine keys list                               and show, and revoke
+//! engine keys list                               see also `keys show` and `keys revoke`
 //! ```
 //! Listening on a non-loopback address without the cluster key or API keys is rejected, unless `insecure = true` is
 //! set.

@@ -9,9 +9,9 @@ fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
     match cli::etcd::Etcd::called(&line) {
         Some(etcd) => etcd.run(),
-        None => match cli::Asked::read(line) {
-            cli::Asked::Command(arguments) => arguments.command.run(arguments.connection),
-            cli::Asked::Operation(operation, connection) => {
+        None => match cli::Invocation::read(line) {
+            cli::Invocation::Command(arguments) => arguments.command.run(arguments.connection),
+            cli::Invocation::Operation(operation, connection) => {
                 os::run(|host| operations::run(host, operation, connection))
             }
         },

@@ -15,18 +15,18 @@ use holdfast_host::{
 use holdfast_kv::{Kv, etcd::Etcd};
 use holdfast_replica::{Extras, ReplicaHandle, StateMachine};
 use holdfast_tables::TablesHandle;
-use start::{Meeting, Parts, load, serve};
+use start::{JoinInfo, Parts, load, serve};
 use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
 
 /// Interval between checks that the data directory still exists.
-const FOLDER_CHECK: Duration = Duration::from_secs(2);
+const DATA_DIR_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A running node: its data directory, its replica and its client API.
 ///
 /// All of its I/O goes through its [`Host`], so the same code runs in production and in simulation.
 pub struct Node {
     host: Host,
-    folder: DataFolder,
+    data_dir: DataFolder,
     parts: Parts,
     lame_duck: Duration,
 }
@@ -62,34 +62,34 @@ impl Node {
         config.validate()?;
         let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();
-        let told = config.cluster.peers.keys().copied().collect();
+        let configured_members = config.cluster.peers.keys().copied().collect();
         #[cfg(feature = "dht")]
         let config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
             .await
             .map_err(Box::new)?;
         let mut config = config;
         if config.cluster.peers.is_empty() && !config.discovers_members() {
-            config.cluster.peers = known_peers::recall(&host, &config.node).await;
+            config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
         }
-        let (folder, start) =
+        let (data_dir, start) =
             bootstrap::open(&host, &among_peers, &config.base(), hooks.mutant).await?;
         if !config.discovers_members() {
-            known_peers::keep(&host, &config.base()).await;
+            known_peers::save(&host, &config.base()).await;
         }
-        let met = Meeting {
-            told,
+        let join_info = JoinInfo {
+            configured_members,
             is_settled: start.is_settled,
             has_begun: start.has_begun,
         };
-        match serve(&host, &config, &folder, met, credentials, hooks).await {
+        match serve(&host, &config, &data_dir, join_info, credentials, hooks).await {
             Ok(parts) => Ok(Node {
                 host,
-                folder,
+                data_dir,
                 parts,
                 lame_duck: config.node.lame_duck,
             }),
             Err(error) => {
-                host.blocking(move |disk| folder.close(disk)).await;
+                host.blocking(move |disk| data_dir.close(disk)).await;
                 Err(error)
             }
         }
@@ -116,7 +116,7 @@ impl Node {
     }
 
     fn etcd(&self) -> Etcd {
-        self.part().cloned().expect("every node has it")
+        self.part().cloned().expect("every node has the etcd API")
     }
 
     /// Returns the state that a service has added.
@@ -151,7 +151,7 @@ impl Node {
         Box::pin(async move {
             config.validate()?;
             let credentials = Credentials::load(host, &config.base(), None).await?;
-            credentials.flaw().map_or(Ok(()), Err)?;
+            credentials.certificate_error().map_or(Ok(()), Err)?;
             let address = config.node.listen;
             if address == config.node.peer_listen && address.port() != 0 {
                 let error = io::Error::other("it is also the peer address");
@@ -196,8 +196,8 @@ impl Node {
 
     /// Returns all client addresses.
     pub fn addresses(&self) -> Vec<SocketAddr> {
-        let further = self.parts.further.addresses();
-        [self.address()].into_iter().chain(further).collect()
+        let extra = self.parts.extra_servers.addresses();
+        [self.address()].into_iter().chain(extra).collect()
     }
 
     /// Returns the peer address.
@@ -211,7 +211,7 @@ impl Node {
         let mut failed = self.parts.replica.failed();
         let first_group = async {
             match failed.wait_for(Option::is_some).await {
-                Ok(reason) => reason.clone().expect("it was waited for"),
+                Ok(reason) => reason.clone().expect("`wait_for` saw a reason"),
                 Err(_) => "the replica has stopped".to_owned(),
             }
         };
@@ -224,21 +224,21 @@ impl Node {
     /// accept writes then, but no later start would find them. While waiting, it also seals the directory against older
     /// programs once they could no longer read it.
     pub fn folder_lost(&self) -> BoxFuture<'static, String> {
-        let (host, path) = (self.host.clone(), self.folder.path().to_owned());
-        let (id, etcd) = (self.folder.identity().folder_id(), self.etcd());
+        let (host, path) = (self.host.clone(), self.data_dir.path().to_owned());
+        let (id, etcd) = (self.data_dir.identity().directory_id(), self.etcd());
         Box::pin(async move {
             loop {
-                host.sleep(FOLDER_CHECK).await;
-                let (folder, is_used) = (path.clone(), etcd.is_used());
+                host.sleep(DATA_DIR_POLL_INTERVAL).await;
+                let (data_dir, is_used) = (path.clone(), etcd.is_used());
                 let found = host.blocking(move |disk| {
                     if is_used {
-                        Identity::seal(disk, &folder);
+                        Identity::seal(disk, &data_dir);
                     }
-                    Identity::find(disk, &folder)
+                    Identity::find(disk, &data_dir)
                 });
                 let found = found.await;
                 // Ignore read errors: writers detect a failing disk.
-                if found.is_ok_and(|found| found.is_none_or(|found| found.folder_id() != id)) {
+                if found.is_ok_and(|found| found.is_none_or(|found| found.directory_id() != id)) {
                     return format!("the data directory {} no longer exists", path.display());
                 }
             }
@@ -263,7 +263,7 @@ impl Node {
         self.host.sleep(self.lame_duck.min(drain)).await;
         let servers = both(
             self.parts.server.shutdown(drain),
-            self.parts.further.shutdown(drain),
+            self.parts.extra_servers.shutdown(drain),
         );
         both(servers, self.parts.api.maintenance.drain(drain)).await;
         self.parts.api.maintenance.shutdown(drain).await;
@@ -272,12 +272,12 @@ impl Node {
         self.parts.replica.shutdown().await;
         self.parts.data_id.await;
         drop(self.parts.guards);
-        let folder = self.folder;
+        let data_dir = self.data_dir;
         let closed = self.host.blocking(move |disk| {
             if etcd.is_used() {
-                Identity::seal(disk, folder.path());
+                Identity::seal(disk, data_dir.path());
             }
-            folder.close(disk);
+            data_dir.close(disk);
         });
         closed.await;
     }

@@ -17,11 +17,11 @@ const SNAPSHOTS_HELD: u64 = 4;
 
 pub(crate) async fn open_tables(
     host: &Host,
-    folder: &DataFolder,
+    data_dir: &DataFolder,
     hooks: &TestHooks,
 ) -> Result<Tables, NodeError> {
     let options = TablesOptions {
-        path: folder.tables(),
+        path: data_dir.tables(),
         cache_kib: TABLES_CACHE_KIB,
         mutant: hooks.tables_mutant,
         witness: hooks.witness.clone(),
@@ -35,15 +35,15 @@ pub(crate) async fn open_tables(
         .map_err(|error| NodeError::Tables { path, error })
 }
 
-pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, hooks: &TestHooks) -> ReplicaConfig {
+pub(crate) fn replica_config(config: &NodeConfig, data_dir: &DataFolder, hooks: &TestHooks) -> ReplicaConfig {
     ReplicaConfig {
-        cluster: config.group_of(folder.members()),
+        cluster: config.group_of(data_dir.members()),
         listen: config.node.peer_listen,
         peers: config.members(),
-        directory: folder.replica(),
+        directory: data_dir.replica(),
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
-        settings: replica_settings(config, folder.members(), hooks),
+        settings: replica_settings(config, data_dir.members(), hooks),
     }
 }
 

@@ -19,7 +19,7 @@ impl State {
         } else {
             self.replica.status().await
         };
-        let status = status.map_err(|error| self.unable(error))?;
+        let status = status.map_err(|error| self.problem_for(error))?;
         // The alarm of a stopped store must still be reported.
         let store = match self.store().await {
             Err(_) if self.host.is_stopped("kv") => Kv::new(),
@@ -89,16 +89,16 @@ impl State {
 
     async fn group_replies(&self) -> Vec<GroupReply> {
         let groups = self.groups.status().await.into_iter();
-        let mut faults = self.groups.faults();
+        let mut corruptions = self.groups.corruptions();
         let replies = groups.map(|(name, status)| {
-            let (role, fault) = (role_name(status.role), faults.remove(&name));
+            let (role, message) = (role_name(status.role), corruptions.remove(&name));
             GroupReply {
-                fault,
+                fault: message,
                 ..groups::reply((name, status), role)
             }
         });
         let mut replies: Vec<GroupReply> = replies.collect();
-        replies.extend(faults.into_iter().map(groups::given_up));
+        replies.extend(corruptions.into_iter().map(groups::failed_reply));
         replies
     }
 
@@ -107,7 +107,7 @@ impl State {
         let hash = tables.with_tables(Consistency::Stale, |tables, disk, now| {
             tables.content_hash(disk, now)
         });
-        let hash = hash.await.map_err(|error| self.unable(error))?;
+        let hash = hash.await.map_err(|error| self.problem_for(error))?;
         hash.map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))
     }
 
@@ -124,8 +124,8 @@ impl State {
                 request.to
             )));
         }
-        let asked = self.replica.transfer_leader(request.to);
-        asked.map_err(super::to_problem)?;
+        let requested = self.replica.transfer_leader(request.to);
+        requested.map_err(super::to_problem)?;
         let mut response = json_reply(&request);
         // The transfer is asynchronous: the status shows whether it succeeded.
         *response.status_mut() = StatusCode::ACCEPTED;
@@ -135,15 +135,15 @@ impl State {
     /// Responds with the OpenAPI document.
     pub(super) fn openapi_document(&self) -> Response<ReplyBody> {
         // Built on first request, because building it takes longer than the rest of startup.
-        let described = self.described.get_or_init(|| {
-            let described = openapi::document(self.maintenance.catalog.services);
-            let described = match self.asks_for_keys {
-                true => described,
-                false => openapi::open_to_all(described),
+        let document = self.openapi_json.get_or_init(|| {
+            let document = openapi::document(self.maintenance.catalog.services);
+            let document = match self.has_auth {
+                true => document,
+                false => openapi::open_to_all(document),
             };
-            serde_json::to_vec(&described).expect("it encodes").into()
+            serde_json::to_vec(&document).expect("the OpenAPI document serializes").into()
         });
-        json_response(described.clone())
+        json_response(document.clone())
     }
 
     /// Handles the liveness probe: succeeds unless storage has failed.
@@ -168,7 +168,7 @@ impl State {
     }
 
     /// Converts a replica error to a problem. If the replica stopped because storage failed, reports that failure.
-    fn unable(&self, error: RequestError) -> Problem {
+    fn problem_for(&self, error: RequestError) -> Problem {
         match (error, self.backend.failure()) {
             (RequestError::Stopped, Some(failure)) => {
                 Problem::new(ProblemKind::Unavailable, failure)

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// Maximum number of frames buffered for a slow client.
-const PIECES: usize = 4;
+const BUFFERED_FRAMES: usize = 4;
 
 /// Takes a node's backups, one at a time. Clones share state.
 #[derive(Clone)]
@@ -39,7 +39,7 @@ impl Backups {
     }
 
     /// Takes a backup and returns a stream of its chunks.
-    pub async fn begin(
+    pub async fn start(
         &self,
         actor: Actor,
         consistency: Consistency,
@@ -50,29 +50,29 @@ impl Backups {
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
         let (node, origin) = (self.node.clone(), self.origin.clone());
-        let ((answer, answered), (pieces, body)) = (oneshot::channel(), mpsc::channel(PIECES));
+        let ((result_sender, result_receiver), (chunks, body)) = (oneshot::channel(), mpsc::channel(BUFFERED_FRAMES));
         // Use a separate task, so that cleanup also runs if the client disconnects.
         self.node.host.spawn("backup", async move {
             match Backup::take(&node, origin, consistency, blobs).await {
-                Err(problem) => drop(answer.send(Err(problem))),
+                Err(problem) => drop(result_sender.send(Err(problem))),
                 Ok(backup) => {
-                    let _ = answer.send(Ok(()));
-                    match backup.send(&pieces).await {
+                    let _ = result_sender.send(Ok(()));
+                    match backup.send(&chunks).await {
                         Ok(bytes) => tracing::info!(%actor, bytes, "backup sent"),
                         Err(error) => {
                             tracing::warn!(%actor, %error, "backup interrupted");
-                            let _ = pieces.send(Err(BrokenOff)).await;
+                            let _ = chunks.send(Err(BrokenOff)).await;
                         }
                     }
                 }
             }
-            Backup::clear_up(&node).await;
+            Backup::clean_up(&node).await;
             // Release the lock before the response ends, so that the client can request another backup immediately.
             drop(turn);
-            drop(pieces);
+            drop(chunks);
         });
         let stopped = Problem::new(ProblemKind::Unavailable, "the node is stopping");
-        answered.await.unwrap_or(Err(stopped))?;
+        result_receiver.await.unwrap_or(Err(stopped))?;
         Ok(body)
     }
 }
@@ -85,7 +85,7 @@ impl State {
         query.finish()?;
         let source = || call.parts.get().cloned().ok_or_else(blobs_disabled);
         let blobs = blobs.then(source).transpose()?;
-        let body = self.backups.begin(call.actor, consistency, blobs).await?;
+        let body = self.backups.start(call.actor, consistency, blobs).await?;
         let mut response = Response::new(ReplyBody::Fallible(body));
         let headers = response.headers_mut();
         headers.insert(

@@ -9,7 +9,7 @@ use http::{Response, StatusCode};
 use std::time::Duration;
 
 /// Maximum time that a request waits for a newly started leader to contact all members.
-const MEETING: Duration = Duration::from_secs(3);
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl State {
     pub(super) async fn cluster(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -41,7 +41,7 @@ impl State {
         };
         if let Some(member) = status.members.iter().find(moves) {
             let call = meet(self.replica.host(), status.id, node, &address);
-            if !matches!(self.host.timeout(MEETING, call).await, Ok(Ok(_))) {
+            if !matches!(self.host.timeout(CONTACT_TIMEOUT, call).await, Ok(Ok(_))) {
                 let detail = format!(
                     "node {node} is reachable at {}, but not at {address}. Start it at the new address first, and \
                      specify its peer address (--peer-listen)",
@@ -50,7 +50,7 @@ impl State {
                 return Err(Problem::new(ProblemKind::WrongStatus, detail));
             }
         }
-        self.regroup(match replaces {
+        self.change_membership(match replaces {
             Some(old) => GroupCommand::Replace {
                 old,
                 new: node,
@@ -72,18 +72,18 @@ impl State {
             .and_then(|n| n.parse().ok());
         let node =
             number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
-        self.regroup(GroupCommand::Remove { node }).await
+        self.change_membership(GroupCommand::Remove { node }).await
     }
 
-    async fn regroup(&self, command: GroupCommand) -> Result<Response<ReplyBody>, Problem> {
-        let until = self.host.now().saturating_add(MEETING);
+    async fn change_membership(&self, command: GroupCommand) -> Result<Response<ReplyBody>, Problem> {
+        let until = self.host.now().saturating_add(CONTACT_TIMEOUT);
         let outcome = loop {
             let outcome = self.replica.change_group(command.clone()).await;
             let outcome = outcome.map_err(to_problem)?;
             if outcome != Err(MembershipError::NotAble) || self.host.now() >= until {
                 break outcome;
             }
-            self.host.sleep(MEETING / 16).await;
+            self.host.sleep(CONTACT_TIMEOUT / 16).await;
         };
         outcome.map_err(|why| {
             let kind = match why {

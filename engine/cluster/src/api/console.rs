@@ -36,27 +36,27 @@ pub const PATHS: &[Path] = &[
         operations: &[operation(|call| {
             let accepted = call.head.headers.get_all(header::ACCEPT).iter();
             let mut accepted = accepted.filter_map(|value| value.to_str().ok());
-            let answer = match accepted.any(|kinds| kinds.contains("text/html")) {
+            let response = match accepted.any(|kinds| kinds.contains("text/html")) {
                 true => file("text/html; charset=utf-8", PAGE),
                 false => file("application/json", INDEX),
             };
-            Box::pin(std::future::ready(Ok(answer)))
+            Box::pin(std::future::ready(Ok(response)))
         })],
         ..PATH
     },
     Path {
         template: "/console/{file}",
         operations: &[operation(|call| {
-            let asked = call.path.get("file");
-            let asked = std::str::from_utf8(&asked).unwrap_or_default();
-            let answer = found(state(&call).maintenance.catalog.services, asked).map(|text| match asked
+            let file_name = call.path.get("file");
+            let file_name = std::str::from_utf8(&file_name).unwrap_or_default();
+            let response = find_file(state(&call).maintenance.catalog.services, file_name).map(|text| match file_name
                 .ends_with(".css")
             {
                 true => file("text/css", text),
                 false => file("text/javascript", text),
             });
             let none = || Problem::new(ProblemKind::NotFound, "console file not found");
-            Box::pin(std::future::ready(answer.ok_or_else(none)))
+            Box::pin(std::future::ready(response.ok_or_else(none)))
         })],
         ..PATH
     },
@@ -87,7 +87,7 @@ const fn operation(run: Run) -> Operation {
 }
 
 /// Finds a console file by name.
-fn found(services: &[&Service], name: &str) -> Option<Bytes> {
+fn find_file(services: &[&Service], name: &str) -> Option<Bytes> {
     if name == "pages.js" {
         return Some(pages(services).into());
     }

@@ -35,7 +35,7 @@ pub(super) fn start(
         request_timeout: config.limits.request_timeout,
         backups: Box::new(move |consistency| {
             let backups = backups.clone();
-            Box::pin(async move { backups.begin(Actor::Anonymous, consistency, None).await })
+            Box::pin(async move { backups.start(Actor::Anonymous, consistency, None).await })
         }),
         mutant: planted.get(),
     })

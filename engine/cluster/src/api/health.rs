@@ -34,9 +34,9 @@ use tonic_reflection::pb::{
 };
 
 /// Timeout for confirming readiness. Probes often time out after one second.
-const READY_WITHIN: Duration = Duration::from_millis(500);
+const READY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Interval between health checks for a watching client.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of concurrent health watches.
 const MAX_WATCHES: usize = 1_000;
 
@@ -91,7 +91,7 @@ impl Readiness {
                     .waiting(&self.backend.host, self.replica.cluster())
             })
         };
-        match self.backend.host.timeout(READY_WITHIN, read).await {
+        match self.backend.host.timeout(READY_TIMEOUT, read).await {
             Ok(Ok(waiting)) => match waiting.await {
                 Some(why) => Err(Problem::new(ProblemKind::Unavailable, why)),
                 None => Ok(()),
@@ -138,13 +138,13 @@ impl Health for Readiness {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let place = self.watches.admit();
-        let place = place.map_err(|problem| Status::resource_exhausted(problem.detail))?;
-        let (news, told) = mpsc::channel(1);
+        let permit = self.watches.admit();
+        let permit = permit.map_err(|problem| Status::resource_exhausted(problem.detail))?;
+        let (sender, receiver) = mpsc::channel(1);
         let (own, is_known) = (self.clone(), self.is_known(&request.get_ref().service));
         let mut closing = self.backend.listeners.closing();
         self.backend.host.spawn("grpc-health", async move {
-            let _place = place;
+            let _permit = permit;
             let mut last = None;
             loop {
                 let is_last = *closing.borrow_and_update();
@@ -156,18 +156,18 @@ impl Health for Readiness {
                 };
                 if last != Some(now.status) {
                     last = Some(now.status);
-                    if news.send(Ok(now)).await.is_err() {
+                    if sender.send(Ok(now)).await.is_err() {
                         return;
                     }
                 }
-                let changed = first(news.closed(), closing.changed());
-                let changed = own.backend.host.timeout(LOOK, changed);
+                let changed = first(sender.closed(), closing.changed());
+                let changed = own.backend.host.timeout(POLL_INTERVAL, changed);
                 if is_last || matches!(changed.await, Ok(First::One(()))) {
                     return;
                 }
             }
         });
-        Ok(Response::new(Box::pin(ReceiverStream::new(told))))
+        Ok(Response::new(Box::pin(ReceiverStream::new(receiver))))
     }
 }
 

@@ -41,7 +41,7 @@ impl State {
         page.gauge(
             "holdfast_groups_damaged",
             "Groups whose data on this node is corrupt and cannot be repaired automatically.",
-            self.groups.faults().len() as f64,
+            self.groups.corruptions().len() as f64,
         );
         if let Ok(store) = self.store().await {
             write_store(&mut page, &store, reading.quota);
@@ -119,7 +119,7 @@ impl State {
         page.counter(
             "holdfast_peer_handshakes_failed_total",
             "Peer connections on which either side did not trust the other.",
-            reading.peers_refused as f64,
+            reading.failed_handshakes as f64,
         );
     }
 }

@@ -45,8 +45,8 @@ struct State {
     replica: ReplicaHandle<Kv>,
     groups: Groups,
     /// The OpenAPI document.
-    described: OnceLock<Bytes>,
-    asks_for_keys: bool,
+    openapi_json: OnceLock<Bytes>,
+    has_auth: bool,
     about: About,
     http: Arc<ServerStats>,
     readiness: Readiness,
@@ -64,7 +64,7 @@ struct About {
 
 /// Returns the node's state for its own operations.
 fn state<'a>(call: &Call<'a>) -> &'a State {
-    call.parts.get().expect("the node brings its state")
+    call.parts.get().expect("`start` inserts the node's state")
 }
 
 /// Creates the dispatcher of the main port and runs each service's `begin`. `pulse` observes the replica; clients
@@ -131,8 +131,8 @@ pub fn start(
     parts.insert(State {
         backend: backend.clone(),
         host: host.clone(),
-        described: OnceLock::new(),
-        asks_for_keys: config.has_auth,
+        openapi_json: OnceLock::new(),
+        has_auth: config.has_auth,
         about: About {
             node: config.node.id,
             cluster: config.cluster.name.clone(),
@@ -154,7 +154,7 @@ pub fn start(
 
 /// Marks the node as not ready and ends its watches with a closing message.
 pub fn begin_drain(parts: &Parts) {
-    let state: &State = parts.get().expect("the node brings its state");
+    let state: &State = parts.get().expect("`start` inserts the node's state");
     state.readiness.begin_drain();
     state.backend.listeners.close();
 }

@@ -111,7 +111,7 @@ pub static SERVICE: Service = Service {
 };
 
 /// The errors that any request to the replica can return.
-const MUTE: &[P] = &[
+const REPLICA_ERRORS: &[P] = &[
     P::NoLeader,
     P::Overloaded,
     P::Unavailable,
@@ -135,7 +135,7 @@ const STATUS: Operation = Operation {
     )],
     request: None,
     reply: Reply::json::<NodeStatus>("The node's status."),
-    refusals: &[MUTE],
+    refusals: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).status(call)),
 };
 
@@ -152,7 +152,7 @@ const CLUSTER: Operation = Operation {
     reply: Reply::json::<ClusterReply>(
         "The members known to this node. Only the leader reports replication progress.",
     ),
-    refusals: &[MUTE],
+    refusals: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).cluster(call)),
 };
 
@@ -180,7 +180,7 @@ const ADD_MEMBER: Operation = Operation {
         about: "The node ID and its peer address.",
     }),
     reply: ACCEPTED,
-    refusals: &[MUTE, &[P::NotFound, P::WrongStatus, P::QuotaReached]],
+    refusals: &[REPLICA_ERRORS, &[P::NotFound, P::WrongStatus, P::QuotaReached]],
     run: |call| Box::pin(state(&call).add_member(call)),
 };
 
@@ -195,7 +195,7 @@ const REMOVE_MEMBER: Operation = Operation {
     parameters: &[],
     request: None,
     reply: ACCEPTED,
-    refusals: &[MUTE, &[P::NotFound, P::WrongStatus]],
+    refusals: &[REPLICA_ERRORS, &[P::NotFound, P::WrongStatus]],
     run: |call| Box::pin(state(&call).remove_member(call)),
 };
 
@@ -220,7 +220,7 @@ const TRANSFER: Operation = Operation {
         headers: &[],
         caching: Caching::No,
     },
-    refusals: &[MUTE],
+    refusals: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).transfer(call)),
 };
 
@@ -238,7 +238,7 @@ const BACKUP: Operation = Operation {
     ],
     request: None,
     reply: Reply::text("application/octet-stream", "The file for `engine restore`."),
-    refusals: &[MUTE, &[P::NotFound]],
+    refusals: &[REPLICA_ERRORS, &[P::NotFound]],
     run: |call| Box::pin(state(&call).backup(call)),
 };
 
@@ -268,7 +268,7 @@ const READY: Operation = Operation {
     parameters: &[],
     request: None,
     reply: Reply::text("text/plain", "The node is ready."),
-    refusals: &[MUTE],
+    refusals: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).ready()),
 };
 

@@ -87,25 +87,25 @@ impl Decoder {
     /// # Errors
     /// If the input is not a backup that this program can read.
     pub fn frame(&mut self) -> Result<Option<Frame>, BackupError> {
-        if self.at == 0 && !self.begin()? {
+        if self.at == 0 && !self.read_preamble()? {
             return Ok(None);
         }
         if self.last == END && !self.buffer.is_empty() {
-            return Err(self.damaged("unexpected data after the end frame"));
+            return Err(self.corrupt("unexpected data after the end frame"));
         }
         let Some(&[kind, ref length @ ..]) = self.buffer.first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };
         let end = HEADER_BYTES + u32::from_le_bytes(*length) as usize;
         if end > HEADER_BYTES + FRAME_BYTES {
-            return Err(self.damaged("a frame exceeds the maximum size"));
+            return Err(self.corrupt("a frame exceeds the maximum size"));
         }
         let Some(written) = self.buffer.get(end..end + 4) else {
             return Ok(None);
         };
         let checksum = crc32c::crc32c_append(self.checksum, &self.buffer[..end]);
         if checksum.to_le_bytes() != written {
-            return Err(self.damaged("checksum mismatch"));
+            return Err(self.corrupt("checksum mismatch"));
         }
         let body = self
             .buffer
@@ -117,7 +117,7 @@ impl Decoder {
             (HEAD | PART | DATA, PART) => Frame::Part(String::from_utf8_lossy(&body).into_owned()),
             (PART | DATA, DATA) => Frame::Data(body),
             (PART | DATA, END) => Frame::End,
-            _ => return Err(self.damaged("a frame is out of order")),
+            _ => return Err(self.corrupt("a frame is out of order")),
         };
         (self.checksum, self.last) = (checksum, kind);
         self.at += end as u64 + 4;
@@ -143,7 +143,7 @@ impl Decoder {
     }
 
     /// Returns a corruption error at the current frame.
-    pub(super) fn damaged(&self, why: impl ToString) -> BackupError {
+    pub(super) fn corrupt(&self, why: impl ToString) -> BackupError {
         BackupError::Damaged {
             at: self.at,
             why: why.to_string(),
@@ -151,13 +151,13 @@ impl Decoder {
     }
 
     /// Reads the preamble. Returns false if it is still incomplete.
-    fn begin(&mut self) -> Result<bool, BackupError> {
-        let begin = &self.buffer[..self.buffer.len().min(MAGIC.len())];
-        if !MAGIC.starts_with(begin) {
+    fn read_preamble(&mut self) -> Result<bool, BackupError> {
+        let prefix = &self.buffer[..self.buffer.len().min(MAGIC.len())];
+        if !MAGIC.starts_with(prefix) {
             if self.buffer.get(16..20) == Some(&BBOLT) {
                 return Err(BackupError::Bbolt);
             }
-            return Err(BackupError::NoBackup(match begin {
+            return Err(BackupError::NoBackup(match prefix {
                 [0x1f, 0x8b, ..]
                 | [0x28, 0xb5, ..]
                 | [0xfd, b'7', ..]
@@ -190,13 +190,13 @@ impl Decoder {
         let Writer {
             version,
             data_version,
-        } = serde_json::from_slice(json).map_err(|error| self.damaged(error))?;
+        } = serde_json::from_slice(json).map_err(|error| self.corrupt(error))?;
         if data_version > DATA_VERSION {
             return Err(BackupError::Later(format!(
                 "data version {data_version} (from engine {version})"
             )));
         }
-        serde_json::from_slice(json).map_err(|error| self.damaged(error))
+        serde_json::from_slice(json).map_err(|error| self.corrupt(error))
     }
 }
 
@@ -244,10 +244,10 @@ mod tests {
         frames.iter().map(|frame| encoder.encode(frame)).collect()
     }
 
-    fn decoded(bytes: &[u8], piece: usize) -> Result<Vec<Frame>, BackupError> {
+    fn decoded(bytes: &[u8], chunk: usize) -> Result<Vec<Frame>, BackupError> {
         let (mut decoder, mut frames) = (Decoder::default(), Vec::new());
-        for piece in bytes.chunks(piece) {
-            decoder.feed(piece);
+        for chunk in bytes.chunks(chunk) {
+            decoder.feed(chunk);
             while let Some(frame) = decoder.frame()? {
                 frames.push(frame);
             }
@@ -260,15 +260,15 @@ mod tests {
         let frames = frames(DATA_VERSION);
         let bytes = encoded(&frames).concat();
         assert_eq!(bytes[..13], *b"HFBACKUP\x01\0\0\0\x01");
-        for piece in [1, 2, 7, 64, bytes.len()] {
-            assert_eq!(decoded(&bytes, piece).expect("whole"), frames);
+        for chunk in [1, 2, 7, 64, bytes.len()] {
+            assert_eq!(decoded(&bytes, chunk).expect("whole"), frames);
         }
     }
 
     #[test]
     fn every_change_is_noticed() {
-        let pieces = encoded(&frames(DATA_VERSION));
-        let bytes = pieces.concat();
+        let chunks = encoded(&frames(DATA_VERSION));
+        let bytes = chunks.concat();
         for at in 0..bytes.len() {
             assert!(decoded(&bytes[..at], 9).is_err(), "cut at {at}");
             for bit in 0..8 {
@@ -278,7 +278,7 @@ mod tests {
             }
         }
         for order in [&[0, 1, 3, 2, 4][..], &[0, 1, 2, 4], &[0, 1, 2, 3, 4, 4]] {
-            let changed: Vec<Bytes> = order.iter().map(|at| pieces[*at].clone()).collect();
+            let changed: Vec<Bytes> = order.iter().map(|at| chunks[*at].clone()).collect();
             assert!(decoded(&changed.concat(), 9).is_err(), "{order:?}");
         }
     }

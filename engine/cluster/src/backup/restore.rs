@@ -28,7 +28,7 @@ use std::{
 };
 
 /// The temporary file name of a group's on-disk data until its replica is written.
-const ARRIVED: &str = "restored";
+const STAGING_FILE: &str = "restored";
 /// `etcdctl` expects a snapshot's hash at an offset that is a multiple of this value.
 const SECTOR: u64 = 512;
 
@@ -68,53 +68,53 @@ pub fn restore(
     target: &Target,
     catalog: &Catalog,
 ) -> Result<Head, BackupError> {
-    let folder = &target.folder;
-    let unwritten = |why: &dyn Error| BackupError::Write {
-        folder: folder.clone(),
+    let data_dir = &target.folder;
+    let write_error = |why: &dyn Error| BackupError::Write {
+        folder: data_dir.clone(),
         why: why.to_string(),
     };
-    refuse_used(disk, folder)?;
+    ensure_unused(disk, data_dir)?;
     check(disk, backup)?;
-    disk.create_dir(folder).map_err(|error| unwritten(&error))?;
+    disk.create_dir(data_dir).map_err(|error| write_error(&error))?;
     let lock = disk
-        .lock(&folder.join("lock"))
+        .lock(&data_dir.join("lock"))
         .map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => BackupError::NotEmpty(folder.clone()),
-            _ => unwritten(&error),
+            io::ErrorKind::WouldBlock => BackupError::NotEmpty(data_dir.clone()),
+            _ => write_error(&error),
         })?;
-    let restored = refuse_used(disk, folder).and_then(|()| {
+    let restored = ensure_unused(disk, data_dir).and_then(|()| {
         Reader::with(disk, backup, |reader, head| {
             fill(reader, &head, target, catalog).map_err(|error| match error.downcast() {
                 Ok(own) => *own,
-                Err(other) => unwritten(&*other),
+                Err(other) => write_error(&*other),
             })?;
             Ok(head)
         })
     });
-    let is_partial = Identity::find(disk, folder).is_ok_and(|found| found.is_none());
+    let is_partial = Identity::find(disk, data_dir).is_ok_and(|found| found.is_none());
     if matches!(restored, Err(BackupError::Write { .. })) && is_partial {
         // The disk is probably full. The marker file stays, and the next restore removes any leftovers.
-        let _ = clear_parts(disk, folder);
+        let _ = clear_parts(disk, data_dir);
     }
     disk.close(lock);
     restored
 }
 
 /// Rejects a directory that contains anything but the leftovers of an unfinished restore.
-fn refuse_used(disk: &mut dyn Disk, folder: &Path) -> Result<(), BackupError> {
-    let names = match disk.list(folder) {
+fn ensure_unused(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), BackupError> {
+    let names = match disk.list(data_dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         listed => listed.map_err(|error| BackupError::Write {
-            folder: folder.to_owned(),
+            folder: data_dir.to_owned(),
             why: error.to_string(),
         })?,
     };
-    let has = |wanted: &str| names.iter().any(|name| name == wanted);
+    let has = |expected: &str| names.iter().any(|name| name == expected);
     let is_idle =
         |name: &String| ["lost+found", "lock"].contains(&&name[..]) || name.starts_with(RESTORING);
     match names.iter().all(is_idle) || has(RESTORING) && !has("identity") {
         true => Ok(()),
-        false => Err(BackupError::NotEmpty(folder.to_owned())),
+        false => Err(BackupError::NotEmpty(data_dir.to_owned())),
     }
 }
 
@@ -124,9 +124,9 @@ fn fill(
     target: &Target,
     catalog: &Catalog,
 ) -> Result<(), Box<dyn Error>> {
-    let (folder, node) = (&target.folder, target.node);
-    write_durably(reader.disk, folder, RESTORING, b"")?;
-    clear_parts(reader.disk, folder)?;
+    let (data_dir, node) = (&target.folder, target.node);
+    write_durably(reader.disk, data_dir, RESTORING, b"")?;
+    clear_parts(reader.disk, data_dir)?;
     let before = u64::from_str_radix(&head.cluster_id, 16)?;
     let (name, cluster) = target
         .cluster
@@ -136,9 +136,9 @@ fn fill(
     keys.skip(target.skipped_revisions);
     // SQLite would fsync the tables and so hide the planted bug.
     if !planted!(target.mutant, RestoreUnsynced) {
-        tell_services(
+        notify_services(
             reader.disk,
-            &replica_of(folder).join(ARRIVED),
+            &replica_of(data_dir).join(STAGING_FILE),
             head,
             catalog,
         )?;
@@ -148,17 +148,17 @@ fn fill(
         group_of(cluster, &[node]),
         BTreeMap::new(),
     );
-    for (name, place) in &head.groups {
+    for (name, position) in &head.groups {
         let record = GroupRecord {
-            number: place.number,
+            number: position.number,
             founders: vec![node],
         };
-        let directory = folder.join(GROUP).join(name);
+        let directory = data_dir.join(GROUP).join(name);
         let options = store_options(record.identity(first), node);
-        restored((), place, 0).write(disk, &directory, options, &directory.join(ARRIVED))?;
+        restored((), position, 0).write(disk, &directory, options, &directory.join(STAGING_FILE))?;
         groups.insert(name.clone(), record);
     }
-    let (cluster_id, directory) = (target.birth.max(1), replica_of(folder));
+    let (cluster_id, directory) = (target.birth.max(1), replica_of(data_dir));
     let main = Restored {
         groups,
         ..restored(keys, &head.main, cluster_id)
@@ -167,17 +167,17 @@ fn fill(
         disk,
         &directory,
         store_options(first, node),
-        &directory.join(ARRIVED),
+        &directory.join(STAGING_FILE),
     )?;
     Identity::new(&name, cluster, node, [node])
-        .born(cluster_id)
-        .write(disk, folder)?;
-    disk.remove(&folder.join(RESTORING))?;
-    Ok(disk.sync_dir(folder)?)
+        .with_data_id(cluster_id)
+        .write(disk, data_dir)?;
+    disk.remove(&data_dir.join(RESTORING))?;
+    Ok(disk.sync_dir(data_dir)?)
 }
 
 /// Notifies the services that their tables were restored. Services that move money then pause.
-fn tell_services(
+fn notify_services(
     disk: &mut dyn Disk,
     tables: &Path,
     head: &Head,
@@ -198,18 +198,18 @@ fn tell_services(
     Ok(Box::new(tables).close(disk, now)?)
 }
 
-fn clear_parts(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
     let mut parts = ["replica", "groups", "blobs"].into_iter();
-    parts.try_for_each(|part| clear(disk, &folder.join(part)))
+    parts.try_for_each(|part| clear(disk, &data_dir.join(part)))
 }
 
-fn restored<S>(machine: S, place: &Place, cluster_id: u64) -> Restored<S> {
+fn restored<S>(machine: S, position: &Place, cluster_id: u64) -> Restored<S> {
     Restored {
         machine,
-        index: place.index,
-        term: place.term,
-        time: place.time,
-        on_disk: place.on_disk,
+        index: position.index,
+        term: position.term,
+        time: position.time,
+        on_disk: position.on_disk,
         birth: cluster_id,
         groups: BTreeMap::new(),
     }
@@ -226,7 +226,7 @@ fn copy_parts(
 ) -> Result<Kv, Box<dyn Error>> {
     loop {
         let Frame::Part(name) = reader.frame()? else {
-            return Err(reader.decoder.damaged("the keys are missing").into());
+            return Err(reader.decoder.corrupt("the keys are missing").into());
         };
         let group = name
             .strip_prefix(GROUP)
@@ -240,13 +240,13 @@ fn copy_parts(
                 let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
                 return Ok(store.read_with_files(reader, &files, 0)?);
             }
-            (TABLES, ..) => (replica_of(&target.folder), ARRIVED.to_owned()),
-            (_, Some(_), _) => (target.folder.join(&name), ARRIVED.to_owned()),
+            (TABLES, ..) => (replica_of(&target.folder), STAGING_FILE.to_owned()),
+            (_, Some(_), _) => (target.folder.join(&name), STAGING_FILE.to_owned()),
             (_, _, Some(id)) => (target.folder.join(BLOB), id.to_string()),
             _ => {
                 return Err(reader
                     .decoder
-                    .damaged(format!("unexpected part `{name}`"))
+                    .corrupt(format!("unexpected part `{name}`"))
                     .into());
             }
         };
@@ -310,7 +310,7 @@ impl Reader<'_> {
         };
         let result = reader.frame().and_then(|frame| match frame {
             Frame::Head(head) if head.groups.keys().all(is_plain) => read(&mut reader, *head),
-            _ => Err(reader.decoder.damaged("invalid header")),
+            _ => Err(reader.decoder.corrupt("invalid header")),
         });
         disk.close(file);
         result
@@ -348,7 +348,7 @@ impl Reader<'_> {
         }
         let hashed = size.saturating_sub(Sha256::output_size() as u64);
         if !hashed.is_multiple_of(SECTOR) || !(end..=end + SECTOR).contains(&hashed) {
-            return Err(self.decoder.damaged("unexpected data after the end frame"));
+            return Err(self.decoder.corrupt("unexpected data after the end frame"));
         }
         let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
         while at < size {
@@ -364,7 +364,7 @@ impl Reader<'_> {
         }
         match hash.finalize()[..] == written[..] {
             true => Ok(()),
-            false => Err(self.decoder.damaged("the trailing SHA-256 does not match")),
+            false => Err(self.decoder.corrupt("the trailing SHA-256 does not match")),
         }
     }
 
@@ -391,9 +391,9 @@ impl Read for Reader<'_> {
         let Some(mut bytes) = self.data().map_err(io::Error::other)? else {
             return Ok(0);
         };
-        let piece = bytes.split_to(buffer.len().min(bytes.len()));
-        buffer[..piece.len()].copy_from_slice(&piece);
+        let chunk = bytes.split_to(buffer.len().min(bytes.len()));
+        buffer[..chunk.len()].copy_from_slice(&chunk);
         self.next = (!bytes.is_empty()).then_some(Frame::Data(bytes));
-        Ok(piece.len())
+        Ok(chunk.len())
     }
 }

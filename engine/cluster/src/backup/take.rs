@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 
 /// One group's on-disk data, pinned until this value is dropped.
 pub(crate) struct Taken {
-    place: Place,
+    position: Place,
     file: HeldFile,
 }
 
@@ -28,16 +28,16 @@ impl Taken {
     pub async fn of<S: StateMachine>(
         replica: &ReplicaHandle<S>,
         consistency: Consistency,
-        spare: PathBuf,
+        temp_path: PathBuf,
     ) -> Result<(Taken, S), Problem> {
-        let captured = replica.capture(consistency, spare).await.map_err(unread)?;
+        let captured = replica.capture(consistency, temp_path).await.map_err(unread)?;
         let captured = captured.map_err(|error| {
             Problem::new(
                 ProblemKind::Unavailable,
                 format!("this node cannot take a backup: {error}"),
             )
         })?;
-        let place = Place {
+        let position = Place {
             number: 0,
             index: captured.state.applied(),
             term: captured.state.applied_term(),
@@ -45,7 +45,7 @@ impl Taken {
             on_disk: captured.on_disk,
         };
         let file = captured.file;
-        Ok((Taken { place, file }, captured.state.machine().clone()))
+        Ok((Taken { position, file }, captured.state.machine().clone()))
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) struct Backup {
 impl Backup {
     /// Captures the data of all groups. The first group comes last: its tables describe ledger transactions before they
     /// are created, so every captured transaction has its description. Take one backup at a time, and call
-    /// [`clear_up`](Backup::clear_up) after each.
+    /// [`clean_up`](Backup::clean_up) after each.
     pub async fn take(
         node: &Maintenance,
         origin: Origin,
@@ -93,30 +93,30 @@ impl Backup {
         node.replica.read(consistency).await.map_err(unread)?;
         let status = node.replica.status().await.map_err(unread)?;
         let is_stale = consistency == Consistency::Stale;
-        let founded = node.replica.cluster().borrow().groups.clone();
+        let records = node.replica.cluster().borrow().groups.clone();
         let (mut groups, mut files, mut left_out) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (name, record) in founded {
+        for (name, record) in records {
             let Some(taken) = node
                 .groups
-                .capture(&name, consistency, spare(node, &name))
+                .capture(&name, consistency, temp_path_of(node, &name))
                 .await
             else {
                 left_out.push(name);
                 continue;
             };
-            let (Taken { place, file }, number) = (taken?, record.number);
+            let (Taken { position, file }, number) = (taken?, record.number);
             files.push((format!("{GROUP}{name}"), file));
-            groups.insert(name, Place { number, ..place });
+            groups.insert(name, Place { number, ..position });
         }
-        let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node, TABLES)).await?;
+        let (mut main, keys) = Taken::of(&node.replica, consistency, temp_path_of(node, TABLES)).await?;
         // After a restart, an on-disk state machine is ahead of its log until a leader confirms those entries. If
         // restored that way, it would skip new entries up to that index.
-        for place in groups.values_mut().chain([&mut main.place]) {
+        for position in groups.values_mut().chain([&mut main.position]) {
             if !planted!(node.mutant, RestoredLogBehind) {
-                place.index = place.index.max(place.on_disk);
+                position.index = position.index.max(position.on_disk);
             }
         }
-        if main.place.index == 0 || groups.values().any(|place| place.index == 0) {
+        if main.position.index == 0 || groups.values().any(|position| position.index == 0) {
             let detail = "this node has not received the cluster's data yet";
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
@@ -130,7 +130,7 @@ impl Backup {
             node: status.id,
             revision: keys.revision(),
             keys: keys.key_count(),
-            main: main.place,
+            main: main.position,
             groups,
             left_out,
             has_blobs: blobs.is_some(),
@@ -152,20 +152,20 @@ impl Backup {
     }
 
     /// Removes the temporary copies of tables.
-    pub async fn clear_up(node: &Maintenance) {
+    pub async fn clean_up(node: &Maintenance) {
         for part in [TABLES].into_iter().chain(node.catalog.table_groups()) {
-            let spare = spare(node, part);
+            let path = temp_path_of(node, part);
             // If removal fails, the next backup reports it.
-            let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
+            let _ = node.host.blocking(move |disk| disk.remove(&path)).await;
         }
     }
 
     /// Sends the whole backup, subject to backpressure from the receiver. Returns the number of bytes sent.
-    pub async fn send(self, pieces: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
+    pub async fn send(self, chunks: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
         let mut out = Out {
             host: self.host,
             encoder: Encoder::default(),
-            pieces,
+            chunks,
             sent: 0,
         };
         out.send(Frame::Head(self.head.into())).await?;
@@ -184,14 +184,14 @@ impl Backup {
 
 /// Returns the path for a temporary copy of a part. Only tables are copied. Files ending in `.tmp` are removed at
 /// startup.
-fn spare(node: &Maintenance, part: &str) -> PathBuf {
+fn temp_path_of(node: &Maintenance, part: &str) -> PathBuf {
     replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
 
 struct Out<'a> {
     host: Host,
     encoder: Encoder,
-    pieces: &'a mpsc::Sender<Result<Bytes, BrokenOff>>,
+    chunks: &'a mpsc::Sender<Result<Bytes, BrokenOff>>,
     sent: u64,
 }
 
@@ -199,27 +199,27 @@ impl Out<'_> {
     async fn send(&mut self, frame: Frame) -> io::Result<()> {
         let bytes = self.encoder.encode(&frame);
         self.sent += bytes.len() as u64;
-        let sent = self.pieces.send(Ok(bytes)).await;
+        let sent = self.chunks.send(Ok(bytes)).await;
         sent.map_err(|_| io::Error::other("the client disconnected"))
     }
 
     async fn send_bytes(&mut self, bytes: Bytes) -> io::Result<()> {
-        for piece in bytes.chunks(FRAME_BYTES) {
-            self.send(Frame::Data(bytes.slice_ref(piece))).await?;
+        for chunk in bytes.chunks(FRAME_BYTES) {
+            self.send(Frame::Data(bytes.slice_ref(chunk))).await?;
         }
         Ok(())
     }
 
     async fn send_keys(&mut self, keys: &Kv) -> io::Result<()> {
-        let mut pieces = keys.snapshot_pieces();
+        let mut chunks = keys.snapshot_pieces();
         loop {
-            let piece;
-            (piece, pieces) = match keys.has_files() {
-                true => self.host.blocking(move |_| (pieces.next(), pieces)).await,
-                false => (pieces.next(), pieces),
+            let chunk;
+            (chunk, chunks) = match keys.has_files() {
+                true => self.host.blocking(move |_| (chunks.next(), chunks)).await,
+                false => (chunks.next(), chunks),
             };
-            match piece {
-                Some(piece) => self.send_bytes(piece.into()).await?,
+            match chunk {
+                Some(chunk) => self.send_bytes(chunk.into()).await?,
                 None => return Ok(()),
             }
         }
@@ -247,17 +247,17 @@ impl Out<'_> {
             let read = self.host.blocking(move |disk| {
                 let file = disk.open(&path, OpenMode::Read)?;
                 let read = disk.len(file).and_then(|length| {
-                    let mut piece =
+                    let mut chunk =
                         vec![0; length.saturating_sub(at).min(FRAME_BYTES as u64) as usize];
-                    read_exact_at(disk, file, at, &mut piece).map(|()| piece)
+                    read_exact_at(disk, file, at, &mut chunk).map(|()| chunk)
                 });
                 disk.close(file);
                 read
             });
-            let piece = read.await?;
-            let is_last = piece.len() < FRAME_BYTES;
-            at += piece.len() as u64;
-            self.send_bytes(piece.into()).await?;
+            let chunk = read.await?;
+            let is_last = chunk.len() < FRAME_BYTES;
+            at += chunk.len() as u64;
+            self.send_bytes(chunk.into()).await?;
             if is_last {
                 return Ok(());
             }
@@ -273,8 +273,8 @@ impl Out<'_> {
             self.send(Frame::Part(format!("{BLOB}{}", blob.id))).await?;
             for at in (0..blob.bytes).step_by(FRAME_BYTES) {
                 let length = (blob.bytes - at).min(FRAME_BYTES as u64) as usize;
-                let piece = blobs.blobs().read(blob.id, at, length).await;
-                self.send_bytes(piece.map_err(io::Error::other)?).await?;
+                let chunk = blobs.blobs().read(blob.id, at, length).await;
+                self.send_bytes(chunk.map_err(io::Error::other)?).await?;
             }
         }
         Ok(())

@@ -142,9 +142,9 @@ impl Config {
         ];
         ranges
             .into_iter()
-            .find_map(|(key, value, least, most)| {
-                (!(least..=most).contains(&value))
-                    .then(|| format!("{key} is {value}; it must be from {least} to {most}"))
+            .find_map(|(key, value, min, max)| {
+                (!(min..=max).contains(&value))
+                    .then(|| format!("{key} is {value}; it must be from {min} to {max}"))
             })
             .or_else(|| {
                 let needed = limits.key_bytes + limits.value_bytes + 1024;

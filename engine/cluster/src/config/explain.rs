@@ -22,10 +22,10 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
     let quoted: Vec<&str> = error.message().split('`').skip(1).step_by(2).collect();
     let message = match quoted.split_first() {
         Some((key, known)) if error.message().starts_with("unknown field") => {
-            let meant = nearest(key, known)
+            let suggestion = nearest(key, known)
                 .map_or(String::new(), |near| format!("; did you mean `{near}`?"));
             format!(
-                "unknown key `{key}`{in_section}{meant} (valid keys: {})",
+                "unknown key `{key}`{in_section}{suggestion} (valid keys: {})",
                 known.join(", ")
             )
         }
@@ -35,7 +35,7 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
                 .and_then(|line| line.split_once('='))
                 .map(|(key, _)| format!("`{}`{in_section}: ", key.trim()));
             let written = line.and_then(|line| text.lines().nth(line - 1));
-            let why = written.and_then(slip).unwrap_or(error.message().trim());
+            let why = written.and_then(common_mistake).unwrap_or(error.message().trim());
             format!("{}{why}", key.unwrap_or_default())
         }
     };
@@ -47,7 +47,7 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
 }
 
 /// Describes a common mistake in an unparsable line, for which the TOML parser would only report what it expected.
-fn slip(line: &str) -> Option<&'static str> {
+fn common_mistake(line: &str) -> Option<&'static str> {
     let line = line.trim();
     if line.parse::<toml::Table>().is_ok() {
         return None;

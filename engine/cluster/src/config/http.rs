@@ -12,7 +12,7 @@ pub struct HttpSection {
 impl HttpSection {
     /// Returns the first error, naming its key.
     #[doc(hidden)]
-    pub fn fault(&self, has_keys: bool) -> Option<String> {
+    pub fn validation_error(&self, has_keys: bool) -> Option<String> {
         let is_origin = |text: &String| {
             let rest = text.split_once("://").map(|(_, rest)| rest);
             text == "*" || rest.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '*']))

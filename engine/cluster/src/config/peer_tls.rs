@@ -41,7 +41,7 @@ impl PeerTlsSection {
 
     /// Returns the first error, naming its key.
     #[doc(hidden)]
-    pub fn fault(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         let given = [&self.cert, &self.key, &self.ca].map(Option::is_some);
         let has_any = given.contains(&true) || self.name.is_some();
         if self.cluster_key.is_some() && has_any {

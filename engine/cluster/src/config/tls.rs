@@ -20,7 +20,7 @@ impl TlsSection {
 
     /// Returns the first error, naming its key.
     #[doc(hidden)]
-    pub fn fault(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         match (&self.cert, &self.key) {
             (Some(_), None) => {
                 Some("tls.cert requires tls.key, the certificate's private key".into())

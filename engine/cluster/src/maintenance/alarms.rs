@@ -14,7 +14,7 @@ const SLOW_FOR: Duration = Duration::from_secs(60);
 /// A log write raises the slow-disk alarm once it has been in flight for this long.
 pub(super) const SLOW_WRITE: Duration = Duration::from_millis(500);
 /// The free disk space required in addition to that for the next snapshot of the keys.
-const SPARE_BYTES: u64 = 512 << 20;
+const HEADROOM_BYTES: u64 = 512 << 20;
 
 /// The state of a node at one point in time.
 pub(crate) struct Reading {
@@ -24,7 +24,7 @@ pub(crate) struct Reading {
     /// The other groups, by name.
     pub groups: Vec<(String, Status)>,
     /// The cluster's groups whose service is disabled on this node.
-    pub switched_off: Vec<String>,
+    pub disabled: Vec<String>,
     /// The services stopped by a panic, each with the reason.
     pub stopped: BTreeMap<String, String>,
     pub size: Size,
@@ -35,7 +35,7 @@ pub(crate) struct Reading {
     /// The age of the oldest log write in flight.
     pub writing_for: Duration,
     /// The number of failed handshakes with peers.
-    pub peers_refused: u64,
+    pub failed_handshakes: u64,
     /// Warnings about certificates and the cluster key.
     pub credentials: Vec<String>,
     /// The peers that run as another cluster of the same name.
@@ -57,7 +57,7 @@ impl Reading {
             alarms.extend(self.of_group(&format!(" of `{name}`"), status));
             alarms.extend(self.of_majority(name, status));
         }
-        alarms.extend(self.switched_off.iter().map(|name| {
+        alarms.extend(self.disabled.iter().map(|name| {
             let detail = format!("the cluster has `{name}`, but this node holds no replica of it. Start it with {name}.enabled = true");
             alarm("service-off", detail)
         }));
@@ -81,10 +81,10 @@ impl Reading {
     }
 
     fn of_leader(&self, status: &Status) -> Option<Alarm> {
-        let handshakes = match self.peers_refused {
+        let handshakes = match self.failed_handshakes {
             0 => String::new(),
-            refused => format!(
-                ", and {refused} peer handshakes have failed because of keys or certificates"
+            count => format!(
+                ", and {count} peer handshakes have failed because of keys or certificates"
             ),
         };
         let detail =
@@ -111,11 +111,11 @@ impl Reading {
         let missing = silent(status)
             .map(|member| member.id)
             .filter(|node| !is_down(*node));
-        let told = |node| {
+        let detail_for = |node| {
             format!("node {node} is unreachable for `{name}`. Start it with {name}.enabled = true")
         };
         missing
-            .map(|node| alarm("member-down", told(node)))
+            .map(|node| alarm("member-down", detail_for(node)))
             .collect()
     }
 
@@ -170,7 +170,7 @@ impl Reading {
     }
 
     fn of_disk(&self) -> Option<Alarm> {
-        let needed = SPARE_BYTES + self.size.bytes + self.size.old_bytes;
+        let needed = HEADROOM_BYTES + self.size.bytes + self.size.old_bytes;
         let free = format_bytes(self.free_bytes.filter(|free| *free < needed)?);
         let detail = format!(
             "the data directory's disk has only {free} left, and the node stops when it is full. Free up space on it"
@@ -256,7 +256,7 @@ mod tests {
             now: Moment::from_nanos(0),
             main: Some(leader(0, Some(true))),
             groups: Vec::new(),
-            switched_off: Vec::new(),
+            disabled: Vec::new(),
             stopped: BTreeMap::new(),
             size: Size {
                 bytes: 100,
@@ -266,7 +266,7 @@ mod tests {
             quota: 0,
             free_bytes: None,
             writing_for: Duration::ZERO,
-            peers_refused: 0,
+            failed_handshakes: 0,
             credentials: Vec::new(),
             conflicting_peers: Vec::new(),
             services: Vec::new(),

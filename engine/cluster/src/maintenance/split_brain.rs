@@ -13,7 +13,7 @@ use std::{
 pub(crate) struct SplitBrainDetector {
     peers: Arc<BTreeMap<u64, String>>,
     same_cluster_check: SameClusterCheck,
-    found: Arc<Mutex<Vec<u64>>>,
+    conflicting_peers: Arc<Mutex<Vec<u64>>>,
 }
 
 impl SplitBrainDetector {
@@ -23,12 +23,12 @@ impl SplitBrainDetector {
         SplitBrainDetector {
             peers: Arc::new(peers),
             same_cluster_check: same_cluster_check(config),
-            found: Arc::default(),
+            conflicting_peers: Arc::default(),
         }
     }
 
     /// Probes the peers if this node is the only member of its cluster, because it then has no other contact with them.
-    pub async fn look(&self, replica: &ReplicaHandle<Kv>) {
+    pub async fn probe(&self, replica: &ReplicaHandle<Kv>) {
         let (host, own) = (replica.host(), *replica.disk().standing().borrow());
         let is_conflicting = |met: &Met| {
             let has_other_data = met.is_alone || met.birth != 0 && met.birth != own.birth;
@@ -45,11 +45,11 @@ impl SplitBrainDetector {
     }
 
     /// Returns the IDs of the peers that were in another cluster at the last check.
-    pub fn found(&self) -> Vec<u64> {
+    pub fn conflicting_peers(&self) -> Vec<u64> {
         self.lock().clone()
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<u64>> {
-        self.found.lock().expect("no panic under this lock")
+        self.conflicting_peers.lock().expect("no panic under this lock")
     }
 }

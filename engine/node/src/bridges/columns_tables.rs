@@ -214,20 +214,20 @@ fn links(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<LinkResult>, SqlEr
 
 /// Returns the next pages of a crawl job, or else the first pages of an older job.
 fn pages(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<(String, CrawledPage)>, SqlError> {
-    let mut place = last.map(|last| (last[0].text().into_owned(), last[1].int() as u64));
+    let mut cursor = last.map(|last| (last[0].text().into_owned(), last[1].int() as u64));
     loop {
-        if let Some((job, after)) = &place {
+        if let Some((job, after)) = &cursor {
             let pages = pages_after(reader, job, *after, MAX_PAGE)?;
             if !pages.is_empty() {
                 return Ok(pages.into_iter().map(|page| (job.clone(), page)).collect());
             }
         }
         let Some(older) =
-            newest_jobs(reader, place.as_ref().map(|(job, _)| job.as_str()), 1)?.pop()
+            newest_jobs(reader, cursor.as_ref().map(|(job, _)| job.as_str()), 1)?.pop()
         else {
             return Ok(Vec::new());
         };
-        place = Some((older.id, 0));
+        cursor = Some((older.id, 0));
     }
 }
 

@@ -23,7 +23,7 @@ impl Store for Tables {
             self.0
                 .append((table.name, table.columns), table.create, csv)
                 .await
-                .map_err(ours)
+                .map_err(reword)
         })
     }
 
@@ -36,13 +36,13 @@ impl Store for Tables {
             self.0
                 .fold(query, reading, |reading, batch| take(reading, batch))
                 .await
-                .map_err(ours)
+                .map_err(reword)
         })
     }
 }
 
 /// Rewords an error about an internal statement, which the client did not write.
-fn ours(problem: Problem) -> Problem {
+fn reword(problem: Problem) -> Problem {
     match problem.kind {
         P::BadRequest => Problem::new(
             P::WrongStatus,

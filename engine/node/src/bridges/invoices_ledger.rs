@@ -47,9 +47,9 @@ fn late(id: &str) -> String {
 }
 
 impl Ledger {
-    async fn ask<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
-        let asked = RequestContext::by_service::<T>(&self.backend, &self.parts, "invoices");
-        Ok(T::carry_out(asked, request).await?.into_reply())
+    async fn call<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
+        let context = RequestContext::by_service::<T>(&self.backend, &self.parts, "invoices");
+        Ok(T::carry_out(context, request).await?.into_reply())
     }
 
     /// Opens the accounts of a transaction, each once per node run. An existing account may still lack its name if a
@@ -71,7 +71,7 @@ impl Ledger {
                 user_data_64: 0,
                 user_data_32: 0,
             };
-            match self.ask::<Open>(account).await {
+            match self.call::<Open>(account).await {
                 // `WrongStatus` means that the account was already opened with different settings.
                 Ok(_)
                 | Err(Problem {
@@ -86,7 +86,7 @@ impl Ledger {
 
     async fn book_in(&self, request: BookRequest, ledger: u32) -> Result<(), Problem> {
         self.open(&request, ledger).await?;
-        self.ask::<Book>(request).await.map(drop)
+        self.call::<Book>(request).await.map(drop)
     }
 }
 
@@ -140,7 +140,7 @@ impl Books for Ledger {
                     id,
                     consistency: Consistency::Linearizable,
                 };
-                match self.ask::<GetTransaction>(request).await {
+                match self.call::<GetTransaction>(request).await {
                     Ok(found) if found.reversed_by.is_some() => return Ok(Some(BTreeMap::new())),
                     Ok(found) => {
                         let signed = |one: PostingReply| {

@@ -58,13 +58,13 @@ fn named(name: &str) -> Result<AccountName, Problem> {
 }
 
 impl Ledger {
-    fn asked<T: Typed>(&self) -> RequestContext<'_> {
+    fn context<T: Typed>(&self) -> RequestContext<'_> {
         RequestContext::by_service::<T>(&self.backend, &self.parts, "payouts")
     }
 
     fn check(&self) -> Result<(), Problem> {
-        self.handle.fault().map_or(Ok(()), |fault| {
-            Err(Problem::new(ProblemKind::Unavailable, fault))
+        self.handle.fault().map_or(Ok(()), |error| {
+            Err(Problem::new(ProblemKind::Unavailable, error))
         })
     }
 
@@ -80,7 +80,7 @@ impl Ledger {
             .keys()
             .map(|name| named(name).unwrap_or(0.into()))
             .collect();
-        let found = account_ids(&self.asked::<GetAccount>(), &names).await?;
+        let found = account_ids(&self.context::<GetAccount>(), &names).await?;
         ids.values_mut()
             .zip(found)
             .for_each(|(id, found)| *id = found);
@@ -102,7 +102,7 @@ impl Books for Ledger {
                 user_data_64: 0,
                 user_data_32: 0,
             };
-            match Open::carry_out(self.asked::<Open>(), account).await {
+            match Open::carry_out(self.context::<Open>(), account).await {
                 // `WrongStatus` means that the account was already opened with different settings.
                 Err(problem) if problem.kind != ProblemKind::WrongStatus => Err(problem),
                 _ => Ok(()),
@@ -137,13 +137,13 @@ impl Books for Ledger {
                 }
             };
             let transfers: Vec<Transfer> = movements.iter().map(transfer).collect();
-            let answer = self
+            let response = self
                 .handle
                 .propose(&self.backend.host, Change::Transfers(&transfers))
                 .await;
-            let answer = answer.map_err(|error| self.backend.not_proposed(error))?;
+            let response = response.map_err(|error| self.backend.not_proposed(error))?;
             let results = holdfast_ledger_service::results(
-                &answer,
+                &response,
                 CreateResult::<TransferStatus>::from_bytes,
             );
             let results = results.filter(|results| results.len() == transfers.len());
@@ -216,9 +216,9 @@ impl Books for Ledger {
                 at: None,
                 consistency: Consistency::Linearizable,
             };
-            match GetAccount::carry_out(self.asked::<GetAccount>(), request)
+            match GetAccount::carry_out(self.context::<GetAccount>(), request)
                 .await
-                .map(|answer| answer.into_reply())
+                .map(|response| response.into_reply())
             {
                 Ok(account) => Ok(account
                     .debits_posted

@@ -1,7 +1,7 @@
 //! Pauses the services that move money after `engine cluster recover`, before their workers start.
 
 use holdfast_api::launch::{LaunchError, Launcher, StartContext, Step};
-use holdfast_cluster::recover::pause_money;
+use holdfast_cluster::recover::pause_if_recovered;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_tables::{CallError, TablesHandle};
 
@@ -19,7 +19,7 @@ impl Launcher for RecoveryPause {
 
             let backend = context.backend();
             let pause = || pause(&backend.host, &backend.tables);
-            let paused = pause_money(&backend.host, &context.setup.node.data, pause).await;
+            let paused = pause_if_recovered(&backend.host, &context.setup.node.data, pause).await;
             paused.map_err(LaunchError::service)
         })
     }

@@ -28,7 +28,7 @@ const DRAIN: Duration = Duration::from_secs(10);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Fragments of the node's messages, and the etcd flags that replace them.
-const WORDS: [(&str, &str); 12] = [
+const FLAG_REPLACEMENTS: [(&str, &str); 12] = [
     ("--listen, node.listen", "--listen-client-urls"),
     ("--peer-listen, node.peer_listen", "--listen-peer-urls"),
     ("etcd.listen_metrics", "--listen-metrics-urls"),
@@ -74,24 +74,24 @@ impl Etcd {
             Ok(Asked::Help) => return print(help()),
             Ok(Asked::Version) => return print(version()),
             Ok(Asked::Run(flags)) => Launcher::with_logs(&flags),
-            Err(fault) => Err(fault),
+            Err(message) => Err(message),
         };
         match launcher {
             Ok(launcher) => {
                 crate::cli::process::run_node(launcher.log_format, |host| live(host, launcher))
             }
-            Err(faults) => {
-                faults.lines().for_each(|fault| eprintln!("error: {fault}"));
+            Err(messages) => {
+                messages.lines().for_each(|message| eprintln!("error: {message}"));
                 ExitCode::from(2)
             }
         }
     }
 
     fn read(self) -> Result<Asked, String> {
-        let words = self.flags.into_iter().map(OsString::into_string);
-        let words: Result<Vec<String>, _> = words.collect();
-        let words = words.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
-        Asked::read(&words, &os::variables())
+        let arguments = self.flags.into_iter().map(OsString::into_string);
+        let arguments: Result<Vec<String>, _> = arguments.collect();
+        let arguments = arguments.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
+        Asked::read(&arguments, &os::variables())
     }
 }
 
@@ -154,15 +154,15 @@ fn read_file(path: &str) -> Result<String, String> {
 }
 
 /// Rejects a data directory written by etcd itself.
-fn refuse_foreign(folder: &Path) -> Result<(), String> {
+fn reject_native_etcd_data(data_dir: &Path) -> Result<(), String> {
     let parts = ["member/snap", "member/wal"];
-    match parts.iter().any(|part| exists(&folder.join(part))) {
+    match parts.iter().any(|part| exists(&data_dir.join(part))) {
         false => Ok(()),
         true => Err(format!(
             "{} is a native etcd data directory, which Holdfast cannot read. Nothing was changed. To migrate the keys, \
              run `etcdctl get \"\" --prefix -w json > keys.json` against etcd, start this member with another \
              --data-dir, and run `engine kv import keys.json --endpoint HOST:PORT`",
-            folder.display()
+            data_dir.display()
         )),
     }
 }
@@ -185,9 +185,9 @@ impl Launch for Launcher {
         } = Settings::of(flags, &variables)?;
         resolve_paths(&mut config).map_err(|error| error.to_string())?;
         match remembered(host, &config).await? {
-            Some(folder) => members::resume(flags, &mut config, folder)?,
+            Some(existing) => members::resume(flags, &mut config, existing)?,
             None => {
-                refuse_foreign(&config.node.data)?;
+                reject_native_etcd_data(&config.node.data)?;
                 members::begin(flags, &mut config)?;
             }
         }
@@ -227,7 +227,7 @@ impl Launch for Launcher {
 
     fn reword(&self, message: String) -> String {
         let reword = |message: String, (ours, etcds): &(&str, &str)| message.replace(ours, etcds);
-        WORDS.iter().fold(message, reword)
+        FLAG_REPLACEMENTS.iter().fold(message, reword)
     }
 
     fn log_format(&self) -> LogFormat {

@@ -57,7 +57,7 @@ fn parse_scope(text: &str) -> Result<Grant, String> {
 
 /// A generated key, as printed in JSON and, without the secret, as written in a configuration.
 #[derive(Serialize)]
-struct Made {
+struct GeneratedKey {
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
     id: String,
@@ -82,7 +82,7 @@ impl New {
             return Err(io::Error::other("--expires: the time is in the past"));
         }
         let key = ApiKey::generate(&mut host.rng("api-key"));
-        let made = Made {
+        let generated = GeneratedKey {
             key: connection.json.then(|| key.reveal().to_owned()),
             id: key.id().to_string(),
             hash: key.hash().to_string(),
@@ -91,10 +91,10 @@ impl New {
             name: self.name,
         };
         if connection.json {
-            return print_json(&made);
+            return print_json(&generated);
         }
         let mut text = String::new();
-        let lines = toml::to_string(&made).map_err(io::Error::other)?;
+        let lines = toml::to_string(&generated).map_err(io::Error::other)?;
         // Writing to a string cannot fail.
         let _ = write!(
             text,

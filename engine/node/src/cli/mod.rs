@@ -201,37 +201,37 @@ fn conflict(message: &str) -> ! {
 }
 
 /// A parsed command line.
-pub enum Asked {
+pub enum Invocation {
     /// A hand-written command.
     Command(Arguments),
     /// An operation of a service.
     Operation(operations::Given, Connection),
 }
 
-impl Asked {
+impl Invocation {
     /// Parses the command line. Exits the process if it is invalid.
-    pub fn read(given: Vec<OsString>) -> Asked {
+    pub fn read(given: Vec<OsString>) -> Invocation {
         let mut command = operations::with_operations(Arguments::command(), OFFERED);
         let matches = command.try_get_matches_from_mut(&given);
         let matches = matches.unwrap_or_else(|error| error.exit());
         match operations::given(&matches, OFFERED) {
             #[cfg(not(feature = "links"))]
-            None => Asked::Command(
+            None => Invocation::Command(
                 Arguments::from_arg_matches(&matches)
                     .unwrap_or_else(|error| error.format(&mut command).exit()),
             ),
             #[cfg(feature = "links")]
-            None => Asked::Command(holdfast_links_cli::completed(command, &matches, given)),
-            Some(Err(fault)) => {
+            None => Invocation::Command(holdfast_links_cli::completed(command, &matches, given)),
+            Some(Err(message)) => {
                 let (group, verb) = matches.subcommand().expect("an operation was named");
                 let verb = verb.subcommand_name().expect("an operation was named");
                 let group = command.find_subcommand_mut(group);
                 let verb = group.and_then(|group| group.find_subcommand_mut(verb));
-                let verb = verb.expect("it was read");
-                verb.error(ErrorKind::InvalidValue, fault).exit()
+                let verb = verb.expect("the subcommand was just parsed");
+                verb.error(ErrorKind::InvalidValue, message).exit()
             }
             Some(Ok(operation)) => match Connection::from_arg_matches(&matches) {
-                Ok(connection) => Asked::Operation(operation, connection),
+                Ok(connection) => Invocation::Operation(operation, connection),
                 Err(error) => error.format(&mut command).exit(),
             },
         }

@@ -1,6 +1,6 @@
-mod life;
+mod lifecycle;
 
-pub use life::{Launch, live, run};
+pub use lifecycle::{Launch, live, run};
 
 use crate::cli::process::settings;
 use clap::Args;
@@ -147,7 +147,7 @@ impl Serve {
         for (node, address) in &self.peers {
             if let Some(other) = config.cluster.peers.insert(*node, address.clone()) {
                 let message = format!("--peer names node {node} twice: `{other}` and `{address}`");
-                return Err(fault(None, message));
+                return Err(config_error(None, message));
             }
         }
         Ok(())
@@ -185,7 +185,7 @@ async fn read_config(host: &Host, file: &Path) -> Result<String, ConfigError> {
     let text = read
         .map_err(|error| error.to_string())
         .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "not UTF-8".to_owned()));
-    text.map_err(|message| fault(Some(file), message))
+    text.map_err(|message| config_error(Some(file), message))
 }
 
 /// Converts a user-supplied path to a form that the host's disk accepts.
@@ -200,12 +200,12 @@ fn resolved(path: &Path) -> Result<PathBuf, ConfigError> {
             "`~` is expanded only by a shell: use the full path, such as {}",
             meant.display()
         );
-        return Err(fault(Some(path), message));
+        return Err(config_error(Some(path), message));
     }
-    without_parents(path).map_err(|error| fault(Some(path), error.to_string()))
+    without_parents(path).map_err(|error| config_error(Some(path), error.to_string()))
 }
 
-fn fault(file: Option<&Path>, message: String) -> ConfigError {
+fn config_error(file: Option<&Path>, message: String) -> ConfigError {
     ConfigError {
         file: file.map(Path::to_owned),
         line: None,

@@ -143,7 +143,7 @@ impl AuthSection {
         Authenticator::with_stores(host, stores.into())
     }
 
-    pub(super) fn fault(&self) -> Option<String> {
+    pub(super) fn validation_error(&self) -> Option<String> {
         if !self.is_on() && !self.keys.is_empty() {
             return Some(
                 "auth.keys lists keys, but auth.mode is none: no client would be asked for a key"

@@ -39,8 +39,8 @@ impl Setting {
     /// If the text does not start with a TOML key followed by `=`.
     pub fn parse(text: &str) -> Result<Setting, String> {
         // A quoted part of the key may contain `=`.
-        let mut places = text.match_indices('=').map(|(at, _)| at);
-        places
+        let mut offsets = text.match_indices('=').map(|(at, _)| at);
+        offsets
             .find_map(|at| {
                 let path = path_of(&text[..at])?;
                 Some(Setting {
@@ -92,7 +92,7 @@ impl Setting {
     fn apply(&self, table: &mut Table) -> Result<NodeConfig, ConfigError> {
         let typed = self.value.parse::<Value>().ok();
         let text = Value::from(self.value.as_str());
-        let mut refused = None;
+        let mut first_error = None;
         for value in typed.into_iter().chain([text]) {
             let mut changed = table.clone();
             put(&mut changed, &self.path, value);
@@ -102,11 +102,11 @@ impl Setting {
                     return Ok(config);
                 }
                 // The error for the typed value is more informative than the error for the string fallback.
-                Err(error) => refused = refused.or(Some(error)),
+                Err(error) => first_error = first_error.or(Some(error)),
             }
         }
-        let refused = refused.expect("the text was tried");
-        let explained = explain("", Path::new(""), &refused);
+        let first_error = first_error.expect("the string fallback always runs");
+        let explained = explain("", Path::new(""), &first_error);
         Err(ConfigError {
             file: None,
             line: None,
@@ -141,7 +141,7 @@ fn put(table: &mut Table, path: &[String], value: Value) {
             if !inner.is_table() {
                 *inner = Table::new().into();
             }
-            put(inner.as_table_mut().expect("it is one"), rest, value);
+            put(inner.as_table_mut().expect("the entry was just made a table"), rest, value);
         }
     }
 }
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_setting_that_cannot_be_read_is_named() {
-        for (setting, words) in [
+        for (setting, expected) in [
             (
                 "limits.valu_bytes=1",
                 "--set limits.valu_bytes: unknown key `valu_bytes`; did you mean `value_bytes`?",
@@ -240,7 +240,7 @@ mod tests {
             ("=1", "expected section.key=value"),
         ] {
             let error = with("", &[setting]).expect_err(setting);
-            assert!(error.contains(words), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 

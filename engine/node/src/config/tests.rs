@@ -6,7 +6,7 @@ fn parse(text: &str) -> Result<NodeConfig, ConfigError> {
 }
 
 #[track_caller]
-fn check_refused(text: &str, expected: &[&str]) {
+fn check_rejected(text: &str, expected: &[&str]) {
     let message = parse(text).expect_err("refused").to_string();
     for part in expected {
         assert!(message.contains(part), "`{part}` is missing in: {message}");
@@ -109,7 +109,7 @@ fn a_group_is_a_cluster_and_its_members() {
 
 #[test]
 fn errors_name_file_line_and_key() {
-    check_refused(
+    check_rejected(
         "[node]\nid = 1\n\n[raft]\nelecton_timeout = \"1s\"\n",
         &[
             "holdfast.toml:5:",
@@ -118,35 +118,35 @@ fn errors_name_file_line_and_key() {
             "did you mean `election_timeout`?",
         ],
     );
-    check_refused(
+    check_rejected(
         "[nodes]\nid = 1\n",
         &["holdfast.toml:1:", "`nodes`", "did you mean `node`?"],
     );
-    check_refused(
+    check_rejected(
         "[node]\nid = \"one\"\n",
         &["holdfast.toml:2:", "`id`", "[node]", "expected"],
     );
-    check_refused(
+    check_rejected(
         "[node]\nid = 1\nid = 2\n",
         &["holdfast.toml:3:", "duplicate"],
     );
-    check_refused(
+    check_rejected(
         "[raft]\nelection_timeout = \"fast\"\n",
         &["holdfast.toml:2:", "`election_timeout`", "150ms"],
     );
-    check_refused(
+    check_rejected(
         "[node]\nlisten = \"here\"\n",
         &["holdfast.toml:2:", "`listen`", "address"],
     );
-    check_refused(
+    check_rejected(
         "[cluster]\npeers = { a = \"x:1\" }\n",
         &["holdfast.toml:2:", "number"],
     );
-    check_refused(
+    check_rejected(
         "[cluster.peers]\n1 = \"x:1\"\n01 = \"y:1\"\n",
         &["holdfast.toml:", "`1`", "`01`"],
     );
-    check_refused("[node\n", &["holdfast.toml:1:"]);
+    check_rejected("[node\n", &["holdfast.toml:1:"]);
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn what_cannot_work_is_refused() {
     check_invalid("[tls]\nkey = \"a.pem\"", "tls.cert");
     check_invalid("[limits]\ncommand_bytes = \"1KiB\"", "limits.command_bytes");
     check_invalid("[limits]\nwrite_timeout = \"0s\"", "limits.write_timeout");
-    check_refused(
+    check_rejected(
         "[discovery]\nkey = \"a5\"",
         &["`key`", "64 hexadecimal digits"],
     );
@@ -245,21 +245,21 @@ fn keys_are_read_strictly() {
     check_invalid(&format!("{on}{one}{one}"), "twice");
     let no_scopes = one.replace("\"kv:*\"", "");
     check_invalid(&format!("{on}{no_scopes}"), "no scopes");
-    check_refused(
+    check_rejected(
         &format!("{on}{}", key("short", "")),
         &["holdfast.toml:4:", "`id`", "12"],
     );
-    check_refused(
+    check_rejected(
         &format!("{on}{}", key("000000000000", "expires = \"soon\"")),
         &["`expires`", "2027"],
     );
-    check_refused(
+    check_rejected(
         &one.replace("kv:*", "kv:reed"),
         &["`scopes`", "`kv:reed`", "kv:read"],
     );
-    check_refused(&one.replace("sha256", "md5"), &["`hash`", "sha256"]);
-    check_refused("[auth]\nmode = \"key\"", &["`mode`", "keys"]);
-    check_refused(
+    check_rejected(&one.replace("sha256", "md5"), &["`hash`", "sha256"]);
+    check_rejected("[auth]\nmode = \"key\"", &["`mode`", "keys"]);
+    check_rejected(
         &key("000000000000", "scope = 1"),
         &["did you mean `scopes`?"],
     );

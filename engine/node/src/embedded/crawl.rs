@@ -1,6 +1,6 @@
 //! The crawler without a server.
 
-use super::open_folder;
+use super::open_data_dir;
 use crate::{
     bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, test_hooks::TestHooks,
     setup::replica_config,
@@ -15,7 +15,7 @@ use holdfast_tables::{Services, TablesHandle};
 /// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
 pub struct LoneCrawler {
     host: Host,
-    folder: DataFolder,
+    data_dir: DataFolder,
     replica: ReplicaHandle<()>,
     /// The tables with its jobs and frontier.
     pub tables: TablesHandle,
@@ -34,12 +34,12 @@ impl LoneCrawler {
         archives: Archives,
     ) -> BoxFuture<'static, Result<LoneCrawler, NodeError>> {
         Box::pin(async move {
-            let folder = open_folder(&host, &config).await?;
+            let data_dir = open_data_dir(&host, &config).await?;
             let links = config.links.load_settings(&host).await?;
             let worker = Worker::new(&host, worker_settings(&config.crawl, &links, archives))
                 .map_err(|error| NodeError::Links(error.to_string()))?;
 
-            let directory = folder.path().to_owned();
+            let directory = data_dir.path().to_owned();
             let path = directory.display().to_string();
             let services = || Services::new().with(Crawls { mutant: None });
             let open = tables_opener(&host, &GROUP, directory, config.crawl.cache_bytes, services);
@@ -49,7 +49,7 @@ impl LoneCrawler {
                 .map_err(|error| NodeError::Tables { path, error })?;
             let (changed, mut replica) = (
                 tables.changed(),
-                replica_config(&config, &folder, &TestHooks::default()),
+                replica_config(&config, &data_dir, &TestHooks::default()),
             );
             shorten_log(&mut replica.settings);
 
@@ -62,7 +62,7 @@ impl LoneCrawler {
             let _ = tables.standing().wait_for(|standing| standing.leads).await;
             Ok(LoneCrawler {
                 host,
-                folder,
+                data_dir,
                 replica,
                 tables,
                 worker,
@@ -74,8 +74,8 @@ impl LoneCrawler {
     pub fn shutdown(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.replica.shutdown().await;
-            let folder = self.folder;
-            self.host.blocking(move |disk| folder.close(disk)).await;
+            let data_dir = self.data_dir;
+            self.host.blocking(move |disk| data_dir.close(disk)).await;
         })
     }
 }

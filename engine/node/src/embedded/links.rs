@@ -1,6 +1,6 @@
 //! The link checker without a server.
 
-use super::open_folder;
+use super::open_data_dir;
 use crate::{
     TestHooks,
     config::NodeConfig,
@@ -18,7 +18,7 @@ use holdfast_tables::TablesHandle;
 /// workers, but no HTTP API.
 pub struct Embedded {
     host: Host,
-    folder: DataFolder,
+    data_dir: DataFolder,
     replica: ReplicaHandle<Kv>,
     tables: TablesHandle,
     links: LinksWorker,
@@ -38,17 +38,17 @@ impl Embedded {
     }
 
     async fn start_here(host: Host, config: NodeConfig) -> Result<Embedded, NodeError> {
-        let folder = open_folder(&host, &config).await?;
-        match serve(&host, &config, &folder).await {
+        let data_dir = open_data_dir(&host, &config).await?;
+        match serve(&host, &config, &data_dir).await {
             Ok((replica, tables, links)) => Ok(Embedded {
                 host,
-                folder,
+                data_dir,
                 replica,
                 tables,
                 links,
             }),
             Err(error) => {
-                host.blocking(move |disk| folder.close(disk)).await;
+                host.blocking(move |disk| data_dir.close(disk)).await;
                 Err(error)
             }
         }
@@ -63,7 +63,7 @@ impl Embedded {
     pub async fn failed(&self) -> String {
         let mut failed = self.replica.failed();
         match failed.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().expect("it was waited for"),
+            Ok(reason) => reason.clone().expect("`wait_for` saw a reason"),
             Err(_) => "the replica has stopped".to_owned(),
         }
     }
@@ -76,24 +76,24 @@ impl Embedded {
     async fn stop(self) {
         self.replica.shutdown().await;
         drop(self.links);
-        let folder = self.folder;
-        self.host.blocking(move |disk| folder.close(disk)).await;
+        let data_dir = self.data_dir;
+        self.host.blocking(move |disk| data_dir.close(disk)).await;
     }
 }
 
 async fn serve(
     host: &Host,
     config: &NodeConfig,
-    folder: &DataFolder,
+    data_dir: &DataFolder,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
     let settings = config.links.load_settings(host).await?;
     let hooks = TestHooks::default();
-    let replica = replica_config(config, folder, &hooks);
-    let tables = open_tables(host, folder, &hooks).await?;
+    let replica = replica_config(config, data_dir, &hooks);
+    let tables = open_tables(host, data_dir, &hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),
-        recovery: folder.recovery(),
+        recovery: data_dir.recovery(),
         ..Extras::default()
     };
     let replica = ReplicaHandle::start_with(host.clone(), replica, Kv::new(), extras).await?;

@@ -13,7 +13,7 @@ use holdfast_cluster::{bootstrap, folder::DataFolder};
 use holdfast_host::Host;
 
 /// Validates a configuration and locks its data directory.
-async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
+async fn open_data_dir(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
     config.validate()?;
     Ok(bootstrap::open_embedded(host, &config.base()).await?)
 }

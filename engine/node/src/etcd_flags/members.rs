@@ -12,12 +12,12 @@ use std::{collections::BTreeMap, time::Duration};
 const ADVERTISED: &str = "initial-advertise-peer-urls";
 const CLUSTER: &str = "initial-cluster";
 /// The number of times a joining member tries to contact the others, and the interval between attempts.
-const KNOCKS: u32 = 10;
-const KNOCK_PAUSE: Duration = Duration::from_millis(500);
+const CONTACT_ATTEMPTS: u32 = 10;
+const CONTACT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Sets the node ID, cluster and members in the configuration from an existing data directory.
-pub fn resume(flags: &Flags, config: &mut NodeConfig, folder: Remembered) -> Result<(), String> {
-    let Remembered { node, mut cluster } = folder;
+pub fn resume(flags: &Flags, config: &mut NodeConfig, remembered: Remembered) -> Result<(), String> {
+    let Remembered { node, mut cluster } = remembered;
     let own = advertised(flags)?.map(|url| url.address);
     let own = own.or_else(|| cluster.peers.remove(&node));
     let own = own.unwrap_or_else(|| listened(config));
@@ -77,7 +77,7 @@ pub fn is_joining(flags: &Flags) -> Result<bool, String> {
 
 /// Verifies that the cluster to join is reachable, before anything is written.
 pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String> {
-    for _ in 0..KNOCKS {
+    for _ in 0..CONTACT_ATTEMPTS {
         match knock(host, config)
             .await
             .map_err(|error| error.to_string())?
@@ -91,7 +91,7 @@ pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String
                     config.cluster.name
                 ));
             }
-            Welcome::Nobody => host.sleep(KNOCK_PAUSE).await,
+            Welcome::Nobody => host.sleep(CONTACT_RETRY_INTERVAL).await,
         }
     }
     Err("cannot fetch cluster info from peer urls: no other member of --initial-cluster responded. They must be running, \
@@ -118,23 +118,23 @@ fn listened(config: &NodeConfig) -> String {
 
 /// Returns the addresses in `--initial-cluster`, by name.
 fn listed<'a>(flags: &'a Flags, config: &NodeConfig) -> Result<BTreeMap<&'a str, String>, String> {
-    let fault = |why: String| flags.fault(CLUSTER, &why);
+    let invalid = |why: String| flags.fault(CLUSTER, &why);
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {
         let parts = member.split_once('=');
         let (name, url) =
-            parts.ok_or_else(|| fault(format!("expected NAME=URL, not `{member}`")))?;
-        let url = Url::parse(url).map_err(fault)?;
+            parts.ok_or_else(|| invalid(format!("expected NAME=URL, not `{member}`")))?;
+        let url = Url::parse(url).map_err(invalid)?;
         if url.is_secure && !config.peer_tls.is_on() {
-            return Err(fault(format!(
+            return Err(invalid(format!(
                 "{url} also requires https in --listen-peer-urls"
             )));
         }
         if members.values().any(|address| *address == url.address) {
-            return Err(fault(format!("it lists {url} twice")));
+            return Err(invalid(format!("it lists {url} twice")));
         }
         if members.insert(name, url.address).is_some() {
-            return Err(fault(format!(
+            return Err(invalid(format!(
                 "it lists `{name}` twice; only one peer URL per member is supported"
             )));
         }

@@ -183,8 +183,8 @@ impl Settings {
                 })?;
             }
             (Some("revision"), Some(text)) => {
-                let fault = |_| flags.fault(RETENTION, "expected a number of revisions");
-                let revisions: u64 = text.parse().map_err(fault)?;
+                let invalid = |_| flags.fault(RETENTION, "expected a number of revisions");
+                let revisions: u64 = text.parse().map_err(invalid)?;
                 // Compaction trims the history to an eighth below the limit.
                 kv.history_versions = revisions.saturating_add(revisions.div_ceil(7));
             }
@@ -208,10 +208,10 @@ impl Settings {
         }
         let interval = flags.time("experimental-watch-progress-notify-interval");
         let interval = interval.filter(|interval| !interval.is_zero());
-        let least = Duration::from_millis(100);
+        let min_interval = Duration::from_millis(100);
         set(
             &mut etcd.progress_interval,
-            interval.map(|time| time.max(least)),
+            interval.map(|time| time.max(min_interval)),
         );
         let seconds = flags.count("auth-token-ttl")?;
         set(&mut etcd.token_ttl, seconds.map(Duration::from_secs));

@@ -18,7 +18,7 @@ use holdfast_cluster::{
     credentials::Credentials,
     folder::DataFolder,
     groups::{Groups, Starter},
-    replica::ask_version,
+    replica::version_query,
     maintenance::Maintenance,
 };
 use holdfast_host::{Host, TaskHandle};
@@ -28,9 +28,9 @@ use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
 /// The information that a node gathers about its cluster before it starts serving.
-pub(super) struct Meeting {
+pub(super) struct JoinInfo {
     /// The IDs of the members in the current configuration.
-    pub told: Vec<u64>,
+    pub configured_members: Vec<u64>,
     pub is_settled: bool,
     pub has_begun: bool,
 }
@@ -43,7 +43,7 @@ pub(super) struct Parts {
     pub tables: TablesHandle,
     pub api: Arc<Api>,
     pub server: Server,
-    pub further: Servers,
+    pub extra_servers: Servers,
     pub starter: Starter,
     /// See [`StartContext::tasks`].
     pub tasks: Vec<TaskHandle>,
@@ -75,8 +75,8 @@ pub(super) async fn load(
 pub(super) async fn serve(
     host: &Host,
     config: &NodeConfig,
-    folder: &DataFolder,
-    met: Meeting,
+    data_dir: &DataFolder,
+    join_info: JoinInfo,
     credentials: Credentials,
     hooks: TestHooks,
 ) -> Result<Parts, NodeError> {
@@ -87,14 +87,14 @@ pub(super) async fn serve(
     let listener = host.network.listen(address).await;
     let listener = listener.map_err(|error| NodeError::Listen { address, error })?;
     let address = listener.local_addr();
-    let further = Listeners::new(host, config).await?;
+    let extra_listeners = Listeners::new(host, config).await?;
     for launcher in &launchers {
         launcher.bind(&mut setup).await?;
     }
 
     let pulse = Pulse::new(hooks.observer.clone());
-    let (starter, tables) = join(host, config, folder, met, &credentials, &hooks, &pulse).await?;
-    let data_id = persist_data_id(host, folder, starter.first.disk().standing());
+    let (starter, tables) = join(host, config, data_dir, join_info, &credentials, &hooks, &pulse).await?;
+    let data_id = persist_data_id(host, data_dir, starter.first.disk().standing());
 
     let base = config.base();
     let acceptor = credentials.acceptor();
@@ -135,7 +135,7 @@ pub(super) async fn serve(
         dispatcher: context.dispatcher,
         maintenance: api.maintenance,
     });
-    let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
+    let extra_servers = extra_listeners.serve(host, config, acceptor.as_ref(), &stats, &api);
     let server = Server::start(
         host,
         listener,
@@ -151,7 +151,7 @@ pub(super) async fn serve(
         tables,
         api,
         server,
-        further,
+        extra_servers,
         starter,
         tasks: context.tasks,
         guards: context.guards,
@@ -162,22 +162,22 @@ pub(super) async fn serve(
 async fn join(
     host: &Host,
     config: &NodeConfig,
-    folder: &DataFolder,
-    met: Meeting,
+    data_dir: &DataFolder,
+    join_info: JoinInfo,
     credentials: &Credentials,
     hooks: &TestHooks,
     pulse: &Arc<Pulse>,
 ) -> Result<(Starter, TablesHandle), NodeError> {
-    let tables = open_tables(host, folder, hooks).await?;
+    let tables = open_tables(host, data_dir, hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),
         observer: Some(pulse.clone()),
-        recovery: folder.recovery(),
-        birth: folder.identity().data_id(),
-        folder: folder.identity().folder_id(),
-        is_settled: met.is_settled,
-        has_begun: met.has_begun,
+        recovery: data_dir.recovery(),
+        birth: data_dir.identity().data_id(),
+        folder: data_dir.identity().directory_id(),
+        is_settled: join_info.is_settled,
+        has_begun: join_info.has_begun,
         kin: Some(same_cluster_check(&config.base())),
     };
     let store = Kv::new()
@@ -186,11 +186,11 @@ async fn join(
         .with_memory(config.kv.memory_bytes);
 
     let among_peers = credentials.among_peers();
-    let replica = replica_config(config, folder, hooks);
+    let replica = replica_config(config, data_dir, hooks);
     let settings = replica.settings.clone();
     let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
-        let mut unknown = met.told;
+        let mut unknown = join_info.configured_members;
         unknown.retain(|id| status.members.iter().all(|member| member.id != *id));
         // `engine etcd` lists the initial members, some of which may have left since.
         if status.last_index > 0 && !unknown.is_empty() && !config.etcd.publish {
@@ -199,16 +199,16 @@ async fn join(
     }
 
     let tables =
-        TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
+        TablesHandle::new(replica.disk(), changed).asking(version_query(&among_peers, &replica));
     let starter = Starter {
         host: host.clone(),
         first: replica,
         groups: Groups::default(),
-        folder: folder.groups(),
+        directory: data_dir.groups(),
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
         settings,
-        is_spare: false,
+        tolerates_failure: false,
     };
     Ok((starter, tables))
 }

@@ -130,7 +130,7 @@ impl Log {
         }
         let full = self.tail.offset + size > self.layout.options.segment_bytes;
         if full && self.last_segment().first < position {
-            self.begin_segment();
+            self.start_segment();
         }
         let header = RecordHeader {
             checksum: 0,
@@ -148,10 +148,10 @@ impl Log {
             self.buffer.extend_from_slice(part);
         }
         self.buffer.resize(end, 0);
-        let place = self.tail;
-        self.last_segment().mark(place);
+        let cursor = self.tail;
+        self.last_segment().mark(cursor);
         self.tail = Cursor {
-            offset: place.offset + size,
+            offset: cursor.offset + size,
             position: position + 1,
             chain: checksum,
         };
@@ -172,7 +172,7 @@ impl Log {
     }
 
     /// Starts a new segment at the next record. The file is created when the buffer is flushed.
-    fn begin_segment(&mut self) {
+    fn start_segment(&mut self) {
         let first = self.tail.position;
         let unit = SECTOR_BYTES as usize;
         self.buffer
@@ -366,7 +366,7 @@ impl Log {
                 .layout
                 .segments
                 .last()
-                .expect("there always is one")
+                .expect("a log has at least one segment")
                 .first,
             durable_next: self.durable_next,
             cut: None,
@@ -375,7 +375,7 @@ impl Log {
 
     fn last_segment(&mut self) -> &mut Segment {
         let last = self.layout.segments.last_mut();
-        last.expect("there always is one")
+        last.expect("a log has at least one segment")
     }
 
     pub(crate) fn usable(&self) -> Result<(), LogError> {

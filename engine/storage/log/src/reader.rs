@@ -40,15 +40,15 @@ pub(crate) enum Step {
 
 /// The evidence found after a hole.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Beyond {
+pub(crate) struct Evidence {
     /// All positions below this were durable, according to the readable records after the hole.
     pub durable_next: u64,
     /// The lowest position among those records.
     pub next_readable: Option<u64>,
 }
 
-impl Beyond {
-    pub fn merge(&mut self, other: Beyond) {
+impl Evidence {
+    pub fn merge(&mut self, other: Evidence) {
         self.durable_next = self.durable_next.max(other.durable_next);
         self.next_readable = match (self.next_readable, other.next_readable) {
             (Some(a), Some(b)) => Some(a.min(b)),
@@ -226,8 +226,8 @@ impl SegmentReader {
         disk: &mut dyn Disk,
         offset: u64,
         positions: std::ops::Range<u64>,
-    ) -> io::Result<Beyond> {
-        let mut beyond = Beyond::default();
+    ) -> io::Result<Evidence> {
+        let mut evidence = Evidence::default();
         let mut offset = round_up(offset, RECORD_ALIGNMENT);
         while self.load(disk, offset, RECORD_HEADER_BYTES as u64)? {
             let bytes = self.loaded(offset, RECORD_HEADER_BYTES as u64);
@@ -239,13 +239,13 @@ impl SegmentReader {
             };
             // A valid header is sufficient evidence, because its durable position does not depend on its payload. Its
             // length is trusted too, so the payload is skipped unread.
-            beyond.merge(Beyond {
+            evidence.merge(Evidence {
                 durable_next: header.durable_next,
                 next_readable: (header.position > positions.start).then_some(header.position),
             });
             offset += record_bytes(header.length);
         }
-        Ok(beyond)
+        Ok(evidence)
     }
 
     fn all_zero(&mut self, disk: &mut dyn Disk, from: u64, to: u64) -> io::Result<bool> {
@@ -261,8 +261,8 @@ impl SegmentReader {
         };
         let window_end = self.window_offset + self.window.len() as u64;
         if offset < self.window_offset || end > window_end {
-            let wanted = bytes.max(self.read_ahead_bytes).min(self.len - offset);
-            self.window.resize(wanted as usize, 0);
+            let length = bytes.max(self.read_ahead_bytes).min(self.len - offset);
+            self.window.resize(length as usize, 0);
             self.window_offset = offset;
             if let Err(error) = read_exact_at(disk, self.file, offset, &mut self.window) {
                 self.window.clear();

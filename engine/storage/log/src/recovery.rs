@@ -8,7 +8,7 @@ use crate::{
     layout::{Layout, Segment, TEMPORARY, after},
     log::{Active, Health},
     manifest::{Cut, Manifest, ManifestState},
-    reader::{Beyond, Cursor, SegmentReader, Step},
+    reader::{Evidence, Cursor, SegmentReader, Step},
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
@@ -76,7 +76,7 @@ impl Log {
         let layout = Layout::new(directory, options);
         let (mut manifest, state) = Manifest::open(disk, directory, options.identity)?;
         let recovered =
-            begin(disk, &layout, &mut manifest, state, first_if_new).and_then(|state| {
+            prepare(disk, &layout, &mut manifest, state, first_if_new).and_then(|state| {
                 let scan = Scan::new(layout, state, known_durable);
                 recover(disk, scan, &mut manifest, visitor)
             });
@@ -91,7 +91,7 @@ impl Log {
 }
 
 /// Creates a new log, or completes an operation that the previous run left unfinished.
-fn begin(
+fn prepare(
     disk: &mut dyn Disk,
     layout: &Layout,
     manifest: &mut Manifest,
@@ -162,14 +162,14 @@ fn recover(
     let firsts = list_segments(disk, &scan.layout)?;
     scan.check_names(&firsts)?;
     let hole = scan.read_all(disk, &firsts, visitor)?;
-    let torn = scan.judge(disk, &firsts, hole)?;
+    let torn = scan.classify_hole(disk, &firsts, hole)?;
     let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
     let end = if keep_torn {
         scan.keep_torn_tail(disk)?
     } else {
         scan.rewrite_tail(disk, torn.is_some())?
     };
-    let last = scan.layout.segments.last().expect("the floor has one");
+    let last = scan.layout.segments.last().expect("a segment starts at the floor");
     let state = ManifestState {
         floor: scan.state.floor,
         required: last.first,
@@ -359,14 +359,14 @@ impl Scan {
 
     /// Classifies a hole. Returns an error if the missing data had been durable, and otherwise the torn tail to
     /// truncate, if any.
-    fn judge(
+    fn classify_hole(
         &self,
         disk: &mut dyn Disk,
         firsts: &[u64],
         hole: Hole,
     ) -> Result<Option<TornTail>, LogError> {
         let position = self.cursor.position;
-        let mut beyond = Beyond {
+        let mut evidence = Evidence {
             durable_next: self
                 .state
                 .durable_next
@@ -379,32 +379,32 @@ impl Scan {
             let mut reader = self.layout.reader(disk, *first)?;
             bytes_cut += reader.len().saturating_sub(offset);
             let limit = firsts.get(index + 1).copied().unwrap_or(u64::MAX);
-            let found = self.testimony(disk, &mut reader, offset, position..limit);
+            let found = self.collect_evidence(disk, &mut reader, offset, position..limit);
             reader.close(disk);
-            beyond.merge(found.map_err(io_error("read", &self.layout.path(*first)))?);
+            evidence.merge(found.map_err(io_error("read", &self.layout.path(*first)))?);
         }
         let is_last = hole.file + 1 == firsts.len();
         let segment = segment_name(firsts[hole.file]);
-        let last = |beyond: &Beyond| {
-            let next = beyond.next_readable.unwrap_or(beyond.durable_next);
-            next.min(beyond.durable_next)
+        let last = |evidence: &Evidence| {
+            let next = evidence.next_readable.unwrap_or(evidence.durable_next);
+            next.min(evidence.durable_next)
                 .saturating_sub(1)
                 .max(position)
         };
         // The headers of these two segments were durable, even if they contain no records.
         let durable_header = hole.offset == 0
             && [self.state.floor, self.state.required].contains(&firsts[hole.file]);
-        let promised = beyond.durable_next > position || durable_header;
-        if promised && !planted!(self.layout.options.mutant, MiddleDamageIsTail) {
+        let was_durable = evidence.durable_next > position || durable_header;
+        if was_durable && !planted!(self.layout.options.mutant, MiddleDamageIsTail) {
             return Err(match hole.reason {
                 None => LogError::MissingSegment {
                     first: position,
-                    last: last(&beyond),
+                    last: last(&evidence),
                 },
                 Some(reason) => LogError::Damaged {
                     segment,
                     first: position,
-                    last: last(&beyond),
+                    last: last(&evidence),
                     offset: hole.offset,
                     reason,
                 },
@@ -431,23 +431,23 @@ impl Scan {
     }
 
     /// Collects the evidence about durable positions in a segment, starting at `offset`.
-    fn testimony(
+    fn collect_evidence(
         &self,
         disk: &mut dyn Disk,
         reader: &mut SegmentReader,
         offset: u64,
         positions: std::ops::Range<u64>,
-    ) -> std::io::Result<Beyond> {
-        let mut beyond = Beyond::default();
+    ) -> std::io::Result<Evidence> {
+        let mut evidence = Evidence::default();
         if offset == 0
             && let Ok(header) = reader.header(disk)?
             && header.identity == self.layout.options.identity
             && positions.contains(&header.first)
         {
-            beyond.durable_next = header.durable_next;
+            evidence.durable_next = header.durable_next;
         }
-        beyond.merge(reader.search(disk, offset, positions)?);
-        Ok(beyond)
+        evidence.merge(reader.search(disk, offset, positions)?);
+        Ok(evidence)
     }
 
     /// Copies the records that may not be durable to a new segment, without any torn tail, and returns the offset for
@@ -518,13 +518,13 @@ impl Scan {
         Ok(cursor.chain)
     }
 
-    /// [`Mutant::KeepTornTail`]: goes on behind the garbage.
+    /// [`Mutant::KeepTornTail`]: continues appending after the torn data.
     fn keep_torn_tail(&mut self, disk: &mut dyn Disk) -> Result<u64, LogError> {
         let last = self
             .layout
             .segments
             .last()
-            .expect("the floor has one")
+            .expect("a segment starts at the floor")
             .first;
         remove_segments(disk, &self.layout, |first| first > last)?;
         let reader = self.layout.reader(disk, last)?;

@@ -279,14 +279,14 @@ impl Register {
         if planted!(self.options.mutant, SplitRegisterWrite) {
             return split_register::read(disk, file, self.options.identity)
                 .map_err(self.io("read"))?
-                .ok_or_else(|| self.damaged());
+                .ok_or_else(|| self.corrupt());
         }
         let mut newest: Option<Stored> = None;
         for slot in 0..SLOTS {
             let found = self.read_slot(disk, file, slot)?;
             newest = newer(newest, found);
         }
-        let newest = newest.ok_or_else(|| self.damaged())?;
+        let newest = newest.ok_or_else(|| self.corrupt())?;
         self.generation = newest.generation;
         Ok(newest.value)
     }
@@ -347,7 +347,7 @@ impl Register {
         }))
     }
 
-    fn damaged(&self) -> RegisterError {
+    fn corrupt(&self) -> RegisterError {
         RegisterError::Damaged {
             path: self.path.display().to_string(),
         }

@@ -4,7 +4,7 @@ use lru::LruCache;
 use std::{num::NonZeroUsize, sync::Arc};
 
 /// The number of cached blocks, 8 MiB in total.
-const BLOCKS: NonZeroUsize = NonZeroUsize::new(256).expect("it is not 0");
+const BLOCKS: NonZeroUsize = NonZeroUsize::new(256).expect("256 is nonzero");
 
 /// An LRU cache of verified blocks, keyed by segment and block number.
 #[derive(Clone, Debug)]

@@ -166,6 +166,6 @@ impl State {
     }
 }
 
-pub(crate) fn damaged(file: String, why: &'static str) -> SegmentsError {
+pub(crate) fn corrupt(file: String, why: &'static str) -> SegmentsError {
     SegmentsError::Damaged { file, why }
 }

@@ -1,8 +1,7 @@
 //! Storage for state that is larger than memory: immutable files, and versions that each reference a set of them.
 //!
 //! - A [`Writer`] creates a [`Segment`], which is named by the hash of its content. [`Segments::commit`] atomically
-//!   makes a set of segments the next
-//!   [`Version`]: whole, or not at all, whenever the power fails.
+//!   makes a set of segments the next [`Version`], even across a power failure.
 //! - A [`Version`] keeps its segments readable until it is dropped. A [retained](Segments::keep) version, such as a
 //!   snapshot, survives restarts without copying any data.
 //! - To copy a version, another member needs its [manifest](Version::encode) and the segments that the member
@@ -12,7 +11,7 @@
 //! The crate's `README.md` documents the file formats byte by byte.
 
 mod cache;
-mod damage;
+mod corruption;
 mod error;
 mod format;
 mod mutant;
@@ -20,7 +19,7 @@ mod reader;
 mod store;
 mod writer;
 
-pub use damage::{note_damage, noted_damage, restore, verify};
+pub use corruption::{note_damage, noted_damage, restore, verify};
 pub use error::SegmentsError;
 pub use format::{BLOCK_BYTES, Manifest, Segment};
 pub use mutant::Mutant;

@@ -1,6 +1,6 @@
 use crate::{
     BLOCK_BYTES, Segment, SegmentsError,
-    format::{SEGMENT_MAGIC, damaged},
+    format::{SEGMENT_MAGIC, corrupt},
 };
 use holdfast_host::{Disk, FileId, read_exact_at};
 use sha2::{Digest, Sha256};
@@ -28,7 +28,7 @@ impl SegmentReader {
         let file = match disk.open(&directory.join(&name), holdfast_host::OpenMode::Read) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(damaged(name, "it is missing"));
+                return Err(corrupt(name, "it is missing"));
             }
             Err(error) => return Err(error.into()),
         };
@@ -70,7 +70,7 @@ impl SegmentReader {
         match read_exact_at(disk, self.file, at, &mut bytes) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(damaged(self.segment.file_name(), "it is truncated"));
+                return Err(corrupt(self.segment.file_name(), "it is truncated"));
             }
             Err(error) => return Err(error.into()),
         }
@@ -80,14 +80,14 @@ impl SegmentReader {
             if crc32c::crc32c(&bytes[start..checksum]).to_le_bytes()
                 != bytes[checksum..][..CHECKSUM]
             {
-                return Err(damaged(
+                return Err(corrupt(
                     self.segment.file_name(),
                     "a checksum does not match",
                 ));
             }
-            let wanted = start + std::mem::take(&mut skipped)..checksum;
-            bytes.copy_within(wanted.clone(), filled);
-            filled += wanted.len();
+            let range = start + std::mem::take(&mut skipped)..checksum;
+            bytes.copy_within(range.clone(), filled);
+            filled += range.len();
         }
         bytes.truncate((end - offset) as usize);
         Ok(bytes)
@@ -105,7 +105,7 @@ impl SegmentReader {
         }
         match self.segment.hash[..] == hash.finalize()[..] {
             true => Ok(()),
-            false => Err(damaged(
+            false => Err(corrupt(
                 self.segment.file_name(),
                 "its content does not match the hash in its name",
             )),

@@ -1,7 +1,7 @@
 use crate::{
     Manifest, Mutant, Segment, SegmentReader, SegmentsError, Writer,
     cache::Cache,
-    format::{PREFIX, State, damaged},
+    format::{PREFIX, State, corrupt},
     reader::gather,
 };
 use holdfast_host::{Disk, FileId, OpenMode, read_file, write_all_at};
@@ -18,7 +18,7 @@ use std::{
 /// Maximum size of a state file in bytes, enough for over a million segments.
 const MAX_STATE_BYTES: u64 = 64 << 20;
 /// The chunk size for copying, in bytes.
-const COPIED_AT_ONCE: usize = 1 << 20;
+const COPY_CHUNK_BYTES: usize = 1 << 20;
 const UNFINISHED: &str = ".tmp";
 const STATE: &str = "state-";
 
@@ -57,9 +57,9 @@ pub struct Segments {
     /// Versions that are retained until they are released, by number.
     kept: BTreeMap<u64, Version>,
     /// Finished segments that no commit references yet.
-    loose: BTreeSet<Segment>,
+    uncommitted: BTreeSet<Segment>,
     /// All segments that have a file.
-    there: BTreeSet<Segment>,
+    on_disk: BTreeSet<Segment>,
     written: u64,
     has_failed: bool,
     cache: RefCell<Cache>,
@@ -76,8 +76,8 @@ impl Segments {
             current: Version(Arc::default()),
             earlier: Vec::new(),
             kept: BTreeMap::new(),
-            loose: BTreeSet::new(),
-            there: BTreeSet::new(),
+            uncommitted: BTreeSet::new(),
+            on_disk: BTreeSet::new(),
             written: 0,
             has_failed: false,
             cache: RefCell::default(),
@@ -87,7 +87,7 @@ impl Segments {
         // and falling back to the previous one would undo an acknowledged commit.
         let is_state = |name: &&String| name.starts_with(STATE) && !name.ends_with(UNFINISHED);
         for name in names.iter().rev().filter(is_state) {
-            match segments.take_over(disk, name) {
+            match segments.load_state(disk, name) {
                 Err(_) if planted!(mutant, OlderInstead) => {}
                 taken => {
                     taken?;
@@ -101,34 +101,34 @@ impl Segments {
             }
         }
         let names = disk.list(&segments.options.directory)?;
-        segments.clear_up(disk, &names)?;
+        segments.remove_unreferenced(disk, &names)?;
         Ok(segments)
     }
 
     /// Loads the versions from a state file.
-    fn take_over(&mut self, disk: &mut dyn Disk, name: &str) -> Result<(), SegmentsError> {
+    fn load_state(&mut self, disk: &mut dyn Disk, name: &str) -> Result<(), SegmentsError> {
         let path = self.options.directory.join(name);
         let bytes = read_file(disk, &path, MAX_STATE_BYTES)?;
         let state = State::decode(self.options.identity, &bytes);
-        let (number, versions) = state.map_err(|why| damaged(name.to_owned(), why))?;
+        let (number, versions) = state.map_err(|why| corrupt(name.to_owned(), why))?;
         let mut versions = versions
             .into_iter()
             .map(|version| Version(Arc::new(version)));
         self.state = number;
-        self.current = versions.next().expect("there is one at least");
+        self.current = versions.next().expect("a state file lists at least one version");
         self.kept = versions.map(|kept| (kept.number, kept)).collect();
         Ok(())
     }
 
     /// Removes files that no version references.
-    fn clear_up(&mut self, disk: &mut dyn Disk, names: &[String]) -> io::Result<()> {
+    fn remove_unreferenced(&mut self, disk: &mut dyn Disk, names: &[String]) -> io::Result<()> {
         let needed = self.needed();
         let segments = needed.iter().map(|segment| (segment.file_name(), *segment));
         let segments: BTreeMap<_, _> = segments.collect();
         let state = State::file_name(self.state);
         for name in names {
             if let Some(segment) = segments.get(name) {
-                self.there.insert(*segment);
+                self.on_disk.insert(*segment);
                 continue;
             }
             let is_left = name.ends_with(UNFINISHED)
@@ -151,7 +151,7 @@ impl Segments {
         let versions = self.earlier.iter().chain(self.kept.values());
         let versions = versions.chain([&self.current]);
         let named = versions.flat_map(|version| version.segments.iter().copied());
-        named.chain(self.loose.iter().copied()).collect()
+        named.chain(self.uncommitted.iter().copied()).collect()
     }
 
     /// Starts a new segment.
@@ -181,8 +181,8 @@ impl Segments {
         disk.rename(&writer.path, &path)?;
         // Protect an existing segment too, because the versions that reference it may be dropped before the next
         // commit.
-        self.loose.insert(segment);
-        if !self.there.insert(segment) {
+        self.uncommitted.insert(segment);
+        if !self.on_disk.insert(segment) {
             // Without this sync, the corrupt file that this one replaces could reappear.
             let synced = disk.sync_dir(&self.options.directory);
             self.has_failed |= synced.is_err() && !planted!(self.options.mutant, SyncedAgain);
@@ -193,7 +193,7 @@ impl Segments {
 
     /// Releases a finished but uncommitted segment that no commit will reference.
     pub fn forget(&mut self, segment: Segment) {
-        self.loose.remove(&segment);
+        self.uncommitted.remove(&segment);
     }
 
     /// Discards an unfinished segment.
@@ -211,7 +211,7 @@ impl Segments {
         segments: Vec<Segment>,
         note: Vec<u8>,
     ) -> Result<Version, SegmentsError> {
-        if let Some(unknown) = segments.iter().find(|one| !self.there.contains(one)) {
+        if let Some(unknown) = segments.iter().find(|one| !self.on_disk.contains(one)) {
             return Err(SegmentsError::Unknown(unknown.file_name()));
         }
         let manifest = Manifest {
@@ -226,7 +226,7 @@ impl Segments {
             return Err(error);
         }
         self.earlier.push(before);
-        self.loose.retain(|loose| !new.segments.contains(loose));
+        self.uncommitted.retain(|segment| !new.segments.contains(segment));
         self.let_go(disk);
         Ok(new)
     }
@@ -241,7 +241,7 @@ impl Segments {
         let published = (|| {
             // Sync the directory entries of new segments first, because a version with missing segments would be
             // corrupt.
-            if !self.loose.is_empty() && !planted!(mutant, NamesUnsynced) {
+            if !self.uncommitted.is_empty() && !planted!(mutant, NamesUnsynced) {
                 disk.sync_dir(directory)?;
             }
             let unfinished = directory.join(format!("{name}{UNFINISHED}"));
@@ -285,7 +285,7 @@ impl Segments {
         let needed = self.needed();
         let directory = &self.options.directory;
         // A failed removal is retried on the next call.
-        self.there.retain(|one| {
+        self.on_disk.retain(|one| {
             needed.contains(one) || disk.remove(&directory.join(one.file_name())).is_err()
         });
     }
@@ -323,7 +323,7 @@ impl Segments {
     pub fn lacks(&self, manifest: &Manifest) -> Vec<Segment> {
         let named = manifest.segments.iter().copied();
         named
-            .filter(|segment| !self.there.contains(segment))
+            .filter(|segment| !self.on_disk.contains(segment))
             .collect()
     }
 
@@ -341,8 +341,8 @@ impl Segments {
         start: u64,
         segment: Segment,
     ) -> Result<(), SegmentsError> {
-        if self.there.contains(&segment) {
-            self.loose.insert(segment);
+        if self.on_disk.contains(&segment) {
+            self.uncommitted.insert(segment);
             return Ok(());
         }
         let reader = SegmentReader::within(file, start, segment);
@@ -350,9 +350,9 @@ impl Segments {
         let copied = (|| {
             let mut at = 0;
             while at < segment.length {
-                let piece = reader.read(disk, at, COPIED_AT_ONCE)?;
-                at += piece.len() as u64;
-                writer.write(disk, &piece)?;
+                let chunk = reader.read(disk, at, COPY_CHUNK_BYTES)?;
+                at += chunk.len() as u64;
+                writer.write(disk, &chunk)?;
             }
             Ok::<_, SegmentsError>(())
         })();
@@ -362,7 +362,7 @@ impl Segments {
         }
         match self.finish(disk, writer)? == segment {
             true => Ok(()),
-            false => Err(damaged(
+            false => Err(corrupt(
                 segment.file_name(),
                 "its content does not match the hash in its name",
             )),
@@ -378,14 +378,14 @@ impl Segments {
         length: usize,
     ) -> Result<Vec<u8>, SegmentsError> {
         let mut reader = None;
-        let piece = gather(segment, offset, length, |number| {
+        let chunk = gather(segment, offset, length, |number| {
             if let Some(block) = self.cache.borrow_mut().get(segment, number) {
                 return Ok(block);
             }
             if reader.is_none() {
                 reader = Some(self.read(disk, segment)?);
             }
-            let reader = reader.as_ref().expect("it was opened");
+            let reader = reader.as_ref().expect("the reader was just opened");
             let block: Arc<[u8]> = reader.block(disk, number)?.into();
             self.cache.borrow_mut().put(segment, number, block.clone());
             Ok(block)
@@ -393,7 +393,7 @@ impl Segments {
         if let Some(reader) = reader {
             reader.close(disk);
         }
-        piece
+        chunk
     }
 
     /// Opens a segment for reading.

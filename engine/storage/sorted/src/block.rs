@@ -18,7 +18,7 @@ pub struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    pub(crate) fn place(&self) -> (&'a [u8], u64) {
+    pub(crate) fn sort_key(&self) -> (&'a [u8], u64) {
         (self.key, self.number)
     }
 }
@@ -52,19 +52,19 @@ impl Block {
 
     /// Returns the entry at `index`, or `None` if the block is malformed.
     pub fn entry(&self, index: usize) -> Option<Entry<'_>> {
-        let begin = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
-        let mut rest = self.bytes.get(begin..self.end(index)?)?;
+        let start = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
+        let mut rest = self.bytes.get(start..self.end(index)?)?;
         let (key_bytes, number) = (varint::read(&mut rest)?, varint::read(&mut rest)?);
         let (key, value) = rest.split_at_checked(usize::try_from(key_bytes).ok()?)?;
         Some(Entry { key, number, value })
     }
 
-    /// Returns the index of the first entry at or after `place`, or `count` if there is none.
-    pub fn search(&self, place: (&[u8], u64)) -> Option<usize> {
+    /// Returns the index of the first entry at or after `sort_key`, or `count` if there is none.
+    pub fn search(&self, sort_key: (&[u8], u64)) -> Option<usize> {
         let (mut low, mut high) = (0, self.count);
         while low < high {
             let middle = low.midpoint(high);
-            match self.entry(middle)?.place() < place {
+            match self.entry(middle)?.sort_key() < sort_key {
                 true => low = middle + 1,
                 false => high = middle,
             }
@@ -75,14 +75,14 @@ impl Block {
 
 /// A block under construction.
 #[derive(Debug, Default)]
-pub(crate) struct Draft {
+pub(crate) struct BlockBuilder {
     entries: Vec<u8>,
     ends: Vec<u32>,
     /// The key and number of the last entry added. They are kept after the block is written.
     pub last: (Vec<u8>, u64),
 }
 
-impl Draft {
+impl BlockBuilder {
     pub fn add(&mut self, (key, number): (&[u8], u64), value: &[&[u8]]) {
         varint::write(&mut self.entries, key.len() as u64);
         varint::write(&mut self.entries, number);

@@ -11,7 +11,7 @@ use std::{
 };
 
 /// A file ID and an offset in that file.
-type Place = (u64, u64);
+type BlockId = (u64, u64);
 
 /// A block cache for many files, with a size limit in bytes. Clones share the cache.
 #[derive(Clone, Debug)]
@@ -25,9 +25,9 @@ struct Ring {
     bound: u64,
     next: u64,
     /// The position and the length of each block.
-    blocks: FnvHashMap<Place, (u64, usize)>,
+    blocks: FnvHashMap<BlockId, (u64, usize)>,
     /// The blocks in position order, including stale copies of blocks that were rewritten.
-    order: VecDeque<(u64, Place)>,
+    order: VecDeque<(u64, BlockId)>,
     files: u64,
 }
 
@@ -38,7 +38,7 @@ impl std::fmt::Debug for Ring {
 }
 
 impl Ring {
-    fn put(&mut self, place: Place, block: &[u8]) {
+    fn put(&mut self, block_id: BlockId, block: &[u8]) {
         let length = block.len() as u64;
         // One large value must not evict many small ones.
         if length == 0 || length > self.bound / 8 {
@@ -49,20 +49,20 @@ impl Ring {
         }
         let at = self.next;
         self.next += length;
-        while let Some(&(oldest, gone)) = self.order.front()
+        while let Some(&(oldest, evicted)) = self.order.front()
             && oldest + self.bound < self.next
         {
             self.order.pop_front();
-            if self.blocks.get(&gone).is_some_and(|(at, _)| *at == oldest) {
-                self.blocks.remove(&gone);
+            if self.blocks.get(&evicted).is_some_and(|(at, _)| *at == oldest) {
+                self.blocks.remove(&evicted);
             }
         }
-        let begin = (at % self.bound) as usize;
-        let end = begin + block.len();
+        let start = (at % self.bound) as usize;
+        let end = start + block.len();
         self.bytes.resize(end.max(self.bytes.len()), 0);
-        self.bytes[begin..end].copy_from_slice(block);
-        self.blocks.insert(place, (at, block.len()));
-        self.order.push_back((at, place));
+        self.bytes[start..end].copy_from_slice(block);
+        self.blocks.insert(block_id, (at, block.len()));
+        self.order.push_back((at, block_id));
     }
 }
 
@@ -80,7 +80,7 @@ impl Cache {
     }
 
     /// Allocates a unique file ID.
-    pub(crate) fn enrol(&self) -> u64 {
+    pub(crate) fn allocate_file_id(&self) -> u64 {
         let mut ring = self.ring();
         ring.files += 1;
         ring.files
@@ -88,18 +88,18 @@ impl Cache {
 
     /// Returns a cached block. A block in the oldest quarter of the ring is rewritten at the head, so that blocks in
     /// use stay cached.
-    pub(crate) fn get(&self, place: Place) -> Option<Bytes> {
+    pub(crate) fn get(&self, block_id: BlockId) -> Option<Bytes> {
         let mut ring = self.ring();
-        let (at, length) = *ring.blocks.get(&place)?;
+        let (at, length) = *ring.blocks.get(&block_id)?;
         let block = Bytes::copy_from_slice(&ring.bytes[(at % ring.bound) as usize..][..length]);
         if ring.next - at > ring.bound / 4 * 3 {
-            ring.put(place, &block);
+            ring.put(block_id, &block);
         }
         Some(block)
     }
 
-    pub(crate) fn put(&self, place: Place, block: &[u8]) {
-        self.ring().put(place, block);
+    pub(crate) fn put(&self, block_id: BlockId, block: &[u8]) {
+        self.ring().put(block_id, block);
     }
 }
 

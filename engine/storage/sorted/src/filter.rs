@@ -4,7 +4,7 @@ use fnv::FnvHasher;
 use std::hash::Hasher;
 
 const LINE_BYTES: usize = 64;
-const BITS_A_KEY: u64 = 10;
+const BITS_PER_KEY: u64 = 10;
 const PROBES: u32 = 6;
 
 /// The hash of a key, valid for the filters of all files.
@@ -49,6 +49,6 @@ impl KeyHash {
 }
 
 /// Creates an empty filter sized for `keys` keys.
-pub(crate) fn with_room(keys: u64) -> Vec<u8> {
-    vec![0; ((keys * BITS_A_KEY).div_ceil(8) as usize).next_multiple_of(LINE_BYTES)]
+pub(crate) fn with_capacity(keys: u64) -> Vec<u8> {
+    vec![0; ((keys * BITS_PER_KEY).div_ceil(8) as usize).next_multiple_of(LINE_BYTES)]
 }

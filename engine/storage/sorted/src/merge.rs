@@ -18,7 +18,7 @@ struct First<'a>(Cursor<'a>);
 impl Ord for First<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
         let (own, other) = (self.0.entry(), other.0.entry());
-        (other.map(|entry| entry.place())).cmp(&own.map(|entry| entry.place()))
+        (other.map(|entry| entry.sort_key())).cmp(&own.map(|entry| entry.sort_key()))
     }
 }
 

@@ -31,7 +31,7 @@ impl Source {
         io::Error::new(io::ErrorKind::InvalidData, message)
     }
 
-    fn formed<T>(&self, part: Option<T>) -> io::Result<T> {
+    fn or_malformed<T>(&self, part: Option<T>) -> io::Result<T> {
         part.ok_or_else(|| self.damaged("a block is malformed"))
     }
 
@@ -53,7 +53,7 @@ impl Source {
     }
 
     fn block(&self, range: Range<u64>) -> io::Result<Block> {
-        self.formed(Block::decode(self.read(range)?))
+        self.or_malformed(Block::decode(self.read(range)?))
     }
 }
 
@@ -78,7 +78,7 @@ impl SortedFile {
             filter: source.read(filter..footer_at)?,
             source,
             cache: cache.clone(),
-            id: cache.enrol(),
+            id: cache.allocate_file_id(),
             entries,
             note,
         })
@@ -141,7 +141,7 @@ impl Cursor<'_> {
     /// # Panics
     /// Panics if `part` is not a slice of the current entry.
     pub fn keep(&self, part: &[u8]) -> Bytes {
-        let (leaf, _) = self.path.last().expect("it stands at an entry");
+        let (leaf, _) = self.path.last().expect("the cursor is at an entry");
         match 2 * part.len() >= leaf.bytes.len() {
             true => leaf.bytes.slice_ref(part),
             false => Bytes::copy_from_slice(part),
@@ -153,7 +153,7 @@ impl Cursor<'_> {
         self.path.clear();
         let mut block = self.file.root.clone();
         loop {
-            let index = self.file.source.formed(block.search((key, number)))?;
+            let index = self.file.source.or_malformed(block.search((key, number)))?;
             if index == block.count {
                 self.path.clear();
                 return Ok(());
@@ -187,7 +187,7 @@ impl Cursor<'_> {
     fn check(&self) -> io::Result<()> {
         match self.path.is_empty() {
             true => Ok(()),
-            false => self.file.source.formed(self.entry()).map(drop),
+            false => self.file.source.or_malformed(self.entry()).map(drop),
         }
     }
 
@@ -200,14 +200,14 @@ impl Cursor<'_> {
             Some(at..at.checked_add(u32::from_le_bytes(bytes.try_into().ok()?).into())?)
         });
         let range = range.filter(|_| self.path.len() < MAX_DEPTH);
-        let range = file.source.formed(range)?;
-        let place = (file.id, range.start);
-        if let Some(bytes) = file.cache.get(place) {
-            return file.source.formed(Block::decode(bytes));
+        let range = file.source.or_malformed(range)?;
+        let block_id = (file.id, range.start);
+        if let Some(bytes) = file.cache.get(block_id) {
+            return file.source.or_malformed(Block::decode(bytes));
         }
         let block = file.source.block(range)?;
         if is_cached(&block) {
-            file.cache.put(place, &block.bytes);
+            file.cache.put(block_id, &block.bytes);
         }
         Ok(block)
     }

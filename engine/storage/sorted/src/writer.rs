@@ -1,17 +1,17 @@
 //! Encodes a file.
 
-use crate::{KeyHash, MAGIC, block::Draft, checksum, filter};
+use crate::{KeyHash, MAGIC, block::BlockBuilder, checksum, filter};
 
 const BLOCK_BYTES: usize = 4 << 10;
 /// Minimum number of children of an inner block, so that long keys do not produce a deep tree.
-const LEAST_CHILDREN: usize = 8;
+const MIN_CHILDREN: usize = 8;
 
 /// An encoder that accepts entries in sorted order and produces the file in chunks. It holds only the filter and one
 /// block per level in memory.
 #[derive(Debug)]
 pub struct Writer {
     /// The current block of each level, starting with the leaf.
-    levels: Vec<Draft>,
+    levels: Vec<BlockBuilder>,
     filter: Vec<u8>,
     entries: u64,
     /// The number of bytes already taken. `ready` holds the bytes not yet taken.
@@ -23,8 +23,8 @@ impl Writer {
     /// Starts a file with a filter sized for about `keys` keys. With 0, the file has no filter.
     pub fn new(keys: u64) -> Writer {
         Writer {
-            levels: vec![Draft::default()],
-            filter: filter::with_room(keys),
+            levels: vec![BlockBuilder::default()],
+            filter: filter::with_capacity(keys),
             entries: 0,
             taken: 0,
             ready: Vec::new(),
@@ -48,9 +48,9 @@ impl Writer {
         self.levels[0].add((key, number), value);
         let mut level = 0;
         while self.levels[level].bytes() >= BLOCK_BYTES
-            && (level == 0 || self.levels[level].count() >= LEAST_CHILDREN)
+            && (level == 0 || self.levels[level].count() >= MIN_CHILDREN)
         {
-            self.hand_up(level);
+            self.flush_level(level);
             level += 1;
         }
     }
@@ -74,7 +74,7 @@ impl Writer {
         let mut level = 0;
         while level + 1 < self.levels.len() {
             if self.levels[level].count() > 0 {
-                self.hand_up(level);
+                self.flush_level(level);
             }
             level += 1;
         }
@@ -89,10 +89,10 @@ impl Writer {
     }
 
     /// Writes the current block of a level, and adds an entry for it to the level above.
-    fn hand_up(&mut self, level: usize) {
+    fn flush_level(&mut self, level: usize) {
         let (at, bytes) = self.checked(|this| this.levels[level].move_to(&mut this.ready, level));
         if level + 1 == self.levels.len() {
-            self.levels.push(Draft::default());
+            self.levels.push(BlockBuilder::default());
         }
         let (below, above) = self.levels.split_at_mut(level + 1);
         let (key, number) = &below[level].last;
@@ -103,11 +103,11 @@ impl Writer {
     /// Appends a checksum to the bytes that `write` produces. Returns their offset, and their length including the
     /// checksum.
     fn checked(&mut self, write: impl FnOnce(&mut Writer)) -> (u64, usize) {
-        let begin = self.ready.len();
-        let at = self.taken + begin as u64;
+        let start = self.ready.len();
+        let at = self.taken + start as u64;
         write(self);
-        let checksum = checksum(at, &self.ready[begin..]);
+        let checksum = checksum(at, &self.ready[start..]);
         self.ready.extend_from_slice(&checksum);
-        (at, self.ready.len() - begin)
+        (at, self.ready.len() - start)
     }
 }

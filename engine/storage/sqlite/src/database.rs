@@ -115,7 +115,7 @@ impl Database {
             io::ErrorKind::WouldBlock => Error::Locked(name.to_owned()),
             _ => error.into(),
         })?;
-        let connection = write_log_again(disk, name)
+        let connection = rewrite_wal(disk, name)
             .map_err(Error::from)
             .and_then(|()| {
                 let mut world = World {
@@ -160,7 +160,7 @@ impl Database {
         now: UnixTime,
         change: impl FnOnce(&Transaction<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let mut refused = None;
+        let mut change_error = None;
         let result = self.call(disk, now, |connection| {
             let transaction =
                 connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
@@ -170,15 +170,15 @@ impl Database {
                     Ok(Some(value))
                 }
                 Err(error) => {
-                    refused = Some(error);
+                    change_error = Some(error);
                     transaction.rollback()?;
                     Ok(None)
                 }
             }
         });
-        match (result, refused) {
+        match (result, change_error) {
             (_, Some(error)) => Err(error),
-            (Ok(value), None) => Ok(value.expect("there is a value or a refusal")),
+            (Ok(value), None) => Ok(value.expect("`change` returned a value or an error")),
             (Err(error), None) => Err(error.into()),
         }
     }
@@ -288,7 +288,7 @@ impl Database {
         now: UnixTime,
         call: impl FnOnce(&mut Connection) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        if self.health.deceived {
+        if self.health.sync_failed {
             return Err(Error::Deceived);
         }
         let mut world = World {
@@ -307,7 +307,7 @@ impl Health {
     /// Replaces SQLite's generic I/O error with the underlying disk error.
     fn explain(&mut self, error: Error) -> Error {
         let last = self.last_error.take();
-        if self.deceived {
+        if self.sync_failed {
             return Error::Deceived;
         }
         let is_of_disk = matches!(
@@ -331,7 +331,7 @@ impl Health {
 
 /// Rewrites the write-ahead log left by an earlier process, to make it durable. If a sync failed in that process, part
 /// of the log may exist only in the page cache, and no later sync would write it.
-fn write_log_again(disk: &mut dyn Disk, name: &str) -> io::Result<()> {
+fn rewrite_wal(disk: &mut dyn Disk, name: &str) -> io::Result<()> {
     let log = PathBuf::from(format!("{name}-wal"));
     let copy = PathBuf::from(format!("{name}-wal-copy"));
     match disk.open(&log, OpenMode::Read) {
@@ -356,10 +356,10 @@ fn copy_file(disk: &mut dyn Disk, source: FileId, target: &Path) -> io::Result<(
         let mut buffer = vec![0; COPY_BYTES.min(len as usize)];
         let mut at = 0;
         while at < len {
-            let piece = &mut buffer[..COPY_BYTES.min((len - at) as usize)];
-            read_exact_at(disk, source, at, piece)?;
-            write_all_at(disk, file, at, piece)?;
-            at += piece.len() as u64;
+            let chunk = &mut buffer[..COPY_BYTES.min((len - at) as usize)];
+            read_exact_at(disk, source, at, chunk)?;
+            write_all_at(disk, file, at, chunk)?;
+            at += chunk.len() as u64;
         }
         disk.sync(file)
     })();

@@ -58,10 +58,10 @@ pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result
                 known: schema.migrations.len() as u32,
             });
         }
-        for (place, step) in schema.migrations.iter().enumerate() {
+        for (index, step) in schema.migrations.iter().enumerate() {
             assert_eq!(
                 step.number as usize,
-                place + 1,
+                index + 1,
                 "migrations are numbered from 1"
             );
             let transaction = connection.transaction()?;

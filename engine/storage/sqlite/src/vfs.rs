@@ -64,7 +64,7 @@ pub struct Health {
     /// The last disk error, kept for messages because SQLite sees only an error code.
     pub last_error: Option<io::Error>,
     /// Whether a sync has failed.
-    pub deceived: bool,
+    pub sync_failed: bool,
     /// A planted bug to enable.
     pub mutant: Option<Mutant>,
 }
@@ -306,15 +306,15 @@ unsafe extern "C" fn access(
 unsafe extern "C" fn full_pathname(
     _: *mut sqlite3_vfs,
     name: *const c_char,
-    room: c_int,
+    capacity: c_int,
     out: *mut c_char,
 ) -> c_int {
     // SAFETY: SQLite passes NUL-terminated names.
     let name = unsafe { CStr::from_ptr(name) }.to_bytes_with_nul();
-    if name.len() > room as usize {
+    if name.len() > capacity as usize {
         return ffi::SQLITE_CANTOPEN;
     }
-    // SAFETY: SQLite passes `room` bytes, which do not overlap the name.
+    // SAFETY: SQLite passes `capacity` bytes, which do not overlap the name.
     unsafe { ptr::copy_nonoverlapping(name.as_ptr().cast(), out, name.len()) };
     ffi::SQLITE_OK
 }
@@ -368,7 +368,7 @@ unsafe fn id(file: *mut sqlite3_file) -> FileId {
 /// Runs one operation on an open file, unless an earlier sync has failed.
 fn on_disk(otherwise: c_int, operation: impl FnOnce(&mut dyn Disk) -> io::Result<c_int>) -> c_int {
     with(otherwise, |world| {
-        if world.health.deceived {
+        if world.health.sync_failed {
             return otherwise;
         }
         operation(world.disk).unwrap_or_else(|error| failed(world.health, error, otherwise))
@@ -399,9 +399,9 @@ unsafe extern "C" fn read(
     on_disk(ffi::SQLITE_IOERR_READ, |disk| {
         let available = disk.len(id)?.saturating_sub(offset as u64);
         let whole = buffer.len();
-        let there = whole.min(usize::try_from(available).unwrap_or(usize::MAX));
-        read_exact_at(disk, id, offset as u64, &mut buffer[..there])?;
-        Ok(match there == whole {
+        let readable = whole.min(usize::try_from(available).unwrap_or(usize::MAX));
+        read_exact_at(disk, id, offset as u64, &mut buffer[..readable])?;
+        Ok(match readable == whole {
             true => ffi::SQLITE_OK,
             // The rest of the buffer is zeroed, as SQLite requires.
             false => ffi::SQLITE_IOERR_SHORT_READ,
@@ -439,7 +439,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, _: c_int) -> c_int {
     // SAFETY: SQLite passes an open file.
     let id = unsafe { id(file) };
     with(ffi::SQLITE_IOERR_FSYNC, |world| {
-        if world.health.deceived {
+        if world.health.sync_failed {
             return ffi::SQLITE_IOERR_FSYNC;
         }
         if planted!(world.health.mutant, NoSync) {
@@ -448,7 +448,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, _: c_int) -> c_int {
         match world.disk.sync(id) {
             Ok(()) => ffi::SQLITE_OK,
             Err(error) => {
-                world.health.deceived = true;
+                world.health.sync_failed = true;
                 failed(world.health, error, ffi::SQLITE_IOERR_FSYNC)
             }
         }

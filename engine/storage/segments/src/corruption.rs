@@ -1,42 +1,42 @@
 //! Detection of corrupt segment files, and repair from other members' copies.
 
-use crate::{Segment, SegmentReader, SegmentsError, format::damaged};
+use crate::{Segment, SegmentReader, SegmentsError, format::corrupt};
 use holdfast_host::{Disk, OpenMode, read_file, write_durably};
 use std::{io, path::Path};
 
 /// The name of the marker file that records a corrupt segment.
-const NOTE: &str = "damaged";
-const MAX_NOTE_BYTES: u64 = 4096;
+const MARKER: &str = "damaged";
+const MAX_MARKER_BYTES: u64 = 4096;
 /// The number of bytes per read.
-const READ_AT_ONCE: usize = 1 << 20;
+const READ_CHUNK_BYTES: usize = 1 << 20;
 
 /// Marks a segment file as corrupt, for the next start. Returns false if the name is not that of a segment file.
 pub fn note_damage(disk: &mut dyn Disk, directory: &Path, file: &str) -> io::Result<bool> {
     if Segment::of_file(file, 0).is_none() {
         return Ok(false);
     }
-    write_durably(disk, directory, NOTE, file.as_bytes())?;
+    write_durably(disk, directory, MARKER, file.as_bytes())?;
     Ok(true)
 }
 
 /// Returns the name of the segment file that was [marked](note_damage) as corrupt, if any. If the file has since been
 /// replaced with an intact copy, removes the marker instead.
 pub fn noted_damage(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<String>> {
-    let name = match read_file(disk, &directory.join(NOTE), MAX_NOTE_BYTES) {
+    let name = match read_file(disk, &directory.join(MARKER), MAX_MARKER_BYTES) {
         Ok(name) => String::from_utf8(name).ok(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
     let Some(name) = name else { return Ok(None) };
     match check(disk, &name, &directory.join(&name)) {
-        Ok(()) => forget(disk, directory).map(|()| None),
+        Ok(()) => remove_marker(disk, directory).map(|()| None),
         Err(_) => Ok(Some(name)),
     }
 }
 
 /// Removes the corruption marker, if it exists.
-fn forget(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
-    match disk.remove(&directory.join(NOTE)) {
+fn remove_marker(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
+    match disk.remove(&directory.join(MARKER)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
@@ -48,7 +48,7 @@ fn check(disk: &mut dyn Disk, name: &str, path: &Path) -> Result<(), SegmentsErr
     let checked = (|| {
         let segment = Segment::of_file(name, disk.len(file)?);
         let segment =
-            segment.ok_or_else(|| damaged(name.to_owned(), "it is not a segment file"))?;
+            segment.ok_or_else(|| corrupt(name.to_owned(), "it is not a segment file"))?;
         SegmentReader::within(file, 0, segment).check(disk)?;
         Ok(disk.sync(file)?)
     })();
@@ -65,9 +65,9 @@ pub fn verify(
     let reader = SegmentReader::open(disk, directory, segment)?;
     let mut at = 0;
     let verified = loop {
-        match reader.read(disk, at, READ_AT_ONCE) {
-            Ok(piece) if piece.is_empty() => break Ok(()),
-            Ok(piece) => at += piece.len() as u64,
+        match reader.read(disk, at, READ_CHUNK_BYTES) {
+            Ok(chunk) if chunk.is_empty() => break Ok(()),
+            Ok(chunk) => at += chunk.len() as u64,
             Err(error) => break Err(error),
         }
     };
@@ -91,5 +91,5 @@ pub fn restore(
     }
     disk.rename(copy, &directory.join(name))?;
     disk.sync_dir(directory)?;
-    Ok(forget(disk, directory)?)
+    Ok(remove_marker(disk, directory)?)
 }

@@ -21,7 +21,7 @@ use std::{convert::Infallible, process::ExitCode, time::Duration};
 use tokio::signal::unix::Signal;
 
 /// The number of file descriptors reserved for a node's data, peers and outgoing requests.
-const OWN_FILES: u64 = 512;
+const RESERVED_DESCRIPTORS: u64 = 512;
 
 /// A command that runs a node.
 pub trait Launch {
@@ -56,29 +56,29 @@ pub trait Launch {
 
     /// Reports a fatal error, with advice, in the configured log format.
     fn fail(&self, error: &str, advice: Option<String>) {
-        let told = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
-        let told = self.reword(told);
+        let message = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
+        let message = self.reword(message);
         match self.log_format() {
-            LogFormat::Text => eprintln!("error: {told}"),
-            LogFormat::Json => tracing::error!("{told}"),
+            LogFormat::Text => eprintln!("error: {message}"),
+            LogFormat::Json => tracing::error!("{message}"),
         }
     }
 }
 
 /// Lowers the client connection limit if the open file limit would otherwise leave no descriptors for the node's data
 /// and peers.
-fn keep_files(config: &mut NodeConfig, open_files: u64) {
-    let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
+fn reserve_descriptors(config: &mut NodeConfig, open_files: u64) {
+    let available = open_files.saturating_sub(RESERVED_DESCRIPTORS).max(open_files / 2) as usize;
     #[cfg(feature = "gnutella")]
-    let room = room - config.gnutella.limit_sockets(room / 2);
-    if config.limits.connections > room {
+    let available = available - config.gnutella.limit_sockets(available / 2);
+    if config.limits.connections > available {
         tracing::warn!(
             open_files,
-            "the open file limit is low, so this node accepts only {room} concurrent client connections, not {}; raise \
+            "the open file limit is low, so this node accepts only {available} concurrent client connections, not {}; raise \
              the limit (ulimit -n, or LimitNOFILE in systemd)",
             config.limits.connections
         );
-        config.limits.connections = room;
+        config.limits.connections = available;
     }
 }
 
@@ -121,7 +121,7 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
         return ExitCode::from(2);
     };
     let mut config = written.clone();
-    keep_files(&mut config, raise_open_files());
+    reserve_descriptors(&mut config, raise_open_files());
     make_files_private();
     let node = loop {
         // Member discovery can take a long time, so startup must be interruptible.
@@ -237,7 +237,7 @@ fn warn_of_weak_peer_tls(launch: &impl Launch, config: &NodeConfig) {
 }
 
 async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
-    let folder = &config.node.data;
+    let data_dir = &config.node.data;
     let warnings = match Node::check(host, config).await {
         Ok(warnings) => warnings,
         Err(error) => {
@@ -245,8 +245,8 @@ async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    if let Err(error) = check_writable(folder) {
-        let error = format!("{}: {error}", folder.display());
+    if let Err(error) = check_writable(data_dir) {
+        let error = format!("{}: {error}", data_dir.display());
         serve.fail(&error, advice_on_storage(&error));
         return ExitCode::from(2);
     }
@@ -254,7 +254,7 @@ async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
     let (node, cluster) = (config.node.id, &config.cluster.name);
     println!(
         "ok: node {node} of cluster `{cluster}`, data in {}",
-        folder.display()
+        data_dir.display()
     );
     ExitCode::SUCCESS
 }
