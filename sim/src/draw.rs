@@ -1,7 +1,7 @@
 //! Counter-based randomness: every choice depends only on its purpose, never on earlier choices.
 //!
 //! A sequential generator couples all choices: removing one fault from a plan changes the delay of every later packet,
-//! so failures cannot be shrunk. Here the n-th loss draw of a link is `draw(seed, Domain::Loss, link, n)`, regardless
+//! so failures cannot be shrunk. Here the n-th loss draw of a link is `draw(seed, Domain::Packet, link, n)`, regardless
 //! of other events. No platform floating-point function is used ([`exponential`](Draws::exponential) has its own
 //! logarithm), because libm selects implementations by processor and replays must not depend on that.
 

@@ -15,14 +15,14 @@ pub fn first<T: Send>(
     let (next, best) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
     let look = || {
         loop {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            if place >= count.min(best.load(Ordering::Relaxed)) {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            if index >= count.min(best.load(Ordering::Relaxed)) {
                 return None;
             }
-            if let Some(found) = work(place) {
-                best.fetch_min(place, Ordering::Relaxed);
+            if let Some(found) = work(index) {
+                best.fetch_min(index, Ordering::Relaxed);
                 // Any further index that this thread could take is higher.
-                return Some((place, found));
+                return Some((index, found));
             }
         }
     };
@@ -35,15 +35,15 @@ pub fn first<T: Send>(
                 Ok(found) => found,
                 Err(payload) => std::panic::resume_unwind(payload),
             });
-        ends.min_by_key(|(place, _)| *place)
+        ends.min_by_key(|(index, _)| *index)
     })
 }
 
 /// Calls `work` with each index below `count`, on all processors. Returns how many calls returned true.
 pub fn count(count: usize, work: impl Fn(usize) -> bool + Sync) -> u32 {
     let found = AtomicU32::new(0);
-    first(count, |place| -> Option<()> {
-        found.fetch_add(work(place).into(), Ordering::Relaxed);
+    first(count, |index| -> Option<()> {
+        found.fetch_add(work(index).into(), Ordering::Relaxed);
         None
     });
     found.into_inner()
@@ -55,9 +55,9 @@ mod tests {
 
     #[test]
     fn the_lowest_is_found() {
-        let odd = |place| (place % 1_000 == 777).then_some(place * 2);
+        let odd = |index| (index % 1_000 == 777).then_some(index * 2);
         assert_eq!(first(10_000, odd), Some((777, 1_554)));
         assert_eq!(first(700, odd), None);
-        assert_eq!(count(10_000, |place| odd(place).is_some()), 10);
+        assert_eq!(count(10_000, |index| odd(index).is_some()), 10);
     }
 }

@@ -90,7 +90,7 @@ impl<E> EventHeap<E> {
         self.pushed += 1;
         let key = (u128::from(at) << 64) | (u128::from(order) << SLOT_BITS) | u128::from(slot);
         self.keys.push(key);
-        self.rise(self.keys.len() - 1, key);
+        self.sift_up(self.keys.len() - 1, key);
     }
 
     /// Takes the next event and the time it is due.
@@ -99,7 +99,7 @@ impl<E> EventHeap<E> {
         let last = self.keys.pop()?;
         let first = match self.keys.first().copied() {
             Some(first) => {
-                self.sink(last);
+                self.sift_down(last);
                 first
             }
             None => last,
@@ -126,24 +126,24 @@ impl<E> EventHeap<E> {
         self.slots.iter().flatten()
     }
 
-    fn rise(&mut self, mut place: usize, key: u128) {
-        while place > 0 {
-            let parent = (place - 1) / 4;
+    fn sift_up(&mut self, mut position: usize, key: u128) {
+        while position > 0 {
+            let parent = (position - 1) / 4;
             if self.keys[parent] <= key {
                 break;
             }
-            self.keys[place] = self.keys[parent];
-            place = parent;
+            self.keys[position] = self.keys[parent];
+            position = parent;
         }
-        self.keys[place] = key;
+        self.keys[position] = key;
     }
 
     /// Moves the hole at the root down to a leaf, then sifts `key` up from there, since it usually belongs near the
     /// leaves.
-    fn sink(&mut self, key: u128) {
-        let mut place = 0;
+    fn sift_down(&mut self, key: u128) {
+        let mut position = 0;
         loop {
-            let child = place * 4 + 1;
+            let child = position * 4 + 1;
             let Some(children) = self.keys.get(child..) else {
                 break;
             };
@@ -167,10 +167,10 @@ impl<E> EventHeap<E> {
                     (least, few[least])
                 }
             };
-            self.keys[place] = least_key;
-            place = child + least;
+            self.keys[position] = least_key;
+            position = child + least;
         }
-        self.rise(place, key);
+        self.sift_up(position, key);
     }
 }
 

@@ -5,6 +5,8 @@
 //! same link, disk and clock models. Both take a [`plan::FaultPlan`], generated from a seed or read from a file. Both
 //! produce a trace hash, which is always the same for the same seed. This crate provides only the simulation; workloads
 //! and their properties are defined in `holdfast-scenarios`.
+//!
+//! For a complete example, see the documentation of [`full`].
 
 #[cfg(not(madsim))]
 compile_error!(

@@ -199,7 +199,7 @@ impl Links {
     pub fn new(seed: u64, nodes: u32, clients: u32, profile: &NetworkProfile) -> Self {
         let endpoints = nodes + clients;
         let links = (0..endpoints * endpoints)
-            .map(|place| Link::new(seed, u64::from(place), profile))
+            .map(|index| Link::new(seed, u64::from(index), profile))
             .collect();
         let mut links = Links {
             endpoints,
@@ -228,8 +228,8 @@ impl Links {
         if from == to {
             return Deliveries::once(now + LOOPBACK_NS);
         }
-        let place = self.place(from, to);
-        let link = &mut self.links[place];
+        let index = self.link_index(from, to);
+        let link = &mut self.links[index];
         let n = link.packets_sent * DRAWS_PER_PACKET;
         link.packets_sent += 1;
         if link.blocks > 0 {
@@ -274,8 +274,8 @@ impl Links {
             self.counts.sent += 1;
             return StreamVerdict::Deliver(now + LOOPBACK_NS);
         }
-        let place = self.place(from, to);
-        let link = &mut self.links[place];
+        let index = self.link_index(from, to);
+        let link = &mut self.links[index];
         if link.blocks > 0 {
             self.counts.blocked += 1;
             return StreamVerdict::Blocked;
@@ -286,7 +286,7 @@ impl Links {
         let duration = link.duration(bytes * self.byte_ps);
         let mut left = link
             .depart(now, duration, u64::MAX)
-            .expect("an endless queue is never full");
+            .expect("an unbounded queue is never full");
         self.counts.held += u64::from(link.held_until > now);
         for attempt in 0..RETRANSMISSIONS {
             if (link.streams.nth(n + 1 + u64::from(attempt)) & 0xffff_ffff) >= link.loss {
@@ -305,7 +305,7 @@ impl Links {
     /// # Panics
     /// Panics if an endpoint does not exist.
     pub fn blocked(&self, from: u32, to: u32) -> bool {
-        from != to && self.links[self.place(from, to)].blocks > 0
+        from != to && self.links[self.link_index(from, to)].blocks > 0
     }
 
     /// Starts a fault, replacing any fault with the same id.
@@ -344,8 +344,8 @@ impl Links {
     /// Panics if the endpoint does not exist.
     pub fn steady(&mut self, endpoint: u32, delay_ns: u64) {
         for other in 0..self.endpoints {
-            for place in [self.place(endpoint, other), self.place(other, endpoint)] {
-                let link = &mut self.links[place];
+            for index in [self.link_index(endpoint, other), self.link_index(other, endpoint)] {
+                let link = &mut self.links[index];
                 (link.delay_min, link.delay_tail) = (delay_ns, 0);
                 link.duplication = 0;
                 link.is_steady = true;
@@ -364,7 +364,7 @@ impl Links {
         self.endpoints
     }
 
-    fn place(&self, from: u32, to: u32) -> usize {
+    fn link_index(&self, from: u32, to: u32) -> usize {
         assert!(
             from < self.endpoints && to < self.endpoints,
             "no link from {from} to {to}"
@@ -377,8 +377,8 @@ impl Links {
     fn apply(&mut self) {
         for from in 0..self.endpoints {
             for to in 0..self.endpoints {
-                let place = self.place(from, to);
-                let base_loss = match self.links[place].is_steady {
+                let index = self.link_index(from, to);
+                let base_loss = match self.links[index].is_steady {
                     true => 0.0,
                     false => self.base_loss,
                 };
@@ -391,7 +391,7 @@ impl Links {
                         Effect::Loss(probability) => passes *= 1.0 - probability,
                     }
                 }
-                let link = &mut self.links[place];
+                let link = &mut self.links[index];
                 link.blocks = blocks;
                 link.held_until = held_until;
                 link.loss = probability(1.0 - passes);
@@ -401,14 +401,14 @@ impl Links {
 }
 
 impl Link {
-    fn new(seed: u64, place: u64, profile: &NetworkProfile) -> Self {
-        let mut nature = Draws::new(seed, Domain::Link, place);
+    fn new(seed: u64, index: u64, profile: &NetworkProfile) -> Self {
+        let mut nature = Draws::new(seed, Domain::Link, index);
         // The factor is log-uniform around 1.
         let millionths = (profile.variation.max(1.0) * 1e6) as u64;
         let factor = nature.magnitude(1_000_000_000_000 / millionths, millionths) as f64 / 1e6;
         Link {
-            packets: Draws::new(seed, Domain::Packet, place),
-            streams: Draws::new(seed, Domain::Stream, place),
+            packets: Draws::new(seed, Domain::Packet, index),
+            streams: Draws::new(seed, Domain::Stream, index),
             packets_sent: 0,
             streams_sent: 0,
             delay_min: (profile.delay_min_ns as f64 * factor) as u64,
@@ -602,7 +602,7 @@ mod tests {
         let links = links(|profile| profile.variation = 3.0);
         let least: std::collections::BTreeSet<_> = (0..3)
             .flat_map(|from| (0..3).map(move |to| (from, to)))
-            .map(|(from, to)| links.links[links.place(from, to)].delay_min)
+            .map(|(from, to)| links.links[links.link_index(from, to)].delay_min)
             .collect();
         assert_eq!(least.len(), 9, "each direction has its own delay");
         assert!(least.iter().all(|delay| (99_000..=900_000).contains(delay)));

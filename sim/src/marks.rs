@@ -17,12 +17,12 @@ impl Mark {
     /// # Panics
     /// Panics if the name is not declared.
     pub const fn of(names: &[&str], name: &str) -> Mark {
-        let mut place = 0;
-        while place < names.len() {
-            if same(names[place].as_bytes(), name.as_bytes()) {
-                return Mark(place);
+        let mut index = 0;
+        while index < names.len() {
+            if same(names[index].as_bytes(), name.as_bytes()) {
+                return Mark(index);
             }
-            place += 1;
+            index += 1;
         }
         panic!("the mark is not declared by the scenario");
     }
@@ -82,7 +82,7 @@ impl Marks {
     /// counted.
     pub fn hit(&mut self, name: &str) {
         match self.names.iter().position(|declared| *declared == name) {
-            Some(place) => self.counts[place] += 1,
+            Some(index) => self.counts[index] += 1,
             None => match &mut self.others {
                 Some(others) => *others.entry(name.to_owned()).or_default() += 1,
                 None => panic!(
@@ -94,8 +94,8 @@ impl Marks {
 
     /// Returns the hit count of the named mark, or `None` if it is not declared.
     pub fn count(&self, name: &str) -> Option<u64> {
-        let place = self.names.iter().position(|declared| *declared == name)?;
-        Some(self.counts[place])
+        let index = self.names.iter().position(|declared| *declared == name)?;
+        Some(self.counts[index])
     }
 
     /// Returns all declared marks with their counts, including zeros, in the format of a

@@ -15,7 +15,7 @@ pub struct Corpus {
     menu: Menu,
     draws: Draws,
     /// The index of each state in `kept`.
-    places: BTreeMap<u32, usize>,
+    indexes: BTreeMap<u32, usize>,
     kept: Vec<Kept>,
 }
 
@@ -34,7 +34,7 @@ impl Corpus {
         Corpus {
             menu,
             draws: Draws::new(seed, Domain::Branch, 0),
-            places: BTreeMap::new(),
+            indexes: BTreeMap::new(),
             kept: Vec::new(),
         }
     }
@@ -43,15 +43,15 @@ impl Corpus {
     pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
         let (plan, before) = (Arc::new(plan), self.kept.len());
         for (&state, &at_ns) in states {
-            let place = *self.places.entry(state).or_insert(self.kept.len());
-            if place == self.kept.len() {
+            let index = *self.indexes.entry(state).or_insert(self.kept.len());
+            if index == self.kept.len() {
                 self.kept.push(Kept {
                     plan: plan.clone(),
                     at_ns,
                     uses: 0,
                 });
             }
-            let kept = &mut self.kept[place];
+            let kept = &mut self.kept[index];
             kept.uses += 1;
             if at_ns < kept.at_ns {
                 (kept.plan, kept.at_ns) = (plan.clone(), at_ns);
@@ -67,7 +67,7 @@ impl Corpus {
             (0..CANDIDATES * count.min(1)).map(|_| self.draws.range(0, count as u64) as usize);
         // No fault can follow a state that came after the horizon.
         let rank = |kept: &Kept| (kept.at_ns >= kept.plan.horizon_ns, kept.uses);
-        let rarest = drawn.min_by_key(|place| rank(&self.kept[*place]))?;
+        let rarest = drawn.min_by_key(|index| rank(&self.kept[*index]))?;
         let kept = &mut self.kept[rarest];
         kept.uses += 1;
         Some(kept.plan.vary(&self.menu, kept.at_ns, self.draws.bits()))

@@ -86,8 +86,8 @@ impl Trace {
     /// summarize its content. The order of events and every bit affect the hash.
     #[inline]
     pub fn record(&mut self, time: u64, node: u32, kind: u16, a: u64, b: u64) {
-        let place = (u64::from(kind) << 32) | u64::from(node);
-        let hash = fold(time ^ FIRST, self.hash ^ place);
+        let location = (u64::from(kind) << 32) | u64::from(node);
+        let hash = fold(time ^ FIRST, self.hash ^ location);
         self.hash = fold(a ^ SECOND, hash.wrapping_add(b));
         self.records += 1;
     }

@@ -187,7 +187,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let spinner = output.spinner(&format!("measuring {name}"));
     let mut rows: Vec<BenchRow> = Vec::new();
     for program in programs {
-        rows.extend(program.ask::<Vec<BenchRow>>(&arguments)?);
+        rows.extend(program.query::<Vec<BenchRow>>(&arguments)?);
     }
     spinner.finish_and_clear();
     match output {

@@ -7,7 +7,7 @@ mod hunter;
 mod table;
 
 use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo, crew, simulate};
+use crate::{Output, Verdict, XtaskError, cargo, pool, simulate};
 use holdfast_record::Lane;
 use holdfast_record::worker::{MutantInfo, Shrunk};
 use hunter::Hunter;
@@ -107,15 +107,15 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 /// Runs the command with an existing worker.
 pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskError> {
     let mut bugs = chosen(worker.mutants()?, arguments.mutant.as_deref())?;
-    let places = simulate::places(
+    let targets = simulate::targets(
         &worker.scenarios()?,
         arguments.scenario.as_deref(),
         arguments.lane,
     )?;
     bugs.retain(|bug| {
-        places
+        targets
             .iter()
-            .any(|place| place.holds(&bug.scenario, bug.lane))
+            .any(|target| target.holds(&bug.scenario, bug.lane))
     });
     if bugs.is_empty() {
         return Err(XtaskError::Usage(
@@ -126,7 +126,7 @@ pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskE
     let hunter = Hunter::new(worker, arguments);
     let bar = output.bar(count, "bugs");
     let parallel = arguments.jobs.unwrap_or_else(cargo::processors);
-    let mut hunts = crew::map(&bugs, parallel, |bug| {
+    let mut hunts = pool::map(&bugs, parallel, |bug| {
         hunter.hunt(bug).inspect(|_| bar.inc(1))
     })?;
     bar.finish_and_clear();

@@ -48,7 +48,7 @@ pub fn command(root: &Path) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root);
     for (name, _) in std::env::vars_os() {
-        let told = [
+        let prefixes = [
             "CARGO_PKG_",
             "CARGO_MANIFEST_",
             "CARGO_CRATE_",
@@ -56,7 +56,7 @@ pub fn command(root: &Path) -> Command {
         ];
         if name
             .to_str()
-            .is_some_and(|n| told.iter().any(|t| n.starts_with(t)))
+            .is_some_and(|n| prefixes.iter().any(|t| n.starts_with(t)))
         {
             command.env_remove(name);
         }

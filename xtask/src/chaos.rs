@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The log directory, relative to the workspace root.
-const FOLDER: &str = "reports/runs/chaos";
+const OUTPUT_DIRECTORY: &str = "reports/runs/chaos";
 
 /// Run real nodes under injected faults, and check client responses against the log
 ///
@@ -53,9 +53,9 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let binaries = cargo::build(root, &["engine", "chaos"], Output::Text)?;
-    let folder = root.join(FOLDER).join(format!("seed-{}", arguments.seed));
+    let directory = root.join(OUTPUT_DIRECTORY).join(format!("seed-{}", arguments.seed));
     // Files left by an earlier run would be mistaken for this run's.
-    match std::fs::remove_dir_all(&folder) {
+    match std::fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             return Err(XtaskError::io("clear the directory of an earlier run")(
                 error,
@@ -76,7 +76,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .arg("--engine")
         .arg(&binaries["engine"])
         .arg("--folder")
-        .arg(&folder)
+        .arg(&directory)
         .args(["--seconds", &arguments.time.as_secs().to_string()])
         .args(["--nodes", &arguments.nodes.to_string()])
         .args(["--seed", &arguments.seed.to_string()])

@@ -133,8 +133,8 @@ pub fn declared(root: &Path) -> Result<Vec<Client>, XtaskError> {
             clients.push(Client {
                 program: program.clone().leak(),
                 source: serde_json::from_value(source).map_err(|error| {
-                    let place = format!("{}: clients.{program}.source", package.name);
-                    XtaskError::Usage(format!("{place}: {error}"))
+                    let location = format!("{}: clients.{program}.source", package.name);
+                    XtaskError::Usage(format!("{location}: {error}"))
                 })?,
                 package: text("package"),
                 version: text("version"),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The directory for saved plans, relative to the workspace root.
-const FOLDER: &str = "reports/runs/explored";
+const OUTPUT_DIRECTORY: &str = "reports/runs/explored";
 
 /// Explore a simulated cluster in the browser: step, pause, rewind, cut links, kill nodes, and save the result as a
 /// plan
@@ -48,7 +48,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         &arguments.scenario,
     )?;
     let mut command = Command::new(program);
-    command.args(["explore", &arguments.scenario, "--folder", FOLDER]);
+    command.args(["explore", &arguments.scenario, "--folder", OUTPUT_DIRECTORY]);
     command.args(["--lane", &arguments.lane.to_string()]);
     command.args(["--port", &arguments.port.to_string()]);
     if let Some(seed) = arguments.seed {

@@ -18,7 +18,7 @@ pub mod check;
 pub mod clients;
 pub mod compare;
 pub mod conformance;
-pub mod crew;
+pub mod pool;
 pub mod dist;
 pub mod explore;
 pub mod fuzz;
@@ -215,5 +215,5 @@ impl Output {
 
 /// Serializes a document for `--json`.
 pub fn json<T: serde::Serialize>(document: &T) -> String {
-    serde_json::to_string_pretty(document).expect("documents have texts for keys")
+    serde_json::to_string_pretty(document).expect("documents have string keys")
 }

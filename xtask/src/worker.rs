@@ -20,7 +20,7 @@ use std::time::Duration;
 /// The time limit for shrinking one failure.
 pub const SHRINK_SECONDS: u64 = 30;
 /// The number of trailing lines of a worker's standard error to keep for a report.
-const LAST_WORDS: usize = 30;
+const STDERR_TAIL_LINES: usize = 30;
 /// The number of records buffered between the pipe reader and the consumer.
 const RECORDS_IN_FLIGHT: usize = 256;
 /// The exit code of a Rust program whose main thread panicked.
@@ -127,28 +127,28 @@ impl Worker {
 
     /// Lists the scenarios.
     pub fn scenarios(&self) -> Result<Vec<ScenarioInfo>, XtaskError> {
-        self.ask(&["list"])
+        self.query(&["list"])
     }
 
     /// Lists the planted bugs.
     pub fn mutants(&self) -> Result<Vec<MutantInfo>, XtaskError> {
-        self.ask(&["mutants"])
+        self.query(&["mutants"])
     }
 
     /// Runs the program with `arguments` and reads its standard output as one JSON document.
-    pub fn ask<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, XtaskError> {
-        self.answer(arguments, Stdio::piped())
+    pub fn query<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, XtaskError> {
+        self.query_with_stderr(arguments, Stdio::piped())
     }
 
-    /// Works like [`Worker::ask`], but passes the program's standard error through to the user.
-    pub fn ask_with_progress<T: DeserializeOwned>(
+    /// Works like [`Worker::query`], but passes the program's standard error through to the user.
+    pub fn query_with_progress<T: DeserializeOwned>(
         &self,
         arguments: &[&str],
     ) -> Result<T, XtaskError> {
-        self.answer(arguments, Stdio::inherit())
+        self.query_with_stderr(arguments, Stdio::inherit())
     }
 
-    fn answer<T: DeserializeOwned>(
+    fn query_with_stderr<T: DeserializeOwned>(
         &self,
         arguments: &[&str],
         stderr: Stdio,
@@ -164,8 +164,8 @@ impl Worker {
             .output()
             .map_err(XtaskError::io(format!("start {}", self.program.display())))?;
         if !output.status.success() {
-            let words = String::from_utf8_lossy(&output.stderr);
-            return Err(broken(&command, format!("{}: {words}", output.status)));
+            let message = String::from_utf8_lossy(&output.stderr);
+            return Err(broken(&command, format!("{}: {message}", output.status)));
         }
         serde_json::from_slice(&output.stdout)
             .map_err(|e| broken(&command, format!("printed invalid output: {e}")))
@@ -203,7 +203,7 @@ impl Worker {
         let mut record = None;
         let mut left = VecDeque::from([seed]);
         self.follow(&mut command, job, &mut left, 1, &mut |r| record = Some(r))?;
-        Ok(record.expect("follow answers for every seed that it takes"))
+        Ok(record.expect("`follow` yields a record for every seed that it takes"))
     }
 
     /// Replays a saved fault plan.
@@ -226,14 +226,14 @@ impl Worker {
         }
         let mut process = Process::start(&mut command)?;
         let record = process.record(self.timeout);
-        let (status, last_words) = process.finish();
+        let (status, stderr_tail) = process.finish();
         match record {
             Some(line) => parse(&command, &line),
             None if !died(status) => Err(XtaskError::Usage(
-                last_words.trim_start_matches("seeds: ").into(),
+                stderr_tail.trim_start_matches("seeds: ").into(),
             )),
             // No record can be synthesized: the seed and lane are in the plan, which only the worker parses.
-            None => Err(broken(&command, format!("died, {status}:\n{last_words}"))),
+            None => Err(broken(&command, format!("died, {status}:\n{stderr_tail}"))),
         }
     }
 
@@ -249,7 +249,7 @@ impl Worker {
         if let Some(mutant) = &cause.mutant {
             arguments.extend(["--mutant", mutant]);
         }
-        self.ask(&arguments).ok()
+        self.query(&arguments).ok()
     }
 
     /// Varies the plans of those `records` of a job that reached rare states, for at most `time`.
@@ -268,14 +268,14 @@ impl Worker {
         if let Some(mutant) = &job.mutant {
             arguments.extend(["--mutant", mutant]);
         }
-        self.ask(&arguments)
+        self.query(&arguments)
     }
 
     /// Returns whether a plan passes without a planted bug.
     pub fn passes(&self, scenario: &str, plan: &str) -> Result<bool, XtaskError> {
         let file = temporary(plan.as_bytes())?;
         let record: SeedRecord =
-            self.ask(&["run", scenario, "--replay", &file.path().to_string_lossy()])?;
+            self.query(&["run", scenario, "--replay", &file.path().to_string_lossy()])?;
         Ok(record.failure.is_none())
     }
 
@@ -318,21 +318,21 @@ impl Worker {
         for _ in 0..expected {
             let Some(line) = process.record(self.timeout) else {
                 let hung = process.hung;
-                let (status, last_words) = process.finish();
+                let (status, stderr_tail) = process.finish();
                 if failed && status.success() && job.after_failure == AfterFailure::Stop {
                     return Ok(true);
                 }
                 if !hung && !died(status) {
                     let problem =
-                        format!("exited before seed {}, {status}:\n{last_words}", left[0]);
+                        format!("exited before seed {}, {status}:\n{stderr_tail}", left[0]);
                     return Err(broken(command, problem));
                 }
-                let seed = left.pop_front().expect("not all seeds are answered for");
-                each(obituary(job, seed, hung, status, &last_words));
+                let seed = left.pop_front().expect("a seed is still without a record");
+                each(crash_record(job, seed, hung, status, &stderr_tail));
                 return Ok(true);
             };
             let record: SeedRecord = parse(command, &line)?;
-            let seed = left.pop_front().expect("not all seeds are answered for");
+            let seed = left.pop_front().expect("a seed is still without a record");
             if record.seed != seed || record.lane != job.lane {
                 let problem = format!(
                     "reported {} seed {}, but {} seed {seed} was expected",
@@ -346,11 +346,11 @@ impl Worker {
                 return Ok(true);
             }
         }
-        let (status, last_words) = process.finish();
+        let (status, stderr_tail) = process.finish();
         if !status.success() {
             return Err(broken(
                 command,
-                format!("failed after its last seed, {status}:\n{last_words}"),
+                format!("failed after its last seed, {status}:\n{stderr_tail}"),
             ));
         }
         Ok(failed)
@@ -384,7 +384,7 @@ fn died(status: ExitStatus) -> bool {
 }
 
 /// Builds the failure record for a seed whose process died.
-fn obituary(job: &Job, seed: u64, hung: bool, status: ExitStatus, last_words: &str) -> SeedRecord {
+fn crash_record(job: &Job, seed: u64, hung: bool, status: ExitStatus, stderr_tail: &str) -> SeedRecord {
     let (property, how) = if hung {
         (
             "terminates",
@@ -409,7 +409,7 @@ fn obituary(job: &Job, seed: u64, hung: bool, status: ExitStatus, last_words: &s
         trace_hash: String::new(),
         failure: Some(Failure {
             property: property.to_string(),
-            message: format!("{how}\n{last_words}").trim_end().to_string(),
+            message: format!("{how}\n{stderr_tail}").trim_end().to_string(),
             at_ns: 0,
             node: None,
         }),
@@ -433,8 +433,8 @@ impl Process {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(XtaskError::io(format!("start {program}")))?;
-        let stdout = child.stdout.take().expect("it was piped");
-        let stderr = child.stderr.take().expect("it was piped");
+        let stdout = child.stdout.take().expect("the stream is piped");
+        let stderr = child.stderr.take().expect("the stream is piped");
         let (sender, lines) = sync_channel(RECORDS_IN_FLIGHT);
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
@@ -483,7 +483,7 @@ impl Drop for Process {
 fn last_lines(stream: impl Read) -> String {
     let mut last = VecDeque::new();
     for line in BufReader::new(stream).lines().map_while(Result::ok) {
-        if last.len() == LAST_WORDS {
+        if last.len() == STDERR_TAIL_LINES {
             last.pop_front();
         }
         last.push_back(line);

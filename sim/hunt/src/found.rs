@@ -35,11 +35,11 @@ impl Found {
         self.page_in(Path::new(""))
     }
 
-    fn page_in(&self, folder: &Path) -> String {
+    fn page_in(&self, directory: &Path) -> String {
         html::page(&Page {
             record: &self.record,
             timeline: &self.timeline,
-            reproduce: &self.reproduce(folder),
+            reproduce: &self.reproduce(directory),
         })
     }
 
@@ -51,12 +51,12 @@ impl Found {
         clippy::disallowed_methods,
         reason = "it is written when the run is over"
     )]
-    pub fn save(&self, folder: impl AsRef<Path>) -> io::Result<PathBuf> {
-        let folder = folder.as_ref();
-        std::fs::create_dir_all(folder)?;
-        let plan = folder.join(self.file());
+    pub fn save(&self, directory: impl AsRef<Path>) -> io::Result<PathBuf> {
+        let directory = directory.as_ref();
+        std::fs::create_dir_all(directory)?;
+        let plan = directory.join(self.file());
         std::fs::write(&plan, self.plan.to_short_json())?;
-        std::fs::write(plan.with_extension("html"), self.page_in(folder))?;
+        std::fs::write(plan.with_extension("html"), self.page_in(directory))?;
         Ok(plan)
     }
 
@@ -72,8 +72,8 @@ impl Found {
         format!("{name}.json")
     }
 
-    fn reproduce(&self, folder: &Path) -> String {
-        let file = folder.join(self.file());
+    fn reproduce(&self, directory: &Path) -> String {
+        let file = directory.join(self.file());
         format!("HOLDFAST_PLAN={} cargo run", file.display())
     }
 }
@@ -98,14 +98,14 @@ impl fmt::Display for Found {
 /// Describes the network's packet loss, duplication and reordering.
 fn network(plan: &FaultPlan) -> String {
     let network = &plan.network;
-    let mut told = String::new();
+    let mut text = String::new();
     for (share, what) in [(network.loss, "lost"), (network.duplication, "doubled")] {
         if share > 0.0 {
-            told += &format!(", {:.1} % of messages {what}", share * 100.0);
+            text += &format!(", {:.1} % of messages {what}", share * 100.0);
         }
     }
     if network.order == PacketOrder::Independent {
-        told += ", with reordering";
+        text += ", with reordering";
     }
-    told
+    text
 }

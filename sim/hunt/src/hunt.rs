@@ -24,9 +24,9 @@ const CLIENTS: u32 = 32;
 /// Maximum number of events in a run. A run that exceeds it is reported as endless.
 const MAX_EVENTS: u64 = 20_000_000;
 /// The time limit for shrinking a failure.
-const SHRINKING: Duration = Duration::from_secs(20);
+const SHRINK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time limit for finding the turning point.
-const TURNING: Duration = Duration::from_secs(10);
+const TURNING_POINT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between progress lines.
 const PROGRESS: Duration = Duration::from_secs(5);
 /// The environment variable that names a plan file to run instead of seeds.
@@ -63,18 +63,18 @@ where
     );
     let hunter = Hunter::new(scenario);
     let count = usize::try_from(seeds.end.saturating_sub(seeds.start)).unwrap_or(usize::MAX);
-    let plan = |place: usize| FaultPlan::draw(seeds.start + place as u64, menu);
-    let told = Mutex::new(now());
-    let (place, failure) = first(count, |place| {
-        if let Ok(mut told) = told.lock()
-            && now() >= *told + PROGRESS
+    let plan = |index: usize| FaultPlan::draw(seeds.start + index as u64, menu);
+    let reported_at = Mutex::new(now());
+    let (index, failure) = first(count, |index| {
+        if let Ok(mut reported_at) = reported_at.lock()
+            && now() >= *reported_at + PROGRESS
         {
-            *told = now();
-            eprintln!("{}: {place} of {count} seeds", menu.scenario);
+            *reported_at = now();
+            eprintln!("{}: {index} of {count} seeds", menu.scenario);
         }
-        hunter.broken(plan(place))
+        hunter.broken(plan(index))
     })?;
-    let plan = plan(place);
+    let plan = plan(index);
     let smaller = hunter.smaller(&plan, &failure, &menu.node_counts);
     Some(hunter.found(&plan, smaller))
 }
@@ -141,29 +141,29 @@ where
 
     /// Shrinks a plan. `nodes` lists the machine counts that the scenario supports.
     fn smaller(&self, plan: &FaultPlan, failure: &Failure, nodes: &[u32]) -> FaultPlan {
-        let until = now() + SHRINKING;
+        let until = now() + SHRINK_TIMEOUT;
         shrink(plan, &[], failure.at_ns, &mut |plans| {
-            let found = first(plans.len(), |place| {
-                let plan = &plans[place];
+            let found = first(plans.len(), |index| {
+                let plan = &plans[index];
                 if now() >= until || !nodes.contains(&plan.nodes) {
                     return None;
                 }
                 let broken = self.broken(plan.clone());
                 broken.filter(|broken| broken.is_like(failure))
             });
-            found.map(|(place, broken)| (place, broken.at_ns))
+            found.map(|(index, broken)| (index, broken.at_ns))
         })
     }
 
     /// Finds the turning point of a failure. Returns `None` if none is found in time.
     fn turn(&self, plan: &FaultPlan, failure: &Failure) -> Option<TurnInfo> {
-        let until = now() + TURNING;
+        let until = now() + TURNING_POINT_TIMEOUT;
         let turn = turn(plan, failure.at_ns, &mut |forks| {
             if now() >= until {
                 return 0;
             }
-            count(forks.len(), |place| {
-                let broken = self.broken(forks[place].clone());
+            count(forks.len(), |index| {
+                let broken = self.broken(forks[index].clone());
                 broken.is_some_and(|broken| broken.is_like(failure))
             })
         })?;
@@ -173,8 +173,8 @@ where
     fn found(&self, drawn: &FaultPlan, smaller: FaultPlan) -> Found {
         let ended = self.play(smaller.clone(), true);
         let record = ended.record();
-        let failure = record.failure.clone().expect("it breaks each time");
-        let mut timeline = ended.timeline.expect("it was asked for");
+        let failure = record.failure.clone().expect("the failure is reproducible");
+        let mut timeline = ended.timeline.expect("a timeline was requested");
         if let Some(turn) = self.turn(&smaller, &failure) {
             timeline.events.insert(0, turning(&turn));
             timeline.events.sort_by_key(TimelineEvent::at);

@@ -31,12 +31,12 @@ pub struct Log<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
     pub(crate) async fn open(host: &Host, world: &World, node: u32, name: &str) -> (Self, Vec<T>) {
-        let folder = format!("/{name}");
+        let directory = format!("/{name}");
         let opened = host.blocking(move |disk| {
             let mut records = Vec::new();
             let log =
-                holdfast_log::Log::open(disk, Path::new(&folder), OPTIONS, 1, 0, &mut |one| {
-                    records.push(postcard::from_bytes(one.payload).expect("it was written here"));
+                holdfast_log::Log::open(disk, Path::new(&directory), OPTIONS, 1, 0, &mut |one| {
+                    records.push(postcard::from_bytes(one.payload).expect("this log wrote the record"));
                 });
             log.map(|(log, _)| (log, records))
         });

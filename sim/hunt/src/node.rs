@@ -15,7 +15,7 @@ use std::{
 };
 
 const PORT: u16 = 7;
-const LONGEST: usize = 65_507;
+const MAX_DATAGRAM_BYTES: usize = 65_507;
 
 /// A simulated machine that sends and receives messages of type `M`. Messages may be lost, duplicated, delayed and
 /// reordered.
@@ -80,7 +80,7 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), PORT);
         let socket = host.network.bind(any).await;
         Node {
-            number: world.number(&name).expect("it exists"),
+            number: world.number(&name).expect("the machine exists"),
             socket: socket.expect("a machine that starts has all its ports"),
             random: Mutex::new(host.rng("node")),
             name,
@@ -102,18 +102,18 @@ impl<M: Serialize + DeserializeOwned + Debug + 'static> Node<M> {
         };
         let sent = self.socket.send_to(&bytes, addresses[0]).await;
         let length = bytes.len();
-        sent.unwrap_or_else(|error| match length > LONGEST {
-            true => panic!("cannot send a message of {length} bytes: the maximum is {LONGEST}"),
+        sent.unwrap_or_else(|error| match length > MAX_DATAGRAM_BYTES {
+            true => panic!("cannot send a message of {length} bytes: the maximum is {MAX_DATAGRAM_BYTES}"),
             false => panic!("cannot send a message of {length} bytes: {error}"),
         });
     }
 
     /// Receives the next message, with the name of its sender.
     pub async fn receive(&self) -> (String, M) {
-        let mut buffer = vec![0; LONGEST];
+        let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
         let received = self.socket.receive(&mut buffer).await;
         let (length, _) = received.expect("a socket lives as long as its machine");
-        postcard::from_bytes(&buffer[..length]).expect("all machines speak alike")
+        postcard::from_bytes(&buffer[..length]).expect("all machines use the same message type")
     }
 
     /// Receives the next message, or returns `None` once `timeout` expires.

@@ -13,7 +13,7 @@ pub(crate) struct Watched(u64);
 /// Active runs by seed: their count, the start time of the first, and whether a warning was printed.
 static WATCHED: Mutex<BTreeMap<u64, (u32, Instant, bool)>> = Mutex::new(BTreeMap::new());
 /// The duration after which a warning is printed.
-const LONG: Duration = Duration::from_secs(15);
+const WARN_AFTER: Duration = Duration::from_secs(15);
 
 impl Watched {
     #[allow(clippy::disallowed_methods, reason = "somebody waits for this")]
@@ -45,13 +45,13 @@ pub(crate) fn watch() {
     loop {
         std::thread::sleep(Duration::from_secs(1));
         let mut watched = WATCHED.lock().unwrap_or_else(PoisonError::into_inner);
-        for (seed, (_, since, is_told)) in &mut *watched {
-            if !*is_told && since.elapsed() > LONG {
-                *is_told = true;
+        for (seed, (_, since, has_warned)) in &mut *watched {
+            if !*has_warned && since.elapsed() > WARN_AFTER {
+                *has_warned = true;
                 eprintln!(
                     "seed {seed} has been running for {} s: either it has many events, or a machine is in an infinite \
                      loop or blocks its thread",
-                    LONG.as_secs()
+                    WARN_AFTER.as_secs()
                 );
             }
         }

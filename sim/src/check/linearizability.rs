@@ -96,7 +96,7 @@ struct Search<'a, M: Model> {
     next: Vec<usize>,
     previous: Vec<usize>,
     /// For each operation, the indexes of its call and return events.
-    places: Vec<(usize, usize)>,
+    positions: Vec<(usize, usize)>,
     /// For each rank, the number of completed operations not yet linearized.
     ranks: BTreeMap<u64, usize>,
 }
@@ -147,17 +147,17 @@ impl<'a, M: Model> Search<'a, M> {
             operation: usize::MAX,
             is_call: false,
         }];
-        let mut places = vec![(0, 0); history.len()];
+        let mut positions = vec![(0, 0); history.len()];
         for (at, (_, is_return, operation)) in order.into_iter().enumerate() {
             events.push(Event {
                 operation,
                 is_call: !is_return,
             });
-            let place = &mut places[operation];
+            let position = &mut positions[operation];
             if is_return {
-                place.1 = at + 1;
+                position.1 = at + 1;
             } else {
-                place.0 = at + 1;
+                position.0 = at + 1;
             }
         }
         let mut ranks = BTreeMap::new();
@@ -171,7 +171,7 @@ impl<'a, M: Model> Search<'a, M> {
             events,
             next: (0..count).map(|i| (i + 1) % count).collect(),
             previous: (0..count).map(|i| (i + count - 1) % count).collect(),
-            places,
+            positions,
         }
     }
 
@@ -253,7 +253,7 @@ impl<'a, M: Model> Search<'a, M> {
                 }
             };
             common = common.min(stack.len());
-            at = self.next[self.places[operation].0];
+            at = self.next[self.positions[operation].0];
             pass = match self.history[operation].returned {
                 Some(_) => Pass::Answered,
                 None => Pass::Unheard,
@@ -269,19 +269,19 @@ impl<'a, M: Model> Search<'a, M> {
             .is_some_and(|(_, returned)| self.model.is_read(call, returned))
     }
 
-    /// Returns whether the operation called at `place` may be tried in this pass.
-    fn is_candidate(&self, place: usize, pass: Pass) -> bool {
-        match &self.history[self.events[place].operation].returned {
+    /// Returns whether the operation called at `position` may be tried in this pass.
+    fn is_candidate(&self, position: usize, pass: Pass) -> bool {
+        match &self.history[self.events[position].operation].returned {
             Some((_, returned)) => {
                 let lowest = self.ranks.first_key_value().map(|(rank, _)| *rank);
                 let is_due = match pass {
-                    Pass::Reads => self.is_read(self.events[place].operation),
+                    Pass::Reads => self.is_read(self.events[position].operation),
                     Pass::Answered => true,
                     Pass::Unheard => false,
                 };
                 is_due && lowest == Some(self.model.rank(returned))
             }
-            None => pass == Pass::Unheard && !self.has_earlier_twin(place),
+            None => pass == Pass::Unheard && !self.has_earlier_twin(position),
         }
     }
 
@@ -295,11 +295,11 @@ impl<'a, M: Model> Search<'a, M> {
         after == state || unheard.into_iter().any(|(_, before)| before == after)
     }
 
-    /// Returns whether an interchangeable operation without a response precedes the one called at `place`.
-    fn has_earlier_twin(&self, place: usize) -> bool {
-        let call = &self.history[self.events[place].operation].call;
+    /// Returns whether an interchangeable operation without a response precedes the one called at `position`.
+    fn has_earlier_twin(&self, position: usize) -> bool {
+        let call = &self.history[self.events[position].operation].call;
         let mut at = self.next[HEAD];
-        while at != place {
+        while at != position {
             let event = self.events[at];
             let earlier = &self.history[event.operation];
             if event.is_call
@@ -316,14 +316,14 @@ impl<'a, M: Model> Search<'a, M> {
     fn lift(&mut self, operation: usize) {
         if let Some((_, returned)) = &self.history[operation].returned {
             let rank = self.model.rank(returned);
-            let left = self.ranks.get_mut(&rank).expect("was counted");
+            let left = self.ranks.get_mut(&rank).expect("the rank was counted");
             *left -= 1;
             if *left == 0 {
                 self.ranks.remove(&rank);
             }
         }
-        for place in [self.places[operation].0, self.places[operation].1] {
-            let (before, after) = (self.previous[place], self.next[place]);
+        for position in [self.positions[operation].0, self.positions[operation].1] {
+            let (before, after) = (self.previous[position], self.next[position]);
             self.next[before] = after;
             self.previous[after] = before;
         }
@@ -333,10 +333,10 @@ impl<'a, M: Model> Search<'a, M> {
         if let Some((_, returned)) = &self.history[operation].returned {
             *self.ranks.entry(self.model.rank(returned)).or_default() += 1;
         }
-        for place in [self.places[operation].1, self.places[operation].0] {
-            let (before, after) = (self.previous[place], self.next[place]);
-            self.next[before] = place;
-            self.previous[after] = place;
+        for position in [self.positions[operation].1, self.positions[operation].0] {
+            let (before, after) = (self.previous[position], self.next[position]);
+            self.next[before] = position;
+            self.previous[after] = position;
         }
     }
 }

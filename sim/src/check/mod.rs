@@ -11,7 +11,7 @@ pub mod raft;
 #[cfg(feature = "engine")]
 pub mod register;
 #[cfg(feature = "engine")]
-mod words;
+mod display;
 
 use std::fmt;
 

@@ -20,8 +20,8 @@ pub fn without_panic(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), 
         let usual = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             let is_run = LAST.with_borrow_mut(|last| match last {
-                Some(said) => {
-                    *said = info.to_string();
+                Some(message) => {
+                    *message = info.to_string();
                     true
                 }
                 None => false,
@@ -33,8 +33,8 @@ pub fn without_panic(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), 
     });
     LAST.set(Some(String::new()));
     let ended = panic::catch_unwind(AssertUnwindSafe(run));
-    let said = LAST.take().unwrap_or_default();
-    ended.unwrap_or_else(|_| Err(Violation::new("no-panic", said.replace('\n', " "))))
+    let message = LAST.take().unwrap_or_default();
+    ended.unwrap_or_else(|_| Err(Violation::new("no-panic", message.replace('\n', " "))))
 }
 
 #[cfg(test)]

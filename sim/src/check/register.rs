@@ -24,9 +24,9 @@ use holdfast_kademlia::{
 use std::{collections::BTreeMap, net::SocketAddrV4, ops::RangeInclusive};
 
 /// Number of cached tokens, or of signature verification results, at which old ones are evicted.
-const MOST: usize = 50_000;
+const MAX_CACHED: usize = 50_000;
 /// Number of peers that always fit into a response.
-const ROOM_FOR_PEERS: usize = 30;
+const GUARANTEED_PEERS: usize = 30;
 
 /// A violated property and the evidence for it.
 pub type Broken = (&'static str, String);
@@ -317,7 +317,7 @@ impl Registers {
         let (key, salt, sequence) = (mutable.key, mutable.salt, mutable.sequence);
         let number = sequence.to_be_bytes();
         let name = word(&[key, salt, &number, put.value.bytes(), mutable.signature]);
-        if self.signatures.len() >= MOST {
+        if self.signatures.len() >= MAX_CACHED {
             self.signatures.clear();
         }
         let verify = || MutableItem::of_put(mutable, put.value).verify().is_ok();
@@ -481,7 +481,7 @@ impl Registers {
             );
         };
         let period = at / TOKEN_PERIOD;
-        if self.tokens.len() >= MOST {
+        if self.tokens.len() >= MAX_CACHED {
             self.tokens.retain(|_, given| *given + 1 >= period);
         }
         let name = (due.node, due.from, word(&[of.as_bytes(), token]));
@@ -495,23 +495,23 @@ impl Registers {
         due: &Due,
         target: Id,
         known: Option<i64>,
-        told: &Item<'_>,
+        returned: &Item<'_>,
     ) -> Result<(), Broken> {
         let stored = self.item(at, due.node, target);
-        let is_right = match (stored, Version::of_item(told)) {
-            (None, told_version) => told_version.is_none() && told.sequence.is_none(),
-            (Some(stored), Some(told)) => stored == told,
-            (Some(stored), None) => match told.sequence {
+        let is_right = match (stored, Version::of_item(returned)) {
+            (None, returned_version) => returned_version.is_none() && returned.sequence.is_none(),
+            (Some(stored), Some(returned)) => stored == returned,
+            (Some(stored), None) => match returned.sequence {
                 // Only the sequence number is returned to a client that already has this version.
                 Some(sequence) => stored.sequence == Some(sequence) && known >= stored.sequence,
                 None => false,
             },
         };
         if !is_right {
-            let message = format!("get of {target} returned {told:?}, but {stored:?} is stored");
+            let message = format!("get of {target} returned {returned:?}, but {stored:?} is stored");
             return broken("item-told", message);
         }
-        self.seen.items += u64::from(told.value.is_some());
+        self.seen.items += u64::from(returned.value.is_some());
         Ok(())
     }
 
@@ -529,20 +529,20 @@ impl Registers {
             .map(|peer| peer.address)
             .collect();
         live.sort_unstable();
-        let mut told = told_peers(datagram);
-        told.sort_unstable();
-        let is_told = |peer: &SocketAddrV4| live.binary_search(peer).is_ok();
-        if let Some(peer) = told.iter().find(|peer| !is_told(peer)) {
+        let mut returned = returned_peers(datagram);
+        returned.sort_unstable();
+        let is_live = |peer: &SocketAddrV4| live.binary_search(peer).is_ok();
+        if let Some(peer) = returned.iter().find(|peer| !is_live(peer)) {
             let message =
                 format!("{peer} was returned, but is not a peer of {info_hash}: {live:?}");
             return broken("peers-told", message);
         }
-        if live.len() <= ROOM_FOR_PEERS && told != live {
+        if live.len() <= GUARANTEED_PEERS && returned != live {
             let message =
-                format!("peers returned for {info_hash} were {told:?}, expected {live:?}");
+                format!("peers returned for {info_hash} were {returned:?}, expected {live:?}");
             return broken("peers-told", message);
         }
-        self.seen.peers += told.len() as u64;
+        self.seen.peers += returned.len() as u64;
         Ok(())
     }
 
@@ -562,9 +562,9 @@ impl Registers {
         }
         let is_right = match &reply.scrape {
             None => count == 0,
-            Some(told) => {
+            Some(returned) => {
                 let [seeds, peers] = &filters;
-                count > 0 && told.seeds == seeds.as_bytes() && told.peers == peers.as_bytes()
+                count > 0 && returned.seeds == seeds.as_bytes() && returned.peers == peers.as_bytes()
             }
         };
         if !is_right {
@@ -590,18 +590,18 @@ impl Registers {
             let live = torrents.filter(move |(_, peers)| peers.values().any(|p| since < p.expires));
             live.map(|((_, info_hash), _)| *info_hash)
         };
-        let (least, most) = (
+        let (min, max) = (
             lives(at).count() as u64,
             lives(at.saturating_sub(SWEEP_INTERVAL)).count() as u64,
         );
-        let told = samples.ids.count();
-        let is_right = (least..=most).contains(&samples.total)
-            && told as u64 <= samples.total
-            && told <= SAMPLE_LIMIT
-            && (told > 0) == (samples.total > 0);
+        let returned = samples.ids.count();
+        let is_right = (min..=max).contains(&samples.total)
+            && returned as u64 <= samples.total
+            && returned <= SAMPLE_LIMIT
+            && (returned > 0) == (samples.total > 0);
         if !is_right {
             let message = format!(
-                "{told} samples of a reported {} torrents, but {least} are live",
+                "{returned} samples of a reported {} torrents, but {min} are live",
                 samples.total
             );
             return broken("samples", message);
@@ -613,7 +613,7 @@ impl Registers {
             let message = format!("{id} was sampled, but has no peers on this node");
             return broken("samples", message);
         }
-        self.seen.samples += u64::from(told > 0);
+        self.seen.samples += u64::from(returned > 0);
         Ok(())
     }
 
@@ -698,7 +698,7 @@ fn outcomes(
 }
 
 /// Returns the peers in a reply exactly as encoded, including invalid ones.
-fn told_peers(datagram: &[u8]) -> Vec<SocketAddrV4> {
+fn returned_peers(datagram: &[u8]) -> Vec<SocketAddrV4> {
     read_peers(datagram).unwrap_or_default()
 }
 

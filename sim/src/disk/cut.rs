@@ -87,7 +87,7 @@ impl CutCounts {
 
 /// The purpose of each random stream of a cut, encoded in the upper bits of the draw index.
 #[derive(Clone, Copy)]
-enum About {
+enum Purpose {
     Mode = 0,
     Sector,
     Noise,
@@ -105,7 +105,7 @@ impl Cut {
             seed,
             entity: (u64::from(node) << 32) | u64::from(number),
         };
-        let lot = unit(cut.bits(About::Mode, 0, 0));
+        let lot = unit(cut.bits(Purpose::Mode, 0, 0));
         if lot < profile.lose_all {
             cut.mode = Mode::LoseAll;
         } else if lot < profile.lose_all + profile.keep_all {
@@ -115,14 +115,14 @@ impl Cut {
     }
 
     /// Returns the random word for one item. Draws for different sectors and names are independent.
-    fn bits(&self, about: About, owner: u32, place: u64) -> u64 {
-        self.draws(about, owner, place).nth(0)
+    fn bits(&self, purpose: Purpose, owner: u32, index: u64) -> u64 {
+        self.draws(purpose, owner, index).nth(0)
     }
 
-    fn draws(&self, about: About, owner: u32, place: u64) -> Draws {
+    fn draws(&self, purpose: Purpose, owner: u32, index: u64) -> Draws {
         let stream = Draws::new(self.seed, Domain::PowerCut, self.entity);
-        let owner = stream.nth(((about as u64) << 32) | u64::from(owner));
-        Draws::new(owner, Domain::PowerCut, place)
+        let owner = stream.nth(((purpose as u64) << 32) | u64::from(owner));
+        Draws::new(owner, Domain::PowerCut, index)
     }
 
     pub(super) fn sector(&self, inode: u32, sector: u64) -> SectorFate {
@@ -132,7 +132,7 @@ impl Cut {
             Mode::Each => {}
         }
         let profile = &self.profile;
-        let bits = self.bits(About::Sector, inode, sector);
+        let bits = self.bits(Purpose::Sector, inode, sector);
         let sum = profile.keep + profile.lose + profile.tear + profile.garbage;
         let mut lot = unit(bits) * sum;
         for (weight, fate) in [
@@ -144,7 +144,7 @@ impl Cut {
             }
             lot -= weight;
         }
-        let mut draws = self.draws(About::Noise, inode, sector);
+        let mut draws = self.draws(Purpose::Noise, inode, sector);
         if lot < profile.tear {
             let bytes = draws.range(1, super::SECTOR as u64) as usize;
             return match draws.chance(0.7) {
@@ -158,22 +158,22 @@ impl Cut {
         }
     }
 
-    /// Chooses the length of a file that was `durable` at the last sync, is `new` now, and has ranged from `least` to
-    /// `most` in between.
-    pub(super) fn length(&self, inode: u32, durable: u64, new: u64, least: u64, most: u64) -> u64 {
+    /// Chooses the length of a file that was `durable` at the last sync, is `new` now, and has ranged from `min` to
+    /// `max` in between.
+    pub(super) fn length(&self, inode: u32, durable: u64, new: u64, min: u64, max: u64) -> u64 {
         match self.mode {
             Mode::LoseAll => return durable,
             Mode::KeepAll => return new,
-            Mode::Each if least == most => return new,
+            Mode::Each if min == max => return new,
             Mode::Each => {}
         }
-        let mut draws = self.draws(About::Length, inode, 0);
+        let mut draws = self.draws(Purpose::Length, inode, 0);
         if draws.chance(self.profile.keep_length) {
             return new;
         }
         match draws.chance(0.5) {
             true => durable,
-            false => draws.range(least, most + 1),
+            false => draws.range(min, max + 1),
         }
     }
 
@@ -185,13 +185,13 @@ impl Cut {
             Mode::Each => {}
         }
         let keep =
-            |place| unit(self.bits(About::Name, directory, place as u64)) < self.profile.keep_name;
+            |index| unit(self.bits(Purpose::Name, directory, index as u64)) < self.profile.keep_name;
         let in_order =
-            unit(self.bits(About::NameOrder, directory, 0)) < self.profile.names_in_order;
+            unit(self.bits(Purpose::NameOrder, directory, 0)) < self.profile.names_in_order;
         let mut intact = true;
         (0..count)
-            .map(|place| {
-                let kept = keep(place);
+            .map(|index| {
+                let kept = keep(index);
                 intact &= kept;
                 if in_order { intact } else { kept }
             })

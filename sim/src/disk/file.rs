@@ -303,9 +303,9 @@ impl File {
         for page in std::mem::take(&mut self.dirty) {
             self.slots[page as usize].cut(page as usize, cut, inode, counts);
         }
-        let least = self.least_len.min(self.durable_len);
-        let most = self.len.max(self.durable_len);
-        let len = cut.length(inode, self.durable_len, self.len, least, most);
+        let min = self.least_len.min(self.durable_len);
+        let max = self.len.max(self.durable_len);
+        let len = cut.length(inode, self.durable_len, self.len, min, max);
         counts.lengths_lost += u64::from(len != self.len);
         self.len = len;
         self.durable_len = len;

@@ -173,7 +173,7 @@ impl SimDisk {
         // The next process is not responsible for syncing this data, unless it writes it again.
         self.unsettled.clear();
         self.has_litter = true;
-        self.bury();
+        self.free_unreferenced();
     }
 
     /// Ends the process and replaces the disk with an empty one.
@@ -183,7 +183,7 @@ impl SimDisk {
         self.power_failed = false;
         self.names = Names::new();
         self.has_litter = true;
-        self.bury();
+        self.free_unreferenced();
     }
 
     /// Simulates a power cut: ends the process and loses a random part of the unsynced data. Returns the effects of
@@ -197,7 +197,7 @@ impl SimDisk {
         let mut counts = CutCounts::default();
         self.names.cut(&cut, &mut counts);
         self.has_litter = true;
-        self.bury();
+        self.free_unreferenced();
         for (number, inode) in self.inodes.iter_mut().enumerate() {
             if let Some(inode) = inode
                 && !inode.file.is_settled()
@@ -377,8 +377,8 @@ impl SimDisk {
 
     /// Decides whether this operation fails, because of an injected fault or at random.
     fn fails(&mut self, fault: DiskFault) -> bool {
-        if let Some(place) = self.injected.iter().position(|waiting| *waiting == fault) {
-            self.injected.remove(place);
+        if let Some(index) = self.injected.iter().position(|waiting| *waiting == fault) {
+            self.injected.remove(index);
             self.counts.errors += 1;
             return true;
         }
@@ -425,7 +425,7 @@ impl SimDisk {
     }
 
     /// Frees files that have no links and no open handles.
-    fn bury(&mut self) {
+    fn free_unreferenced(&mut self) {
         if !std::mem::take(&mut self.has_litter) {
             return;
         }
@@ -636,7 +636,7 @@ impl Disk for SimDisk {
             return Err(device_error());
         }
         self.names.sync(directory);
-        self.bury();
+        self.free_unreferenced();
         Ok(())
     }
 

@@ -134,7 +134,7 @@ impl<W: Workload> Client<W> {
     }
 
     /// Begins an attempt. Returns the call to send.
-    pub fn ask(&mut self, nodes: u32) -> W::Call {
+    pub fn next_attempt(&mut self, nodes: u32) -> W::Call {
         self.attempt += 1;
         let ClientState::Waiting(mut pending) =
             std::mem::replace(&mut self.state, ClientState::Idle)

@@ -1,6 +1,6 @@
 use super::{
     client::{Client, ClientOptions, ClientState, Next, Pending, Reply},
-    faults::Struck,
+    faults::ActiveFault,
     node::Node,
     spoilers::Spoilers,
     workload::{Operation, Workload},
@@ -75,7 +75,7 @@ pub const MARKS: &[&str] = &[
 #[derive(Clone, Debug)]
 pub(super) enum Event<W: Workload> {
     /// A message reaches its receiver.
-    Arrive(Parcel<W::Call, W::Answer>),
+    Arrive(Envelope<W::Call, W::Answer>),
     /// A replica's timer.
     Timer { node: u32, generation: u32 },
     /// A process has finished reading its state from disk.
@@ -118,14 +118,14 @@ pub(super) enum Event<W: Workload> {
 
 /// A message in flight.
 #[derive(Clone, Debug)]
-pub(super) struct Parcel<C, A> {
+pub(super) struct Envelope<C, A> {
     pub from: u32,
     pub to: u32,
-    pub body: ParcelBody<C, A>,
+    pub body: EnvelopeBody<C, A>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum ParcelBody<C, A> {
+pub(super) enum EnvelopeBody<C, A> {
     Peer(Message),
     Request {
         attempt: u64,
@@ -178,7 +178,7 @@ pub struct Cluster<W: Workload> {
     /// The time of the last committed membership change.
     pub(super) regrouped: u64,
     /// The resolved targets of each fault of the plan while it is active.
-    pub(super) strikes: Vec<Option<Struck>>,
+    pub(super) strikes: Vec<Option<ActiveFault>>,
     pub(super) spoilers: Spoilers,
     /// The votes that were sent: term, candidate, voter.
     pub(super) votes: BTreeSet<(u64, u64, u64)>,
@@ -302,7 +302,7 @@ impl<W: Workload> Cluster<W> {
     /// Returns the timeline for the report page, with the plan attached.
     pub fn finish_timeline(&mut self, plan: String) -> Option<holdfast_record::Timeline> {
         let mut timeline = self.trace.finish(plan)?;
-        timeline.nodes = self.side_by_side();
+        timeline.nodes = self.state_table();
         Some(timeline)
     }
 
@@ -356,9 +356,9 @@ impl<W: Workload> Cluster<W> {
             }
         }
         for operation in Vec::from_iter(self.clients.iter().filter_map(Client::unfinished)) {
-            self.remember(operation);
+            self.record_operation(operation);
         }
-        self.sum_up();
+        self.finalize();
     }
 
     /// Processes all events due by `until`, stopping at the first violation.
@@ -377,7 +377,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Adds the final state to the run's hash and counters.
-    fn sum_up(&mut self) {
+    fn finalize(&mut self) {
         for node in 0..self.nodes.len() as u32 {
             if let Some(running) = &self.nodes[node as usize].running {
                 let state = running.replica.state();
@@ -387,12 +387,12 @@ impl<W: Workload> Cluster<W> {
         }
         let (applied, digest) = (self.reference.applied(), self.reference.digest());
         self.trace.record(self.now, u32::MAX, 13, applied, digest);
-        self.count_damage();
+        self.count_fault_effects();
     }
 
     fn step(&mut self, event: Event<W>) {
         match event {
-            Event::Arrive(parcel) => self.arrive(parcel),
+            Event::Arrive(envelope) => self.arrive(envelope),
             Event::Timer { node, generation } => self.timer(node, generation),
             Event::Started {
                 node,
@@ -406,7 +406,7 @@ impl<W: Workload> Cluster<W> {
             } => self.synced(node, incarnation, generation),
             Event::Client { client, attempt } => self.client(client, attempt),
             Event::Restart { node } => self.bring_up(node),
-            Event::CutPower { node } => self.power_goes(node),
+            Event::CutPower { node } => self.finish_power_cut(node),
             Event::Transfer { n } => self.transfer(n),
             Event::Regroup { n } => self.regroup(n),
             Event::Upgrade { node } => self.upgrade(node),
@@ -422,7 +422,7 @@ impl<W: Workload> Cluster<W> {
     /// Returns the time until which an event is deferred because its process is paused.
     fn held_until(&self, event: &Event<W>) -> Option<u64> {
         let node = match event {
-            Event::Arrive(parcel) => parcel.to,
+            Event::Arrive(envelope) => envelope.to,
             Event::Timer { node, .. }
             | Event::Started { node, .. }
             | Event::Synced { node, .. } => *node,
@@ -453,23 +453,23 @@ impl<W: Workload> Cluster<W> {
                 let options = self.setup.clients;
                 let now = self.now;
                 self.clients[client as usize].begin(now, call, is_command, &options);
-                self.ask(client);
+                self.send_request(client);
             }
-            ClientState::Waiting(_) => self.ask(client),
+            ClientState::Waiting(_) => self.send_request(client),
             ClientState::Asking(_) => self.attempt_ended(client, None),
             ClientState::Finished => {}
         }
     }
 
-    fn ask(&mut self, client: u32) {
+    fn send_request(&mut self, client: u32) {
         let nodes = self.setup.plan.nodes;
         let state = &mut self.clients[client as usize];
-        let call = state.ask(nodes);
+        let call = state.next_attempt(nodes);
         let (session, attempt, node) = (state.session(), state.attempt, state.node);
         let session = session.filter(|_| self.workload.is_command(&call));
         let give_up = self.gives_up_at();
         self.heap.push(give_up, Event::Client { client, attempt });
-        let body = ParcelBody::Request {
+        let body = EnvelopeBody::Request {
             attempt,
             session,
             call,
@@ -538,14 +538,14 @@ impl<W: Workload> Cluster<W> {
                     let checked = self.workload.check_answer(client, &operation.call, answer);
                     self.check(checked);
                 }
-                self.remember(operation);
+                self.record_operation(operation);
             }
         }
         self.schedule_call(client, attempt);
     }
 
     /// Adds an operation to the history and to the timeline.
-    fn remember(&mut self, operation: Operation<W::Call, W::Answer>) {
+    fn record_operation(&mut self, operation: Operation<W::Call, W::Answer>) {
         let lane = self.setup.plan.nodes + operation.client;
         self.trace.timeline(|t| {
             let answer = operation

@@ -9,7 +9,7 @@ use crate::{
     disk::DiskFault,
     draw::{Domain, Draws},
     link::Disturbance,
-    plan::{Affliction, Fault, Loss, Outcast, Phase, Step, Strike, words},
+    plan::{Affliction, Fault, Loss, Outcast, Phase, Step, Strike, display},
 };
 use holdfast_raft::Body;
 use holdfast_record::TimelineEvent;
@@ -30,7 +30,7 @@ const LATE: (f64, f64) = (1.0 / 8.0, 1.0 / 2.0);
 /// The entity of [`Domain::Packet`] that draws these delays.
 const ORDERS: u64 = u64::MAX;
 /// Maximum time in flight of a leadership transfer message, and its maximum arrival time after a fault.
-const MOST_LATE: (u64, u64) = (10_000_000_000, 200_000_000);
+const MAX_TRANSFER_DELAY: (u64, u64) = (10_000_000_000, 200_000_000);
 /// The first disturbance id used to isolate outcasts; above all fault ids.
 const OUTCASTS: u32 = u32::MAX - crate::plan::MAX_NODES;
 
@@ -57,8 +57,8 @@ impl<W: Workload> Cluster<W> {
         let mut draws = Draws::new(plan.chance() ^ self.now, Domain::Packet, ORDERS);
         let times = plan.faults.iter().map(|fault| fault.at_ns);
         let next = times.filter(|at| *at > self.now).min()?;
-        let is_late = draws.chance(LATE.1) && next - self.now < MOST_LATE.0;
-        is_late.then(|| next + draws.magnitude(1, MOST_LATE.1))
+        let is_late = draws.chance(LATE.1) && next - self.now < MAX_TRANSFER_DELAY.0;
+        is_late.then(|| next + draws.magnitude(1, MAX_TRANSFER_DELAY.1))
     }
 
     /// Returns the current leader, if any.
@@ -70,12 +70,12 @@ impl<W: Workload> Cluster<W> {
             .map(|(at, _)| at as u32)
     }
 
-    fn fault_begins(&mut self, place: usize) {
-        let fault = self.setup.plan.faults[place].clone();
+    fn fault_begins(&mut self, index: usize) {
+        let fault = self.setup.plan.faults[index].clone();
         let strike = self.setup.plan.strike(&fault, self.leader());
         let now = self.now;
         self.trace
-            .record(now, 0, 8, u64::from(fault.id), struck(&strike));
+            .record(now, 0, 8, u64::from(fault.id), endpoint_mask(&strike));
         let horizon = self.setup.plan.horizon_ns;
         let until = fault.until_ns.unwrap_or(horizon).min(horizon);
         let nodes = self.setup.plan.nodes;
@@ -85,14 +85,14 @@ impl<W: Workload> Cluster<W> {
                 until: fault.kind.lasts().then_some(until),
                 lanes: strike.endpoints(),
                 fault: fault.kind.name().into(),
-                detail: words::strike(&strike, words::numbered(nodes)),
+                detail: display::strike(&strike, display::numbered(nodes)),
             });
         });
-        self.strikes[place] = Some(Struck {
+        self.strikes[index] = Some(ActiveFault {
             strike: strike.clone(),
             stopped: self.stopped_packets(),
         });
-        if !self.strike_falls(&fault, strike, until) {
+        if !self.inject(&fault, strike, until) {
             return;
         }
         self.count_fault(fault.kind.name());
@@ -100,7 +100,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Applies a fault. Returns whether it had an immediate effect, such as killing a process or stepping a clock.
     /// Network faults, sync errors and ambushes are counted later.
-    fn strike_falls(&mut self, fault: &Fault, strike: Strike, until: u64) -> bool {
+    fn inject(&mut self, fault: &Fault, strike: Strike, until: u64) -> bool {
         match strike {
             Strike::Network(disturbance) => {
                 self.links.disturb(fault.id, disturbance);
@@ -239,7 +239,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Executes a power cut that was still waiting for a disk operation.
-    pub(super) fn power_goes(&mut self, node: u32) {
+    pub(super) fn finish_power_cut(&mut self, node: u32) {
         let machine = &self.nodes[node as usize];
         if machine.cut_at_vote.is_some() || machine.disk.awaits_cut() {
             self.crash(node, Crash::Power);
@@ -247,7 +247,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Restores power, and sometimes cuts it again during recovery.
-    fn power_returns(&mut self, fault: u32, nodes: Vec<u32>) {
+    fn restore_power(&mut self, fault: u32, nodes: Vec<u32>) {
         let seed = self.setup.plan.chance();
         // Use entities distinct from those of the cuts, which are identified by their fault ids.
         let mut draws = Draws::new(seed, Domain::Instant, (1 << 32) | u64::from(fault));
@@ -275,15 +275,15 @@ impl<W: Workload> Cluster<W> {
         counts.blocked + counts.held + counts.lost
     }
 
-    fn fault_ends(&mut self, place: usize) {
-        let Some(struck) = self.strikes[place].take() else {
+    fn fault_ends(&mut self, index: usize) {
+        let Some(active) = self.strikes[index].take() else {
             return;
         };
-        let id = self.setup.plan.faults[place].id;
-        self.count_stopped(place, &struck);
-        match struck.strike {
+        let id = self.setup.plan.faults[index].id;
+        self.count_stopped(index, &active);
+        match active.strike {
             Strike::Network(_) => self.links.heal(id),
-            Strike::PowerCut(nodes) => self.power_returns(id, nodes),
+            Strike::PowerCut(nodes) => self.restore_power(id, nodes),
             Strike::Kill(nodes) | Strike::SyncError(nodes) | Strike::LoseDisk { nodes, .. } => {
                 for node in nodes {
                     self.bring_up(node);
@@ -319,18 +319,18 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Counts a network fault if it affected any packet.
-    fn count_stopped(&mut self, place: usize, struck: &Struck) {
-        let is_network = matches!(struck.strike, Strike::Network(_));
-        if is_network && self.stopped_packets() > struck.stopped {
-            self.count_fault(self.setup.plan.faults[place].kind.name());
+    fn count_stopped(&mut self, index: usize, active: &ActiveFault) {
+        let is_network = matches!(active.strike, Strike::Network(_));
+        if is_network && self.stopped_packets() > active.stopped {
+            self.count_fault(self.setup.plan.faults[index].kind.name());
         }
     }
 
     /// Counts the faults still active at the end of the run, and the effects on links and disks.
-    pub(super) fn count_damage(&mut self) {
-        for place in 0..self.strikes.len() {
-            if let Some(struck) = self.strikes[place].take() {
-                self.count_stopped(place, &struck);
+    pub(super) fn count_fault_effects(&mut self) {
+        for index in 0..self.strikes.len() {
+            if let Some(active) = self.strikes[index].take() {
+                self.count_stopped(index, &active);
             }
         }
         let links = self.links.counts();
@@ -357,7 +357,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Sets a disk's slowdown to the largest factor among its active faults.
     fn slow_down(&mut self, node: u32) {
-        let lasting = self.strikes.iter().flatten().map(|struck| &struck.strike);
+        let lasting = self.strikes.iter().flatten().map(|active| &active.strike);
         let factors = lasting.filter_map(|strike| match strike {
             Strike::SlowDisk { nodes, factor } if nodes.contains(&node) => Some(*factor),
             _ => None,
@@ -368,7 +368,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Sets a clock's drift to that of its last active fault, or to its default.
     fn adjust_clock(&mut self, node: u32) {
-        let lasting = self.strikes.iter().flatten().map(|struck| &struck.strike);
+        let lasting = self.strikes.iter().flatten().map(|active| &active.strike);
         let mut drifts = lasting.filter_map(|strike| match strike {
             Strike::ClockDrift { nodes, drift_ppm } if nodes.contains(&node) => Some(*drift_ppm),
             _ => None,
@@ -381,8 +381,8 @@ impl<W: Workload> Cluster<W> {
     /// Schedules the kill of a newly elected leader for each active ambush.
     pub(super) fn elected(&mut self, node: u32) {
         let incarnation = self.nodes[node as usize].incarnation;
-        for struck in self.strikes.iter().flatten() {
-            if let Strike::Ambush { lives_ns, down_ns } = &struck.strike {
+        for active in self.strikes.iter().flatten() {
+            if let Strike::Ambush { lives_ns, down_ns } = &active.strike {
                 let (at, back) = (self.now + lives_ns, self.now + lives_ns + down_ns);
                 let death = Event::Assassinate { node, incarnation };
                 self.heap.push(at, death);
@@ -436,7 +436,7 @@ impl<W: Workload> Cluster<W> {
         self.links.calm();
         let now = self.now;
         for outcast in self.setup.plan.outcasts.clone() {
-            self.cast_out(&outcast);
+            self.apply_outcast(&outcast);
         }
         for node in 0..self.nodes.len() as u32 {
             let machine = &mut self.nodes[node as usize];
@@ -451,7 +451,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Applies an outcast's permanent fault. Without pre-vote and check-quorum, a partially connected node can disrupt
     /// the cluster indefinitely, so it is fully partitioned instead.
-    fn cast_out(&mut self, outcast: &Outcast) {
+    fn apply_outcast(&mut self, outcast: &Outcast) {
         let node = outcast.node;
         let raft = &self.setup.settings.raft;
         let is_guarded = raft.pre_vote && raft.check_quorum;
@@ -477,14 +477,14 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns whether the plan keeps this node down permanently.
-    pub(super) fn is_given_up(&self, node: u32) -> bool {
+    pub(super) fn is_permanently_down(&self, node: u32) -> bool {
         let mut outcasts = self.setup.plan.outcasts.iter();
         let is_down = outcasts.any(|o| o.node == node && o.kind == Affliction::Down);
         is_down && self.is_healed()
     }
 
     pub(super) fn fork(&mut self) {
-        let seed_offset = self.setup.plan.fork.expect("it is planned").luck;
+        let seed_offset = self.setup.plan.fork.expect("the plan has a fork").luck;
         self.heap.branch(seed_offset);
         self.links.branch(seed_offset);
         for node in &mut self.nodes {
@@ -504,7 +504,7 @@ impl<W: Workload> Cluster<W> {
 
 /// The state of an active fault.
 #[derive(Clone, Debug)]
-pub(super) struct Struck {
+pub(super) struct ActiveFault {
     pub strike: Strike,
     /// The number of stopped packets when the fault began.
     stopped: u64,
@@ -517,7 +517,7 @@ pub(super) enum Crash {
     Power,
 }
 
-fn struck(strike: &Strike) -> u64 {
+fn endpoint_mask(strike: &Strike) -> u64 {
     strike
         .endpoints()
         .into_iter()

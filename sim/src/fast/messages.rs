@@ -2,10 +2,10 @@
 
 use super::{
     client::Reply,
-    cluster::{Cluster, Event, Parcel, ParcelBody},
+    cluster::{Cluster, Event, Envelope, EnvelopeBody},
     node::Waiting,
     spoilers::Fate,
-    words,
+    display,
     workload::Workload,
 };
 use crate::check::Violation;
@@ -13,7 +13,7 @@ use holdfast_record::TimelineEvent;
 use holdfast_replica::{Consistency, Message, RequestId};
 
 /// Message count at which a run is considered livelocked. Normal runs have at most half a million.
-const MOST_MESSAGES: u64 = 5_000_000;
+const MAX_MESSAGES: u64 = 5_000_000;
 
 impl<W: Workload> Cluster<W> {
     pub(super) fn send(
@@ -21,12 +21,12 @@ impl<W: Workload> Cluster<W> {
         from: u32,
         to: u32,
         bytes: usize,
-        body: ParcelBody<W::Call, W::Answer>,
+        body: EnvelopeBody<W::Call, W::Answer>,
     ) {
         let deliveries = self.links.transmit(self.now, from, to, bytes as u64);
         let arrivals = deliveries.times();
         let late = match &body {
-            ParcelBody::Peer(message) => self.late_until(message),
+            EnvelopeBody::Peer(message) => self.late_until(message),
             _ => None,
         };
         let first = arrivals.first().map(|first| late.unwrap_or(0).max(*first));
@@ -40,11 +40,11 @@ impl<W: Workload> Cluster<W> {
                 from,
                 to,
                 arrives: first,
-                label: words::message(&body),
+                label: display::message(&body),
             });
         });
         // Clients use connections, which can break but never duplicate messages.
-        let connected = !matches!(body, ParcelBody::Peer(_));
+        let connected = !matches!(body, EnvelopeBody::Peer(_));
         // No duplicate is delivered after the faults have ended.
         if let [_, second] = arrivals
             && !connected
@@ -53,30 +53,30 @@ impl<W: Workload> Cluster<W> {
             self.mark("message-duplicated");
             let body = body.clone();
             self.heap
-                .push(*second, Event::Arrive(Parcel { from, to, body }));
+                .push(*second, Event::Arrive(Envelope { from, to, body }));
         }
         if let Some(first) = first {
             self.heap
-                .push(first, Event::Arrive(Parcel { from, to, body }));
+                .push(first, Event::Arrive(Envelope { from, to, body }));
         }
     }
 
-    pub(super) fn arrive(&mut self, parcel: Parcel<W::Call, W::Answer>) {
-        let (from, to) = (parcel.from, parcel.to);
+    pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Answer>) {
+        let (from, to) = (envelope.from, envelope.to);
         if self.spoilers.are_on(self.now)
-            && let ParcelBody::Peer(message) = &parcel.body
+            && let EnvelopeBody::Peer(message) = &envelope.body
         {
             match self.spoil(to, message) {
                 Fate::Handled => {}
                 Fate::Lost => return,
-                Fate::HeldUntil(at) => return self.heap.push(at, Event::Arrive(parcel)),
+                Fate::HeldUntil(at) => return self.heap.push(at, Event::Arrive(envelope)),
             }
         }
-        match parcel.body {
-            ParcelBody::Peer(message) => {
+        match envelope.body {
+            EnvelopeBody::Peer(message) => {
                 self.trace
                     .record(self.now, to, 1, u64::from(from), digest(&message));
-                self.meet(from, to);
+                self.note_handshake(from, to);
                 let now = self.now;
                 let node = &mut self.nodes[to as usize];
                 let mono = node.clock.monotonic(now).as_nanos();
@@ -85,20 +85,20 @@ impl<W: Workload> Cluster<W> {
                     self.counts.messages += 1;
                     running.replica.handle_message(mono, wall, message);
                     self.drain(to);
-                    if self.counts.messages == MOST_MESSAGES {
+                    if self.counts.messages == MAX_MESSAGES {
                         let message = format!(
-                            "{MOST_MESSAGES} messages: the nodes are in an endless message loop"
+                            "{MAX_MESSAGES} messages: the nodes are in an endless message loop"
                         );
                         self.violate(Violation::new("busy-loop", message));
                     }
                 }
             }
-            ParcelBody::Request {
+            EnvelopeBody::Request {
                 attempt,
                 session,
                 call,
             } => self.request(from, to, attempt, session, call),
-            ParcelBody::Reply { attempt, reply } => self.reply(to, attempt, reply),
+            EnvelopeBody::Reply { attempt, reply } => self.reply(to, attempt, reply),
         }
     }
 
@@ -121,7 +121,7 @@ impl<W: Workload> Cluster<W> {
             return;
         };
         let mut floor = 0;
-        let asked = match self.workload.command(&call) {
+        let submitted = match self.workload.command(&call) {
             Some(payload) => running
                 .replica
                 .propose(mono, wall, [(session, payload)])
@@ -134,7 +134,7 @@ impl<W: Workload> Cluster<W> {
                 running.replica.read(mono, consistency)
             }
         };
-        match asked {
+        match submitted {
             Ok(request) => {
                 let waiting = Waiting {
                     client: from,
@@ -146,7 +146,7 @@ impl<W: Workload> Cluster<W> {
             }
             Err(rejection) => {
                 let reply = Reply::Rejected(rejection);
-                self.send(to, from, 64, ParcelBody::Reply { attempt, reply });
+                self.send(to, from, 64, EnvelopeBody::Reply { attempt, reply });
             }
         }
         self.drain(to);
@@ -160,7 +160,7 @@ impl<W: Workload> Cluster<W> {
         outcome: Result<Option<&holdfast_replica::Outcome>, holdfast_replica::Rejection>,
     ) {
         let running = self.nodes[node as usize].running.as_mut();
-        let running = running.expect("a running node answers");
+        let running = running.expect("only a running node responds");
         let Some(waiting) = running.waiting.remove(&request.number) else {
             return;
         };
@@ -190,15 +190,15 @@ impl<W: Workload> Cluster<W> {
                 None => Reply::Nonsense(format!("{outcome:?}")),
             },
         };
-        self.send(node, client, 128, ParcelBody::Reply { attempt, reply });
+        self.send(node, client, 128, EnvelopeBody::Reply { attempt, reply });
     }
 
     pub(super) fn send_peer(&mut self, from: u32, to: u64, message: Message) {
-        if self.is_beyond(to as u32 - 1, &message) {
+        if self.is_unsupported_by(to as u32 - 1, &message) {
             return;
         }
         let bytes = message.wire_bytes();
-        self.send(from, to as u32 - 1, bytes, ParcelBody::Peer(message));
+        self.send(from, to as u32 - 1, bytes, EnvelopeBody::Peer(message));
     }
 }
 

@@ -15,11 +15,11 @@ mod states;
 mod storage;
 mod upgrade;
 mod verdict;
-mod words;
+mod display;
 mod workload;
 
 pub use client::ClientOptions;
 pub use cluster::{Cluster, Counts, MARKS, Setup};
 pub use holdfast_replica::Outcome;
-pub use words::event as describe;
+pub use display::event as describe;
 pub use workload::{Operation, Workload};

@@ -272,7 +272,7 @@ impl<W: Workload> Cluster<W> {
             self.check(self.check_readable(node, entries));
         }
         let (id, machine) = (u64::from(node) + 1, &mut self.nodes[node as usize]);
-        let running = machine.running.as_mut().expect("a running node stores");
+        let running = machine.running.as_mut().expect("only a running node writes to storage");
         let (raft, mut checked) = (running.replica.raft(), Ok(()));
         if let StoreCommand::Persist {
             hard_state,
@@ -339,7 +339,7 @@ impl<W: Workload> Cluster<W> {
             ReplicaEvent::DuplicateSuppressed { .. } => self.mark("duplicate-suppressed"),
             ReplicaEvent::Raft(event) => self.raft_event(node, event),
         }
-        self.note(node, || super::words::event(&event));
+        self.note(node, || super::display::event(&event));
     }
 
     fn raft_event(&mut self, node: u32, event: holdfast_raft::Event) {
@@ -385,7 +385,7 @@ impl<W: Workload> Cluster<W> {
     fn role_changed(&mut self, node: u32, role: Role, term: u64) {
         let now = self.now;
         self.trace.record(now, node, 9, term, role as u64);
-        self.note_state(node, super::words::role(role), term);
+        self.note_state(node, super::display::role(role), term);
         let Some(running) = &mut self.nodes[node as usize].running else {
             return;
         };
@@ -434,7 +434,7 @@ impl<W: Workload> Cluster<W> {
         self.note(node, || {
             Some(format!(
                 "commits new members: {}",
-                super::words::members(&changed?)
+                super::display::members(&changed?)
             ))
         });
         if has_grown {

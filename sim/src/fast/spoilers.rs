@@ -18,7 +18,7 @@ const CANDIDATES: u32 = u32::MAX - 2 * MAX_NODES;
 /// The state of these faults. Times are simulated nanoseconds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spoilers {
-    news_held_until: u64,
+    new_terms_held_until: u64,
     candidates_cut_until: u64,
     cut_ns: u64,
     /// The candidates that are currently isolated.
@@ -32,13 +32,13 @@ impl Spoilers {
                 self.candidates_cut_until = self.candidates_cut_until.max(until);
                 self.cut_ns = *cut_ns;
             }
-            _ => self.news_held_until = self.news_held_until.max(until),
+            _ => self.new_terms_held_until = self.new_terms_held_until.max(until),
         }
     }
 
     /// Returns whether any of these faults is active at this time.
     pub fn are_on(&self, now: u64) -> bool {
-        now < self.news_held_until.max(self.candidates_cut_until)
+        now < self.new_terms_held_until.max(self.candidates_cut_until)
     }
 }
 
@@ -69,10 +69,10 @@ impl<W: Workload> Cluster<W> {
         );
         match raft.role() {
             Role::Leader
-                if message.term > raft.term() && self.now < self.spoilers.news_held_until =>
+                if message.term > raft.term() && self.now < self.spoilers.new_terms_held_until =>
             {
                 self.mark("news-came-late");
-                return Fate::HeldUntil(self.spoilers.news_held_until);
+                return Fate::HeldUntil(self.spoilers.new_terms_held_until);
             }
             Role::Candidate if is_vote && self.now < self.spoilers.candidates_cut_until => {
                 self.cut_off(to)

@@ -49,7 +49,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns a table of all nodes. The first row holds the headings.
-    pub(super) fn side_by_side(&self) -> Vec<Vec<String>> {
+    pub(super) fn state_table(&self) -> Vec<Vec<String>> {
         let headings = [
             "node",
             "role",
@@ -78,13 +78,13 @@ fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
         match node.running.as_ref().map(|running| running.replica.raft()) {
             None => ["down", "", "", "", "", "", ""].map(String::from),
             Some(raft) => [
-                super::words::role(raft.role()).into(),
+                super::display::role(raft.role()).into(),
                 raft.term().to_string(),
                 vote(raft.vote()),
                 raft.commit().to_string(),
                 raft.applied().to_string(),
                 log(raft),
-                super::words::members(raft.configuration()),
+                super::display::members(raft.configuration()),
             ],
         },
     );

@@ -188,7 +188,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Starts a process on the node, unless it has one or is permanently down.
     pub(super) fn bring_up(&mut self, node: u32) {
-        if !self.nodes[node as usize].is_up() && !self.is_given_up(node) {
+        if !self.nodes[node as usize].is_up() && !self.is_permanently_down(node) {
             self.start_node(node);
         }
     }

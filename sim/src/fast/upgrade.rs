@@ -27,9 +27,9 @@ impl<W: Workload> Cluster<W> {
             return;
         }
         let initial_members = plan.nodes - plan.spares;
-        let pause = plan.horizon_ns / 2 / u64::from(initial_members);
+        let interval = plan.horizon_ns / 2 / u64::from(initial_members);
         for node in 0..initial_members {
-            let at = pause * u64::from(node + 1);
+            let at = interval * u64::from(node + 1);
             self.heap.push(at, Event::Upgrade { node });
         }
     }
@@ -48,7 +48,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Records a handshake between two nodes. If both run the current version, the receiver learns that the sender
     /// supports membership changes.
-    pub(super) fn meet(&mut self, from: u32, to: u32) {
+    pub(super) fn note_handshake(&mut self, from: u32, to: u32) {
         if !self.setup.plan.upgrade || self.is_old(from) || self.is_old(to) {
             return;
         }
@@ -58,20 +58,20 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns whether the receiver's version would not understand this message. Such messages are not sent.
-    pub(super) fn is_beyond(&self, to: u32, message: &Message) -> bool {
+    pub(super) fn is_unsupported_by(&self, to: u32, message: &Message) -> bool {
         message.is_about_group() && self.is_old(to)
     }
 
     /// Checks that no version 1 node stores the command that enables membership changes, since it would ignore them.
     pub(super) fn check_readable(&self, node: u32, entries: &[Entry]) -> Result<(), Violation> {
-        let tells_able = |entry: &Entry| {
+        let announces_support = |entry: &Entry| {
             let envelope = Envelope::decode(&entry.payload);
             envelope.is_some_and(|envelope| {
                 let command = postcard::from_bytes(&envelope.payload);
                 envelope.target == Target::Group && command == Ok(GroupCommand::AllAble)
             })
         };
-        match self.is_old(node) && entries.iter().any(tells_able) {
+        match self.is_old(node) && entries.iter().any(announces_support) {
             true => {
                 let message = "membership changes were enabled while a member still runs version 1";
                 Err(Violation::new("upgrade", message).at(node))

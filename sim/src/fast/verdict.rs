@@ -41,7 +41,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns the time by which the system must have recovered. Later calls must get a response.
-    fn well_at(&self) -> u64 {
+    fn recovery_deadline(&self) -> u64 {
         let plan = &self.setup.plan;
         let settling = ELECTIONS * self.setup.settings.raft.election_timeout;
         plan.horizon_ns + settling.min(plan.liveness_ns / 3)
@@ -49,7 +49,7 @@ impl<W: Workload> Cluster<W> {
 
     /// Records whether a completed call is the write or the read that each client must complete after recovery.
     pub(super) fn note_served(&mut self, client: u32, operation: &Operation<W::Call, W::Answer>) {
-        if operation.called < self.well_at() {
+        if operation.called < self.recovery_deadline() {
             return;
         }
         let state = &mut self.clients[client as usize];
@@ -185,12 +185,12 @@ impl<W: Workload> Cluster<W> {
             },
             _ => return,
         };
-        let asked = self.leader().unwrap_or(old as u32 - 1);
-        if self.is_old(asked) {
+        let recipient = self.leader().unwrap_or(old as u32 - 1);
+        if self.is_old(recipient) {
             // Version 1 has no such request.
             return;
         }
-        let machine = &mut self.nodes[asked as usize];
+        let machine = &mut self.nodes[recipient as usize];
         let (mono, wall) = (machine.clock.monotonic(now), machine.clock.wall(now));
         let Some(running) = &mut machine.running else {
             return;
@@ -201,8 +201,8 @@ impl<W: Workload> Cluster<W> {
         // The log shows whether the change takes effect.
         let (mono, wall) = (mono.as_nanos(), wall.as_nanos());
         let _ = running.replica.change_group(mono, wall, &command);
-        self.trace.record(now, asked, 16, n, old);
-        self.drain(asked);
+        self.trace.record(now, recipient, 16, n, old);
+        self.drain(recipient);
     }
 
     /// Schedules the `n`-th leadership transfer request after a random delay.
@@ -224,12 +224,12 @@ impl<W: Workload> Cluster<W> {
         let mut draws = Draws::new(seed, Domain::Scenario, ADMINISTRATOR + 1 + n);
         let nodes = u64::from(self.setup.plan.nodes);
         let (any, to) = (draws.range(0, nodes) as u32, draws.range(0, nodes) + 1);
-        let asked = match draws.chance(0.7) {
+        let recipient = match draws.chance(0.7) {
             true => self.leader().unwrap_or(any),
             false => any,
         };
         let now = self.now;
-        let machine = &mut self.nodes[asked as usize];
+        let machine = &mut self.nodes[recipient as usize];
         let mono = machine.clock.monotonic(now).as_nanos();
         let Some(running) = &mut machine.running else {
             return;
@@ -238,7 +238,7 @@ impl<W: Workload> Cluster<W> {
             return;
         }
         running.replica.transfer_leader(mono, to);
-        self.trace.record(now, asked, 15, n, to);
-        self.drain(asked);
+        self.trace.record(now, recipient, 15, n, to);
+        self.drain(recipient);
     }
 }

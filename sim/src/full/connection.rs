@@ -16,13 +16,13 @@ pub(super) const MILLISECOND: u64 = 1_000_000;
 pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
 /// Smaller acknowledgements wait this long to be piggybacked on a segment.
 pub(super) const DELAYED_ACK: u64 = 40 * MILLISECOND;
-/// The initial retransmission timeout. It doubles up to [`RETRANSMIT_MOST`].
-pub(super) const RETRANSMIT_FIRST: u64 = 200 * MILLISECOND;
-pub(super) const RETRANSMIT_MOST: u64 = 10 * SECOND;
-/// The initial retry interval of a connection request. It doubles up to [`RETRANSMIT_MOST`].
+/// The initial retransmission timeout. It doubles up to [`MAX_RETRANSMIT_TIMEOUT`].
+pub(super) const INITIAL_RETRANSMIT_TIMEOUT: u64 = 200 * MILLISECOND;
+pub(super) const MAX_RETRANSMIT_TIMEOUT: u64 = 10 * SECOND;
+/// The initial retry interval of a connection request. It doubles up to [`MAX_RETRANSMIT_TIMEOUT`].
 pub(super) const CONNECT_RETRY: u64 = SECOND;
 /// A stream or connection request that gets no acknowledgement for this long fails with `TimedOut`.
-pub(super) const GIVE_UP: u64 = 60 * SECOND;
+pub(super) const CONNECTION_TIMEOUT: u64 = 60 * SECOND;
 /// The time that a closed end waits for the peer's FIN.
 pub(super) const LINGER: u64 = 60 * SECOND;
 /// One in this many reads is shortened to a random length.
@@ -129,7 +129,7 @@ pub(super) struct Side {
     /// The time at which `acked` last advanced, or at which data first became outstanding.
     pub(super) progress_at: u64,
     /// The time of the last packet from the peer.
-    pub(super) heard_at: u64,
+    pub(super) last_received_at: u64,
     pub(super) retries: u32,
     pub(super) timer: bool,
 
@@ -138,7 +138,7 @@ pub(super) struct Side {
     pub(super) arrived: u64,
     pub(super) fin_received: bool,
     pub(super) reader: Option<Waker>,
-    pub(super) told: Receipt,
+    pub(super) advertised: Receipt,
     pub(super) ack_timer: bool,
     /// The number of random draws that this end has made.
     pub(super) draws: u64,
@@ -168,7 +168,7 @@ impl Side {
             fin_sent: false,
             writer: None,
             progress_at: now,
-            heard_at: now,
+            last_received_at: now,
             retries: 0,
             timer: false,
             received: VecDeque::new(),
@@ -176,7 +176,7 @@ impl Side {
             arrived: 0,
             fin_received: false,
             reader: None,
-            told: Receipt {
+            advertised: Receipt {
                 arrived: 0,
                 edge: WINDOW,
                 hole: false,
@@ -203,9 +203,9 @@ impl Side {
     pub(super) fn timeout(&self) -> u64 {
         let first = match self.presence {
             Presence::Connecting => CONNECT_RETRY,
-            _ => RETRANSMIT_FIRST,
+            _ => INITIAL_RETRANSMIT_TIMEOUT,
         };
-        (first << self.retries.min(16)).min(RETRANSMIT_MOST)
+        (first << self.retries.min(16)).min(MAX_RETRANSMIT_TIMEOUT)
     }
 
     /// Returns whether any sent data is unacknowledged.
@@ -238,11 +238,11 @@ impl Connections {
         let connection = Some(Box::new(Connection { serial, sides }));
         match self.free.pop() {
             Some(slot) => {
-                let place = &mut self.slots[slot as usize];
-                place.1 = connection;
+                let entry = &mut self.slots[slot as usize];
+                entry.1 = connection;
                 ConnectionKey {
                     slot,
-                    generation: place.0,
+                    generation: entry.0,
                 }
             }
             None => {

@@ -81,7 +81,7 @@ pub(super) enum Event {
 #[derive(Default)]
 pub(super) struct Effects {
     wake: Vec<Waker>,
-    bury: Vec<Waker>,
+    to_drop: Vec<Waker>,
 }
 
 impl Effects {
@@ -89,30 +89,30 @@ impl Effects {
         self.wake.extend(waker);
     }
 
-    pub(super) fn bury(&mut self, waker: Option<Waker>) {
-        self.bury.extend(waker);
+    pub(super) fn defer_drop(&mut self, waker: Option<Waker>) {
+        self.to_drop.extend(waker);
     }
 
-    /// Stores the current task's waker in `place`.
-    pub(super) fn park(&mut self, place: &mut Option<Waker>, cx: &Context<'_>) {
-        match place {
+    /// Stores the current task's waker in `slot`.
+    pub(super) fn park(&mut self, slot: &mut Option<Waker>, cx: &Context<'_>) {
+        match slot {
             Some(waker) if waker.will_wake(cx.waker()) => {}
             _ => {
-                let old = place.replace(cx.waker().clone());
-                self.bury.extend(old);
+                let old = slot.replace(cx.waker().clone());
+                self.to_drop.extend(old);
             }
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.wake.is_empty() && self.bury.is_empty()
+        self.wake.is_empty() && self.to_drop.is_empty()
     }
 
     pub(super) fn run(&mut self) {
         for waker in self.wake.drain(..) {
             waker.wake();
         }
-        self.bury.clear();
+        self.to_drop.clear();
     }
 }
 
@@ -281,7 +281,7 @@ impl Core {
         {
             if !waker.will_wake(cx.waker()) {
                 let old = std::mem::replace(waker, cx.waker().clone());
-                self.effects.bury(Some(old));
+                self.effects.defer_drop(Some(old));
             }
             return false;
         }
@@ -299,7 +299,7 @@ impl Core {
 
     pub(super) fn cancel_sleep(&mut self, timer: Timer) {
         if let Some(Event::Wake { waker, .. }) = self.event_queue.cancel(timer.key) {
-            self.effects.bury(Some(waker));
+            self.effects.defer_drop(Some(waker));
         }
     }
 

@@ -93,24 +93,24 @@ impl Core {
             self.effects.park(&mut side.reader, cx);
             return Poll::Pending;
         }
-        let mut room = buffer.remaining().min(side.unread as usize);
-        room = shorten(seed, serial, end, &mut side.draws, room, SHORT_READ_ONE_IN);
-        side.unread -= room as u64;
-        while room > 0 {
+        let mut available = buffer.remaining().min(side.unread as usize);
+        available = shorten(seed, serial, end, &mut side.draws, available, SHORT_READ_ONE_IN);
+        side.unread -= available as u64;
+        while available > 0 {
             let chunk = side
                 .received
                 .front_mut()
                 .expect("unread bytes are in received");
-            let taken = room.min(chunk.len());
+            let taken = available.min(chunk.len());
             buffer.put_slice(&chunk[..taken]);
-            room -= taken;
+            available -= taken;
             if taken == chunk.len() {
                 side.received.pop_front();
             } else {
                 chunk.advance(taken);
             }
         }
-        if side.present() && side.receipt().edge - side.told.edge >= ACK_AT_ONCE {
+        if side.present() && side.receipt().edge - side.advertised.edge >= ACK_AT_ONCE {
             self.send_receipt(key, end, false);
         }
         Poll::Ready(Ok(()))
@@ -141,10 +141,10 @@ impl Core {
         if offered == 0 {
             return Poll::Ready(Ok(0));
         }
-        let room = side.edge - side.sent;
-        if room == 0 {
+        let available = side.edge - side.sent;
+        if available == 0 {
             if side.writer.is_none() && !side.outstanding() {
-                side.heard_at = self.now;
+                side.last_received_at = self.now;
             }
             self.effects.park(&mut side.writer, cx);
             // Probing recovers from a lost window update.
@@ -156,7 +156,7 @@ impl Core {
             serial,
             end,
             &mut side.draws,
-            offered.min(room as usize),
+            offered.min(available as usize),
             SHORT_WRITE_ONE_IN,
         );
         let mut rest = slices.iter().flat_map(|slice| slice.chunks(SEGMENT));
@@ -290,7 +290,7 @@ impl Core {
             self.send_segment(key, end, Bytes::new(), true);
         }
         self.arm_timer(key, end);
-        self.bury_if_done(key, end);
+        self.remove_if_done(key, end);
     }
 
     /// Ends a connection with a reset.
@@ -301,7 +301,7 @@ impl Core {
     }
 
     /// Fails a connection whose peer is gone or has timed out.
-    pub(super) fn break_off(&mut self, key: ConnectionKey, end: End, kind: ErrorKind) {
+    pub(super) fn fail_connection(&mut self, key: ConnectionKey, end: End, kind: ErrorKind) {
         let side = self.held_side(key, end);
         side.presence = Presence::Absent;
         side.error = Some(kind);
@@ -312,7 +312,7 @@ impl Core {
     }
 
     /// Removes an orphaned end once its FIN is acknowledged and the peer's FIN has arrived.
-    pub(super) fn bury_if_done(&mut self, key: ConnectionKey, end: End) {
+    pub(super) fn remove_if_done(&mut self, key: ConnectionKey, end: End) {
         let side = self.held_side(key, end);
         if side.presence == Presence::Orphan && !side.outstanding() && side.fin_received {
             side.presence = Presence::Absent;
@@ -332,13 +332,13 @@ impl Core {
         {
             return;
         }
-        let place = &mut self.connections.slots[key.slot as usize];
-        place.0 = place.0.wrapping_add(1);
-        let connection = place.1.take();
+        let slot = &mut self.connections.slots[key.slot as usize];
+        slot.0 = slot.0.wrapping_add(1);
+        let connection = slot.1.take();
         self.connections.free.push(key.slot);
         for side in connection.into_iter().flat_map(|c| c.sides) {
-            self.effects.bury(side.reader);
-            self.effects.bury(side.writer);
+            self.effects.defer_drop(side.reader);
+            self.effects.defer_drop(side.writer);
         }
     }
 }

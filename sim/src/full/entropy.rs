@@ -27,9 +27,9 @@ thread_local! {
 /// Runs a step of the process behind `gate`, serving kernel entropy from that process's generator.
 pub(super) fn within<T>(world: &World, gate: &Arc<Gate>, step: impl FnOnce() -> T) -> T {
     let current = Some((world.clone(), gate.clone()));
-    let before = CURRENT.with(|place| place.replace(current));
+    let before = CURRENT.with(|slot| slot.replace(current));
     let result = step();
-    CURRENT.with(|place| place.replace(before));
+    CURRENT.with(|slot| slot.replace(before));
     result
 }
 
@@ -106,7 +106,7 @@ fn original() -> Syscall {
 ///
 /// # Panics
 /// Panics if it does not, since TLS would then differ between two runs of a seed.
-pub(super) fn tame() {
+pub(super) fn ensure_interposed() {
     // SAFETY: `getpid` takes no arguments and writes no memory.
     let nothing = unsafe { libc::syscall(libc::SYS_getpid) };
     assert!(nothing > 0, "system calls must be forwarded to libc");

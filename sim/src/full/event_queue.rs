@@ -11,15 +11,15 @@ pub(super) struct Key {
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct HeapNode {
     at: u64,
     /// Tie-breaker: entries with equal times are popped in insertion order.
     seq: u64,
     slot: u32,
 }
 
-impl Place {
-    fn before(&self, other: &Place) -> bool {
+impl HeapNode {
+    fn before(&self, other: &HeapNode) -> bool {
         (self.at, self.seq) < (other.at, other.seq)
     }
 }
@@ -32,7 +32,7 @@ struct Slot<E> {
 
 /// Entries ordered by (instant, insertion).
 pub(super) struct EventQueue<E> {
-    heap: Vec<Place>,
+    heap: Vec<HeapNode>,
     slots: Vec<Slot<E>>,
     free: Vec<u32>,
     next_seq: u64,
@@ -62,14 +62,14 @@ impl<E> EventQueue<E> {
             }
         };
         self.slots[slot as usize].entry = Some(entry);
-        let place = Place {
+        let node = HeapNode {
             at,
             seq: self.next_seq,
             slot,
         };
         self.next_seq += 1;
-        self.heap.push(place);
-        self.rise(self.heap.len() - 1, place);
+        self.heap.push(node);
+        self.sift_up(self.heap.len() - 1, node);
         Key {
             slot,
             generation: self.slots[slot as usize].generation,
@@ -97,7 +97,7 @@ impl<E> EventQueue<E> {
 
     /// Returns the time of the earliest entry.
     pub(super) fn next_at(&self) -> Option<u64> {
-        self.heap.first().map(|place| place.at)
+        self.heap.first().map(|node| node.at)
     }
 
     /// Takes the earliest entry if it is due at `now` or before.
@@ -117,35 +117,35 @@ impl<E> EventQueue<E> {
 
     fn take(&mut self, position: usize) -> (u64, E) {
         let gone = self.heap[position];
-        let last = self.heap.pop().expect("the heap holds the place taken");
+        let last = self.heap.pop().expect("the heap contains the removed node");
         if position < self.heap.len() {
             if last.before(&gone) {
-                self.rise(position, last);
+                self.sift_up(position, last);
             } else {
-                self.sink(position, last);
+                self.sift_down(position, last);
             }
         }
         let slot = &mut self.slots[gone.slot as usize];
         slot.generation = slot.generation.wrapping_add(1);
         self.free.push(gone.slot);
-        let entry = slot.entry.take().expect("a place in the heap has an entry");
+        let entry = slot.entry.take().expect("a heap node has an entry");
         (gone.at, entry)
     }
 
-    fn rise(&mut self, mut position: usize, place: Place) {
+    fn sift_up(&mut self, mut position: usize, node: HeapNode) {
         while position > 0 {
             let parent = (position - 1) / 4;
-            if !place.before(&self.heap[parent]) {
+            if !node.before(&self.heap[parent]) {
                 break;
             }
             let above = self.heap[parent];
             self.put(position, above);
             position = parent;
         }
-        self.put(position, place);
+        self.put(position, node);
     }
 
-    fn sink(&mut self, mut position: usize, place: Place) {
+    fn sift_down(&mut self, mut position: usize, node: HeapNode) {
         loop {
             let first = position * 4 + 1;
             if first >= self.heap.len() {
@@ -158,19 +158,19 @@ impl<E> EventQueue<E> {
                     least = child;
                 }
             }
-            if !self.heap[least].before(&place) {
+            if !self.heap[least].before(&node) {
                 break;
             }
             let below = self.heap[least];
             self.put(position, below);
             position = least;
         }
-        self.put(position, place);
+        self.put(position, node);
     }
 
-    fn put(&mut self, position: usize, place: Place) {
-        self.heap[position] = place;
-        self.slots[place.slot as usize].position = position as u32;
+    fn put(&mut self, position: usize, node: HeapNode) {
+        self.heap[position] = node;
+        self.slots[node.slot as usize].position = position as u32;
     }
 }
 

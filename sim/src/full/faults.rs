@@ -12,7 +12,7 @@ use super::{
 use crate::{
     disk::DiskFault,
     draw::{Domain, Draws},
-    plan::{Fault, Phase, Step, Strike, words},
+    plan::{Fault, Phase, Step, Strike, display},
 };
 use holdfast_record::TimelineEvent;
 use std::{
@@ -60,7 +60,7 @@ pub(super) async fn marshal(world: World) {
             Order::Heal => world.heal(),
             Order::Start { node, incarnation } => {
                 if world.with(|core| core.is_dead(node, incarnation)) {
-                    world.start_again(node);
+                    world.start_next_incarnation(node);
                 }
             }
             Order::CutPower { node, incarnation } => {
@@ -73,7 +73,7 @@ pub(super) async fn marshal(world: World) {
                 incarnation,
                 down_ns,
             } => {
-                if world.with(|core| core.is_struck_down(node, incarnation, down_ns)) {
+                if world.with(|core| core.try_kill_leader(node, incarnation, down_ns)) {
                     world.end_process(node, Machine::Dead);
                 }
             }
@@ -176,7 +176,7 @@ impl Core {
     }
 
     /// Returns whether an ambushed leader can be killed. If so, counts the fault and schedules the restart.
-    fn is_struck_down(&mut self, node: u32, incarnation: u32, down_ns: u64) -> bool {
+    fn try_kill_leader(&mut self, node: u32, incarnation: u32, down_ns: u64) -> bool {
         let state = &self.nodes[node as usize];
         let is_there = state.machine == Machine::Running && state.incarnation == incarnation;
         if !is_there || self.now >= self.plan.horizon_ns {
@@ -217,8 +217,8 @@ impl Core {
     /// Returns whether a fault injected now has any effect. A node that is already down cannot be killed or paused.
     fn has_effect(&self, strike: &Strike) -> bool {
         let any = |nodes: &[u32], machines: &[Machine]| {
-            let mut struck = nodes.iter().map(|node| self.nodes[*node as usize].machine);
-            struck.any(|machine| machines.contains(&machine))
+            let mut affected = nodes.iter().map(|node| self.nodes[*node as usize].machine);
+            affected.any(|machine| machines.contains(&machine))
         };
         match strike {
             Strike::Kill(nodes) | Strike::Pause(nodes) => any(nodes, &[Machine::Running]),
@@ -251,7 +251,7 @@ impl Core {
                 until,
                 lanes: strike.endpoints(),
                 fault: kind.to_owned(),
-                detail: words::strike(strike, name),
+                detail: display::strike(strike, name),
             });
         });
     }
@@ -266,9 +266,9 @@ impl World {
         }
     }
 
-    fn fault_begins(&self, place: usize) {
+    fn fault_begins(&self, index: usize) {
         let (fault, strike) = self.with(|core| {
-            let fault = core.plan.faults[place].clone();
+            let fault = core.plan.faults[index].clone();
             let strike = core.plan.strike(&fault, core.leader());
             core.note_strike(&fault, &strike);
             (fault, strike)
@@ -328,7 +328,7 @@ impl World {
                 }
             }
         }
-        self.with(|core| core.strikes[place] = Some(strike));
+        self.with(|core| core.strikes[index] = Some(strike));
     }
 
     fn lose_disk(&self, node: u32) {
@@ -370,13 +370,13 @@ impl World {
         }
     }
 
-    fn fault_ends(&self, place: usize) {
-        let Some(strike) = self.with(|core| core.strikes[place].take()) else {
+    fn fault_ends(&self, index: usize) {
+        let Some(strike) = self.with(|core| core.strikes[index].take()) else {
             return;
         };
         match strike {
             Strike::Network(_) => {
-                let fault = self.with(|core| core.plan.faults[place].id);
+                let fault = self.with(|core| core.plan.faults[index].id);
                 self.links(|links| links.heal(fault));
             }
             Strike::Kill(nodes)
@@ -411,7 +411,7 @@ impl World {
 
     fn start_if_down(&self, node: u32) {
         if !self.is_running(node) {
-            self.start_again(node);
+            self.start_next_incarnation(node);
         }
     }
 

@@ -10,7 +10,7 @@
 //! [`Host`](holdfast_host::Host) that is passed to the process on each machine. [`run`] creates a world and runs it to
 //! completion.
 //!
-//! # A run
+//! # Example
 //!
 //! [`Settings`] hold a [`FaultPlan`](crate::plan::FaultPlan), which is executed automatically. The scenario first
 //! creates one machine per node of the plan; their processes are rerun after each restart. It then creates clients,
@@ -34,15 +34,15 @@
 //!     let client = world.client("client", move |host| async move {
 //!         let server = host.network.resolve("server", 7).await.unwrap()[0];
 //!         let socket = host.network.bind("0.0.0.0:0".parse().unwrap()).await.unwrap();
-//!         let mut answered = 0;
+//!         let mut responses = 0;
 //!         while !outside.is_quiescing() {
 //!             socket.send_to(b"hello", server).await.unwrap();
 //!             let mut buffer = [0; 16];
-//!             let answer = socket.receive(&mut buffer);
-//!             let answer = host.timeout(Duration::from_millis(100), answer).await;
-//!             answered += u32::from(answer.is_ok());
+//!             let response = socket.receive(&mut buffer);
+//!             let response = host.timeout(Duration::from_millis(100), response).await;
+//!             responses += u32::from(response.is_ok());
 //!         }
-//!         answered
+//!         responses
 //!     });
 //!     world.until_end().await;
 //!     client.await.expect("the client does not panic")
@@ -51,7 +51,7 @@
 //! assert!(ended.failures.is_empty());
 //! ```
 //!
-//! # What the models promise
+//! # Model guarantees
 //!
 //! *Streams* behave like TCP as applications see it. A lost packet is retransmitted and delays later data. A partition
 //! stalls the stream until it heals or both ends time out (`TimedOut`, after a minute). The kernel closes or resets the

@@ -20,7 +20,7 @@ pub(super) const BACKLOG: usize = 128;
 /// Maximum number of datagrams queued in one socket. Further ones are dropped, as in real kernels.
 pub(super) const SOCKET_QUEUE: usize = 1024;
 /// Maximum datagram payload, in bytes.
-pub(super) const LARGEST_DATAGRAM: usize = 65_507;
+pub(super) const MAX_DATAGRAM_BYTES: usize = 65_507;
 /// Header overhead per packet, in bytes.
 const HEADERS: usize = 40;
 /// The ephemeral port range.
@@ -58,7 +58,7 @@ pub(super) struct Parcel {
 }
 
 /// Returns whether a socket bound to `bound` receives packets sent to `to`.
-fn hears(bound: SocketAddr, to: SocketAddr) -> bool {
+fn accepts_address(bound: SocketAddr, to: SocketAddr) -> bool {
     bound.ip().is_unspecified() || bound.ip() == to.ip()
 }
 
@@ -134,7 +134,7 @@ impl Core {
         let Some(port) = self.nodes[node as usize].listeners.remove(&port) else {
             return;
         };
-        self.effects.bury(port.waker);
+        self.effects.defer_drop(port.waker);
         for key in port.backlog {
             self.abandon_unaccepted(key);
         }
@@ -171,7 +171,7 @@ impl Core {
         let Some(listener) = self.nodes[node as usize].listeners.get_mut(&local.port()) else {
             return ListenerState::Closed;
         };
-        if !hears(listener.address, local) {
+        if !accepts_address(listener.address, local) {
             return ListenerState::Closed;
         }
         if listener.backlog.len() >= BACKLOG {
@@ -220,7 +220,7 @@ impl Core {
 
     pub(super) fn unbind_datagrams(&mut self, node: u32, port: u16) {
         if let Some(port) = self.nodes[node as usize].datagrams.remove(&port) {
-            self.effects.bury(port.waker);
+            self.effects.defer_drop(port.waker);
         }
     }
 
@@ -231,7 +231,7 @@ impl Core {
         bytes: &[u8],
         to: SocketAddr,
     ) -> io::Result<()> {
-        if bytes.len() > LARGEST_DATAGRAM {
+        if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err(ErrorKind::InvalidInput.into());
         }
         let from = match bound.ip().is_unspecified() {
@@ -282,7 +282,7 @@ impl Core {
         else {
             return;
         };
-        if !hears(socket.address, parcel.to) {
+        if !accepts_address(socket.address, parcel.to) {
             return;
         }
         if socket.queue.len() >= SOCKET_QUEUE {
@@ -346,10 +346,10 @@ impl Core {
     pub(super) fn close_ports(&mut self, node: u32) {
         let node = &mut self.nodes[node as usize];
         for (_, port) in std::mem::take(&mut node.listeners) {
-            self.effects.bury(port.waker);
+            self.effects.defer_drop(port.waker);
         }
         for (_, port) in std::mem::take(&mut node.datagrams) {
-            self.effects.bury(port.waker);
+            self.effects.defer_drop(port.waker);
         }
     }
 }

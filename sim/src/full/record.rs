@@ -56,19 +56,19 @@ impl Core {
     /// Records a promised value. Reports a violation of `promise` if the topic already has a different value.
     pub(super) fn promise(&mut self, node: u32, topic: String, value: String) {
         let at = self.now;
-        let told = self.promises.entry(topic.clone());
-        let told = told.or_insert_with(|| Promise {
+        let entry = self.promises.entry(topic.clone());
+        let entry = entry.or_insert_with(|| Promise {
             value: value.clone(),
             node,
             at,
         });
-        if told.value != value {
+        if entry.value != value {
             let message = format!(
                 "{topic} is {value} on {}, but at {:.3} s {} promised {}",
                 self.nodes[node as usize].name,
-                told.at as f64 / 1e9,
-                self.nodes[told.node as usize].name,
-                told.value
+                entry.at as f64 / 1e9,
+                self.nodes[entry.node as usize].name,
+                entry.value
             );
             self.fail("promise", message, Some(node));
         }
@@ -95,15 +95,15 @@ impl Core {
         number: u64,
         hash: u64,
     ) {
-        let place = (serial << 1 | from as u64).rotate_left(32) ^ number;
+        let location = (serial << 1 | from as u64).rotate_left(32) ^ number;
         self.trace
-            .record(self.now, node, Kind::Segment as u16, place, hash);
+            .record(self.now, node, Kind::Segment as u16, location, hash);
     }
 
     pub(super) fn trace_control(&mut self, node: u32, serial: u64, from: End, control: Control) {
-        let place = serial << 1 | from as u64;
+        let location = serial << 1 | from as u64;
         self.trace
-            .record(self.now, node, Kind::Control as u16, place, control as u64);
+            .record(self.now, node, Kind::Control as u16, location, control as u64);
     }
 
     pub(super) fn trace_datagram(
@@ -132,9 +132,9 @@ impl Core {
         bytes: &[u8],
     ) {
         let kind = Kind::Disk as u16 + operation as u16;
-        let place = file.rotate_left(48) ^ offset;
+        let location = file.rotate_left(48) ^ offset;
         self.trace
-            .record(self.now, node, kind, place, bytes_hash(bytes));
+            .record(self.now, node, kind, location, bytes_hash(bytes));
     }
 
     pub(super) fn trace_machine(&mut self, node: u32, machine: Machine) {
@@ -156,8 +156,8 @@ impl Core {
     }
 
     pub(super) fn trace_strike(&mut self, fault: u32, strike: &Strike) {
-        let struck = strike.endpoints().into_iter();
-        let mask = struck.fold(0, |mask, endpoint| mask | 1u64 << (endpoint % 64));
+        let affected = strike.endpoints().into_iter();
+        let mask = affected.fold(0, |mask, endpoint| mask | 1u64 << (endpoint % 64));
         let kind = Kind::Strike as u16;
         self.trace
             .record(self.now, NOWHERE, kind, u64::from(fault), mask);

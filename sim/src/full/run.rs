@@ -3,7 +3,7 @@
 use super::{
     core::{Core, Counts, Event},
     entropy, faults,
-    tasks::{remember_panics, time_passes},
+    tasks::{remember_panics, reset_access_count},
     world::{MARKS, World},
 };
 use crate::plan::FaultPlan;
@@ -25,7 +25,7 @@ const STACK: usize = 16 << 20;
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
 /// Simulated time that a scenario has for its final checks after the plan ends.
-const LAST_LOOK: Duration = Duration::from_secs(60);
+const FINAL_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The settings of a run.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ impl Settings {
             plan,
             clients,
             restart_after: Some(RESTART_AFTER),
-            limit: Duration::from_nanos(end) + LAST_LOOK,
+            limit: Duration::from_nanos(end) + FINAL_CHECK_TIMEOUT,
             max_events: u64::MAX,
             marks: MARKS,
             any_marks: false,
@@ -135,12 +135,12 @@ where
     F: Future<Output = T>,
 {
     remember_panics();
-    entropy::tame();
+    entropy::ensure_interposed();
     let thread = std::thread::Builder::new()
         .name(format!("seed {}", settings.plan.seed))
         .stack_size(STACK)
         .spawn(move || run_here(settings, scenario))
-        .expect("the operating system gives one thread");
+        .expect("the simulation thread can be spawned");
     match thread.join() {
         Ok(ended) => ended,
         Err(payload) => std::panic::resume_unwind(payload),
@@ -228,7 +228,7 @@ async fn pump(world: World) {
     let mut effects = super::core::Effects::default();
     loop {
         madsim.sleep(Duration::ZERO).await;
-        time_passes();
+        reset_access_count();
         let Some(now) = world.advance(&mut effects) else {
             effects.run();
             return;
@@ -271,7 +271,7 @@ impl Core {
         self.now = self.now.max(next);
         while let Some(event) = self.event_queue.pop_due(self.now) {
             self.events_left = self.events_left.saturating_sub(1);
-            self.happen(event);
+            self.handle_event(event);
         }
         if self.events_left == 0 {
             self.stop(
@@ -283,7 +283,7 @@ impl Core {
         Some(self.now)
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         use super::core::Packet;
         match event {
             Event::Wake { waker, .. } => self.effects.wake(Some(waker)),

@@ -27,27 +27,27 @@ pub enum OnPanic {
 }
 
 /// Maximum number of accesses to the world while simulated time does not advance.
-const MOST_AT_ONCE: u64 = 5_000_000;
+const MAX_ACCESSES_PER_INSTANT: u64 = 5_000_000;
 
 thread_local! {
     /// Accesses to the world since simulated time last advanced.
-    static AT_ONCE: Cell<u64> = const { Cell::new(0) };
+    static ACCESSES: Cell<u64> = const { Cell::new(0) };
 }
 
 /// Resets the count of accesses when simulated time advances.
-pub(super) fn time_passes() {
-    AT_ONCE.set(0);
+pub(super) fn reset_access_count() {
+    ACCESSES.set(0);
 }
 
 /// Counts an access to the world.
 ///
 /// # Panics
 /// Panics if there are too many, which indicates a busy loop.
-pub(super) fn something_is_asked() {
-    let count = AT_ONCE.get() + 1;
-    AT_ONCE.set(if count < MOST_AT_ONCE { count } else { 0 });
+pub(super) fn count_access() {
+    let count = ACCESSES.get() + 1;
+    ACCESSES.set(if count < MAX_ACCESSES_PER_INSTANT { count } else { 0 });
     assert!(
-        count < MOST_AT_ONCE,
+        count < MAX_ACCESSES_PER_INSTANT,
         "busy loop: the program keeps running, but no time passes; it may be waiting for zero time"
     );
 }
@@ -216,19 +216,19 @@ pub(super) fn remember_panics() {
 
 /// Formats a panic's message and location.
 pub(super) fn panic_text(payload: &(dyn Any + Send)) -> String {
-    let said = payload
+    let message = payload
         .downcast_ref::<&str>()
         .map(|text| (*text).to_owned())
         .or_else(|| payload.downcast_ref::<String>().cloned())
         .unwrap_or_else(|| "panic without a message".to_owned());
-    let said = match said.contains("there is no reactor running") {
+    let message = match message.contains("there is no reactor running") {
         true => format!(
-            "{said}. Simulated programs have no Tokio runtime: use the `Host` for time, sockets and tasks, as in `host.sleep`"
+            "{message}. Simulated programs have no Tokio runtime: use the `Host` for time, sockets and tasks, as in `host.sleep`"
         ),
-        false => said,
+        false => message,
     };
     match LAST_PANIC_AT.with(|last| last.borrow_mut().take()) {
-        Some(at) => format!("{said} ({at})"),
-        None => said,
+        Some(at) => format!("{message} ({at})"),
+        None => message,
     }
 }

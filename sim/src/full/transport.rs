@@ -7,8 +7,8 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, ConnectionKey, Control, DELAYED_ACK, End, Flight, GIVE_UP, LINGER, Presence,
-        RETRANSMIT_FIRST, Receipt, Segment, WINDOW,
+        ACK_AT_ONCE, ConnectionKey, Control, DELAYED_ACK, End, Flight, CONNECTION_TIMEOUT, LINGER, Presence,
+        INITIAL_RETRANSMIT_TIMEOUT, Receipt, Segment, WINDOW,
     },
     core::{Core, Event, Packet},
     net::ListenerState,
@@ -48,7 +48,7 @@ impl Core {
         let to = connection.sides[from.other() as usize].node;
         let side = &mut connection.sides[from as usize];
         let receipt = side.receipt();
-        side.told = receipt;
+        side.advertised = receipt;
         let number = side.wire_first + index as u64;
         let node = side.node;
         let segment = &mut side.wire[index];
@@ -73,7 +73,7 @@ impl Core {
             hole,
             ..side.receipt()
         };
-        side.told = receipt;
+        side.advertised = receipt;
         let node = side.node;
         self.send_packet(node, to, 0, Packet::Receipt { key, from, receipt });
     }
@@ -120,18 +120,18 @@ impl Core {
             Presence::Held if !side.outstanding() && side.writer.is_none() => return,
             Presence::Held | Presence::Orphan => {}
         }
-        let last_news = match side.outstanding() {
+        let last_progress = match side.outstanding() {
             true => side.progress_at,
-            false => side.heard_at,
+            false => side.last_received_at,
         };
-        if side.retries == 0 && now < last_news + RETRANSMIT_FIRST {
+        if side.retries == 0 && now < last_progress + INITIAL_RETRANSMIT_TIMEOUT {
             side.timer = true;
-            let at = last_news + RETRANSMIT_FIRST;
+            let at = last_progress + INITIAL_RETRANSMIT_TIMEOUT;
             self.event_queue.insert(at, Event::Retransmit { key, end });
             return;
         }
-        if now >= last_news + GIVE_UP {
-            return self.break_off(key, end, ErrorKind::TimedOut);
+        if now >= last_progress + CONNECTION_TIMEOUT {
+            return self.fail_connection(key, end, ErrorKind::TimedOut);
         }
         side.retries += 1;
         if !self.resend_lost(key, end) {
@@ -143,8 +143,8 @@ impl Core {
     fn repeat_request(&mut self, key: ConnectionKey) {
         let now = self.now;
         let side = self.held_side(key, End::Client);
-        if now >= side.progress_at + GIVE_UP {
-            return self.break_off(key, End::Client, ErrorKind::TimedOut);
+        if now >= side.progress_at + CONNECTION_TIMEOUT {
+            return self.fail_connection(key, End::Client, ErrorKind::TimedOut);
         }
         side.retries += 1;
         self.send_control(key, End::Client, Control::Request);
@@ -168,7 +168,7 @@ impl Core {
 /// Receiving.
 impl Core {
     /// Responds to a packet for an unknown connection with a reset, if the machine has power.
-    fn answer_unknown(&mut self, key: ConnectionKey, at: End) {
+    fn reset_unknown(&mut self, key: ConnectionKey, at: End) {
         let Some(side) = self.connections.side(key, at) else {
             return;
         };
@@ -204,7 +204,7 @@ impl Core {
         self.trace_segment(node, serial, from, number, hash);
         self.counts.segments += u64::from(presence != Presence::Absent);
         match presence {
-            Presence::Absent => return self.answer_unknown(key, at),
+            Presence::Absent => return self.reset_unknown(key, at),
             // The SYN-ACK was reordered or lost; this segment implies it.
             Presence::Connecting => self.granted(key),
             // The application will never read this.
@@ -235,7 +235,7 @@ impl Core {
             if front.flight != Flight::Arrived {
                 break;
             }
-            let segment = sender.wire.pop_front().expect("it was just seen");
+            let segment = sender.wire.pop_front().expect("the queue is not empty");
             sender.wire_first += 1;
             receiver.arrived += segment.payload.len() as u64;
             if !segment.payload.is_empty() {
@@ -255,14 +255,14 @@ impl Core {
             "the sender must respect the window"
         );
         let reader = receiver.reader.take();
-        let news = receiver.arrived - receiver.told.arrived;
-        let urgent = news >= ACK_AT_ONCE || receiver.fin_received;
+        let unacknowledged = receiver.arrived - receiver.advertised.arrived;
+        let urgent = unacknowledged >= ACK_AT_ONCE || receiver.fin_received;
         let delay = !urgent && !receiver.ack_timer;
         receiver.ack_timer |= delay;
         self.effects.wake(reader);
         if urgent {
             self.send_receipt(key, at, false);
-            self.bury_if_done(key, at);
+            self.remove_if_done(key, at);
         }
         if delay {
             let event = Event::DelayedReceipt { key, end: at };
@@ -275,7 +275,7 @@ impl Core {
             return;
         };
         side.ack_timer = false;
-        if side.present() && side.told.arrived < side.arrived {
+        if side.present() && side.advertised.arrived < side.arrived {
             self.send_receipt(key, end, false);
         }
     }
@@ -286,7 +286,7 @@ impl Core {
             return;
         };
         match side.presence {
-            Presence::Absent => self.answer_unknown(key, at),
+            Presence::Absent => self.reset_unknown(key, at),
             Presence::Connecting => {}
             Presence::Held | Presence::Orphan => self.receipt_known(key, at, receipt),
         }
@@ -296,7 +296,7 @@ impl Core {
     fn receipt_known(&mut self, key: ConnectionKey, end: End, receipt: Receipt) {
         let now = self.now;
         let side = self.held_side(key, end);
-        side.heard_at = now;
+        side.last_received_at = now;
         if receipt.arrived > side.acked {
             assert!(
                 receipt.arrived <= side.sent,
@@ -317,7 +317,7 @@ impl Core {
         if receipt.hole {
             self.resend_lost(key, end);
         }
-        self.bury_if_done(key, end);
+        self.remove_if_done(key, end);
     }
 
     pub(super) fn control_arrived(&mut self, key: ConnectionKey, from: End, control: Control) {
@@ -333,14 +333,14 @@ impl Core {
             (Control::Request, Presence::Absent) => self.requested(key),
             (Control::Request, _) => self.send_control(key, End::Server, Control::Grant),
             (Control::Grant, Presence::Connecting) => self.granted(key),
-            (Control::Grant | Control::Probe, Presence::Absent) => self.answer_unknown(key, at),
+            (Control::Grant | Control::Probe, Presence::Absent) => self.reset_unknown(key, at),
             (Control::Grant, _) | (Control::Probe, Presence::Connecting) => {}
             (Control::Probe, _) => self.send_receipt(key, at, false),
             (Control::Reset, Presence::Absent) => {}
             (Control::Reset, Presence::Connecting) => {
-                self.break_off(key, at, ErrorKind::ConnectionRefused);
+                self.fail_connection(key, at, ErrorKind::ConnectionRefused);
             }
-            (Control::Reset, _) => self.break_off(key, at, ErrorKind::ConnectionReset),
+            (Control::Reset, _) => self.fail_connection(key, at, ErrorKind::ConnectionReset),
         }
     }
 
@@ -349,7 +349,7 @@ impl Core {
         let side = self.held_side(key, End::Client);
         side.presence = Presence::Held;
         side.retries = 0;
-        side.heard_at = now;
+        side.last_received_at = now;
         let waker = side.reader.take();
         self.effects.wake(waker);
     }
@@ -359,11 +359,11 @@ impl Core {
         let connection = self.connections.get(key).expect("the caller found it");
         if connection.sides[End::Client as usize].presence != Presence::Connecting {
             // The client has abandoned the request.
-            return self.answer_unknown(key, End::Server);
+            return self.reset_unknown(key, End::Server);
         }
         let side = &connection.sides[End::Server as usize];
         if side.opened {
-            return self.answer_unknown(key, End::Server);
+            return self.reset_unknown(key, End::Server);
         }
         let (node, local) = (side.node, side.local);
         if !self.kernel_runs(node) {
@@ -375,7 +375,7 @@ impl Core {
                 let side = self.held_side(key, End::Server);
                 side.presence = Presence::Held;
                 side.opened = true;
-                side.heard_at = now;
+                side.last_received_at = now;
                 self.send_control(key, End::Server, Control::Grant);
             }
             ListenerState::Full => {}

@@ -74,7 +74,7 @@ impl World {
 
     /// Changes the world, then releases the lock and wakes the affected tasks.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut Core) -> T) -> T {
-        tasks::something_is_asked();
+        tasks::count_access();
         let mut core = self.lock();
         let result = change(&mut core);
         if !core.effects.is_empty() {
@@ -105,8 +105,8 @@ impl World {
 
     /// Returns the number of the machine named `name`.
     pub fn number(&self, name: &str) -> Option<u32> {
-        let place = self.with(|core| core.nodes.iter().position(|node| node.name == name));
-        place.map(|place| place as u32)
+        let index = self.with(|core| core.nodes.iter().position(|node| node.name == name));
+        index.map(|index| index as u32)
     }
 
     /// Creates the next of the plan's machines and starts its process. `init` is called with the process's [`Host`],
@@ -274,11 +274,11 @@ impl World {
     /// Starts a new incarnation of the node's process, restoring power or killing the running process first if needed.
     pub fn restart(&self, node: u32) {
         self.kill(node);
-        self.start_again(node);
+        self.start_next_incarnation(node);
     }
 
     /// Starts a new incarnation of a process that has ended.
-    pub(super) fn start_again(&self, node: u32) {
+    pub(super) fn start_next_incarnation(&self, node: u32) {
         let madsim = madsim::runtime::Handle::current();
         let id = self.with(|core| core.nodes[node as usize].process.id());
         madsim.restart(id);

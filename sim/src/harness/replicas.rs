@@ -11,7 +11,7 @@ use std::{
 };
 
 /// The interval between comparisons while replicas converge, and the timeout for convergence.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const CONVERGENCE: Duration = Duration::from_secs(20);
 /// Timeouts of a read during faults, and long after them.
 const ATTEMPT: Duration = Duration::from_secs(2);
@@ -80,8 +80,8 @@ impl Replicas {
 
     /// Records that a client got an acknowledgement for an operation on a resource.
     pub fn acknowledge(&self, operation: &str, resource: &str) {
-        let told = (operation.to_owned(), resource.to_owned());
-        self.seen().acknowledged.push(told);
+        let change = (operation.to_owned(), resource.to_owned());
+        self.seen().acknowledged.push(change);
     }
 
     /// Returns a witness that compares a node's tables with their earlier states and with those of other nodes.
@@ -101,8 +101,8 @@ impl Replicas {
     ) -> Option<T> {
         let node = draws.range(0, u64::from(self.world.plan().nodes)) as u32;
         let tables = self.of(node)?;
-        let asked = tables.read(Consistency::Linearizable, read);
-        host.timeout(ATTEMPT, asked).await.ok()?.ok()
+        let request = tables.read(Consistency::Linearizable, read);
+        host.timeout(ATTEMPT, request).await.ok()?.ok()
     }
 
     /// Reads from the first node, long after the last fault. Fails the run on timeout.
@@ -115,14 +115,14 @@ impl Replicas {
         let mut last = String::from("the node is not running");
         while self.world.now() < deadline {
             if let Some(tables) = self.of(0) {
-                let asked = tables.read(Consistency::Linearizable, read.clone());
-                match host.timeout(LATE_ATTEMPT, asked).await {
+                let request = tables.read(Consistency::Linearizable, read.clone());
+                match host.timeout(LATE_ATTEMPT, request).await {
                     Ok(Ok(read)) => return Some(read),
                     Ok(Err(error)) => last = error.to_string(),
                     Err(_) => last = "no response".into(),
                 }
             }
-            host.sleep(LOOK).await;
+            host.sleep(POLL_INTERVAL).await;
         }
         let message = format!("a read failed long after the last fault: {last}");
         self.world.fail("liveness", message, Some(0));
@@ -141,12 +141,12 @@ impl Replicas {
         let Some(mut written) = self.read_late(host, read).await else {
             return;
         };
-        let mut told = self.seen().acknowledged.clone();
+        let mut acknowledged = self.seen().acknowledged.clone();
         written.sort_unstable();
-        told.sort_unstable();
-        if written != told {
+        acknowledged.sort_unstable();
+        if written != acknowledged {
             let message =
-                format!("the acknowledged changes are {told:?}, but the audit log has {written:?}");
+                format!("the acknowledged changes are {acknowledged:?}, but the audit log has {written:?}");
             self.world.fail("audit", message, None);
         }
     }
@@ -173,7 +173,7 @@ impl Replicas {
                 self.world.fail("convergence", message, None);
                 return None;
             }
-            host.sleep(LOOK).await;
+            host.sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -195,7 +195,7 @@ impl Replicas {
 
     async fn look(&self, host: &Host, node: u32, counted: &'static [&'static str]) -> Option<Look> {
         let tables = self.of(node)?;
-        let asked = tables.with_tables(Consistency::Stale, move |tables, disk, now| {
+        let request = tables.with_tables(Consistency::Stale, move |tables, disk, now| {
             let rows = tables.read(disk, now, |reader| {
                 let count = |sql: &&'static str| reader.one(sql, [], |row| row.get::<_, i64>(0));
                 counted.iter().map(count).collect::<Result<Vec<i64>, _>>()
@@ -211,7 +211,7 @@ impl Replicas {
                 rows: rows.unwrap_or_default(),
             }
         });
-        host.timeout(LATE_ATTEMPT, asked).await.ok()?.ok()
+        host.timeout(LATE_ATTEMPT, request).await.ok()?.ok()
     }
 }
 
@@ -227,9 +227,9 @@ impl Witness for TablesWitness {
             return;
         };
         let mut seen = self.replicas.seen();
-        let told = seen.history.take(self.node, when, applied, fingerprint);
+        let checked = seen.history.take(self.node, when, applied, fingerprint);
         drop(seen);
-        if let Err((property, message)) = told {
+        if let Err((property, message)) = checked {
             self.replicas.world.fail(property, message, Some(self.node));
         }
     }

@@ -70,13 +70,13 @@ impl Addresses {
         if host >> self.host_bits != 0 || address.port() != PORT {
             return None;
         }
-        let network = u32::from_be_bytes([0, place_of(first)?, middle, low]);
+        let network = u32::from_be_bytes([0, index_of(first)?, middle, low]);
         Some(gather(network) << self.host_bits | host)
     }
 }
 
-fn first_byte(place: u8) -> u8 {
-    let mut rest = place;
+fn first_byte(index: u8) -> u8 {
+    let mut rest = index;
     for (first, last) in FIRST_BYTES {
         let count = last - first + 1;
         if rest < count {
@@ -87,7 +87,7 @@ fn first_byte(place: u8) -> u8 {
     unreachable!("a 7-bit index is below 128")
 }
 
-fn place_of(byte: u8) -> Option<u8> {
+fn index_of(byte: u8) -> Option<u8> {
     let mut before = 0;
     for (first, last) in FIRST_BYTES {
         if (first..=last).contains(&byte) {

@@ -33,15 +33,15 @@ impl Census {
 
     /// Adds an entry.
     pub fn add(&mut self, id: Id, node: u32) {
-        let place = self.entries.partition_point(|entry| *entry < (id, node));
-        self.entries.insert(place, (id, node));
+        let index = self.entries.partition_point(|entry| *entry < (id, node));
+        self.entries.insert(index, (id, node));
     }
 
     /// Removes an entry. Returns whether it was present.
     pub fn remove(&mut self, id: Id, node: u32) -> bool {
         match self.entries.binary_search(&(id, node)) {
-            Ok(place) => {
-                self.entries.remove(place);
+            Ok(index) => {
+                self.entries.remove(index);
                 true
             }
             Err(_) => false,

@@ -1,6 +1,6 @@
 //! Fills routing tables from global knowledge, so that an overlay can start without bootstrapping.
 
-use super::{Adversary, Census, Overlay, Watch, peer::Who};
+use super::{Adversary, Census, Overlay, Watch, peer::PeerKind};
 use crate::draw::{Domain, Draws};
 use holdfast_kademlia::{Id, krpc::Contact};
 
@@ -21,7 +21,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     fn fill_table(&mut self, node: u32, everybody: &Census) {
         let (seed, now, addresses) = (self.setup.seed, self.now, self.addresses);
         let peer = &mut self.peers[node as usize];
-        let Who::Honest(core) = &mut peer.who else {
+        let PeerKind::Honest(core) = &mut peer.who else {
             return;
         };
         let mut draws = Draws::new(seed, Domain::Overlay, u64::from(node));
@@ -39,21 +39,21 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 false => (zeros, ones),
                 true => (ones, zeros),
             };
-            let room = config.room(depth as usize);
+            let capacity = config.room(depth as usize);
             chosen.clear();
-            match far.len() <= room {
+            match far.len() <= capacity {
                 true => chosen.extend(0..far.len()),
                 false => {
-                    while chosen.len() < room {
-                        let place = draws.range(0, far.len() as u64) as usize;
-                        if !chosen.contains(&place) {
-                            chosen.push(place);
+                    while chosen.len() < capacity {
+                        let index = draws.range(0, far.len() as u64) as usize;
+                        if !chosen.contains(&index) {
+                            chosen.push(index);
                         }
                     }
                 }
             }
-            for place in &chosen {
-                let (id, other) = far[*place];
+            for index in &chosen {
+                let (id, other) = far[*index];
                 let address = addresses.address(other);
                 self.watch.adopted(node, other, id);
                 core.adopt(now - draws.range(0, SPREAD_NS), Contact { id, address });

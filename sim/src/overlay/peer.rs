@@ -37,7 +37,7 @@ impl RngCore for Chance {
 
 /// The kind of a node.
 #[derive(Clone, Debug)]
-pub(super) enum Who {
+pub(super) enum PeerKind {
     /// A dead node.
     Dead,
     /// An honest node.
@@ -50,14 +50,14 @@ pub(super) enum Who {
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub id: Id,
-    pub who: Who,
+    pub who: PeerKind,
     pub chance: Chance,
     pub incarnation: u32,
     /// Whether all its outgoing datagrams are dropped.
     pub is_mute: bool,
     pub timer: Timer,
     /// Its index in the list of live nodes.
-    pub place: u32,
+    pub alive_index: u32,
 }
 
 /// The gap in nanoseconds beyond which a wake-up counts as distant. It is longer than a node's query timeout.

@@ -62,7 +62,7 @@ impl Wires {
 
     /// Transmits a datagram.
     #[inline]
-    pub fn carry(&mut self, now: u64, from: u32, to: u32, datagram: &[u8]) {
+    pub fn transmit(&mut self, now: u64, from: u32, to: u32, datagram: &[u8]) {
         if !self.parts.is_empty() && self.part(from) != self.part(to) {
             self.counts.blocked += 1;
             return;

@@ -2,7 +2,7 @@
 
 use super::{
     Addresses, Adversary, Census, Chance, Counts, Datagrams, Post, Watch,
-    peer::{Peer, Timer, Who},
+    peer::{Peer, Timer, PeerKind},
     setup::{Ids, Links, Setup},
     wires::{Event, Wires, below},
 };
@@ -12,7 +12,7 @@ use crate::{
     trace::Trace,
 };
 use holdfast_kademlia::{
-    Config, Event as Said, Id, LookupId, Node, Outbox, Refused, Request, Sibling, secure_id,
+    Config, Event as NodeEvent, Id, LookupId, Node, Outbox, Refused, Request, Sibling, secure_id,
 };
 use std::net::SocketAddrV4;
 
@@ -30,7 +30,7 @@ pub struct Ended {
     /// The node.
     pub node: u32,
     /// The event.
-    pub event: Said<SocketAddrV4>,
+    pub event: NodeEvent<SocketAddrV4>,
 }
 
 /// The kinds of trace event.
@@ -58,7 +58,7 @@ pub struct Overlay<A = super::Honest, W = ()> {
     post: Post,
     adversary: A,
     pub(super) watch: W,
-    told: Vec<Ended>,
+    reported_events: Vec<Ended>,
     /// The mean session length in nanoseconds, while churn is enabled.
     session_ns: Option<u64>,
     choices: Draws,
@@ -87,7 +87,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             post: Post::default(),
             adversary,
             watch,
-            told: Vec::new(),
+            reported_events: Vec::new(),
             session_ns: None,
             choices: Draws::new(seed, Domain::Overlay, u64::MAX),
             setup,
@@ -172,7 +172,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Returns a node if it is honest and alive.
     pub fn node(&self, node: u32) -> Option<&Node<SocketAddrV4>> {
         match &self.peers.get(node as usize)?.who {
-            Who::Honest(core) => Some(core),
+            PeerKind::Honest(core) => Some(core),
             _ => None,
         }
     }
@@ -181,7 +181,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     pub fn nodes(&self) -> impl Iterator<Item = (u32, &Node<SocketAddrV4>)> {
         let peers = self.peers.iter().enumerate();
         peers.filter_map(|(node, peer)| match &peer.who {
-            Who::Honest(core) => Some((node as u32, &**core)),
+            PeerKind::Honest(core) => Some((node as u32, &**core)),
             _ => None,
         })
     }
@@ -198,7 +198,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     pub fn is_adversary(&self, node: u32) -> bool {
         matches!(
             self.peers.get(node as usize).map(|peer| &peer.who),
-            Some(Who::Adversary)
+            Some(PeerKind::Adversary)
         )
     }
 
@@ -214,7 +214,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Takes the events that nodes have reported since the last call, in order.
     pub fn take_told(&mut self) -> Vec<Ended> {
-        std::mem::take(&mut self.told)
+        std::mem::take(&mut self.reported_events)
     }
 
     fn id_at(&self, node: u32, chance: &mut Chance) -> Id {
@@ -241,19 +241,19 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             let node = self.add_uncounted();
             self.list(node);
         }
-        self.count_anew();
+        self.recount();
     }
 
     fn add_uncounted(&mut self) -> u32 {
         let node = self.len();
         self.peers.push(Peer {
             id: Id::ZERO,
-            who: Who::Dead,
+            who: PeerKind::Dead,
             chance: Chance::new(self.setup.seed, node, 0),
             incarnation: 0,
             is_mute: false,
             timer: Timer::UNSET,
-            place: 0,
+            alive_index: 0,
         });
         self.live(node);
         node
@@ -273,7 +273,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let peer = &mut self.peers[node as usize];
         peer.id = id;
         peer.chance = chance;
-        peer.who = Who::Honest(Box::new(core));
+        peer.who = PeerKind::Honest(Box::new(core));
         peer.timer = Timer::UNSET;
         self.wires.counts.came += 1;
         let words = id_word(id);
@@ -293,7 +293,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     }
 
     fn list(&mut self, node: u32) {
-        self.peers[node as usize].place = self.alive.len() as u32;
+        self.peers[node as usize].alive_index = self.alive.len() as u32;
         self.alive.push(node);
     }
 
@@ -305,18 +305,18 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
 
     /// Removes a node from the list of live nodes. Returns whether it was listed.
     fn unlist(&mut self, node: u32) -> bool {
-        let place = self.peers[node as usize].place as usize;
-        if self.alive.get(place) != Some(&node) {
+        let index = self.peers[node as usize].alive_index as usize;
+        if self.alive.get(index) != Some(&node) {
             return false;
         }
-        self.alive.swap_remove(place);
-        if let Some(moved) = self.alive.get(place) {
-            self.peers[*moved as usize].place = place as u32;
+        self.alive.swap_remove(index);
+        if let Some(moved) = self.alive.get(index) {
+            self.peers[*moved as usize].alive_index = index as u32;
         }
         true
     }
 
-    fn count_anew(&mut self) {
+    fn recount(&mut self) {
         let alive = self.alive.iter();
         self.census = Census::of(alive.map(|node| (self.peers[*node as usize].id, *node)));
     }
@@ -326,12 +326,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let node = self.len();
         self.peers.push(Peer {
             id,
-            who: Who::Adversary,
+            who: PeerKind::Adversary,
             chance: Chance::new(self.setup.seed, node, 0),
             incarnation: 0,
             is_mute: false,
             timer: Timer::UNSET,
-            place: 0,
+            alive_index: 0,
         });
         self.wires.counts.came += 1;
         node
@@ -354,15 +354,15 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             self.unlist(*node);
             self.die(*node);
         }
-        self.count_anew();
+        self.recount();
     }
 
     fn die(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        if matches!(peer.who, Who::Dead) {
+        if matches!(peer.who, PeerKind::Dead) {
             return;
         }
-        peer.who = Who::Dead;
+        peer.who = PeerKind::Dead;
         peer.timer = Timer::UNSET;
         self.wires.counts.died += 1;
         self.wires.trace.record(self.now, node, kind::DIE, 0, 0);
@@ -375,7 +375,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     pub fn come_back(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
         assert!(
-            matches!(peer.who, Who::Dead),
+            matches!(peer.who, PeerKind::Dead),
             "only a dead node can be restarted"
         );
         peer.incarnation += 1;
@@ -387,7 +387,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     /// Sets whether an honest node's outgoing datagrams are dropped. The node is not notified.
     pub fn set_mute(&mut self, node: u32, is_mute: bool) {
         let peer = &mut self.peers[node as usize];
-        if peer.is_mute == is_mute || !matches!(peer.who, Who::Honest(_)) {
+        if peer.is_mute == is_mute || !matches!(peer.who, PeerKind::Honest(_)) {
             return;
         }
         peer.is_mute = is_mute;
@@ -417,8 +417,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         if self.alive.is_empty() {
             return None;
         }
-        let place = self.choices.range(0, self.alive.len() as u64);
-        Some(self.alive[place as usize])
+        let index = self.choices.range(0, self.alive.len() as u64);
+        Some(self.alive[index as usize])
     }
 
     /// Returns a random id.
@@ -459,8 +459,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         // The median of an exponential distribution is its mean times ln 2.
         let mean = (median_ns as f64 / std::f64::consts::LN_2) as u64;
         self.session_ns = Some(mean);
-        for place in 0..self.alive.len() {
-            self.plan_leave(self.alive[place], mean);
+        for index in 0..self.alive.len() {
+            self.plan_leave(self.alive[index], mean);
         }
     }
 
@@ -483,7 +483,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     pub fn run_until(&mut self, until: u64) {
         while let Some((at, event)) = self.wires.heap.pop_due(until) {
             self.now = at;
-            self.happen(event);
+            self.handle_event(event);
             if self.watch.has_seen_enough() {
                 return;
             }
@@ -497,12 +497,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             return false;
         };
         self.now = at;
-        self.happen(event);
+        self.handle_event(event);
         true
     }
 
     #[inline]
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         self.wires.counts.events += 1;
         match event {
             Event::Arrive { from, to, datagram } => {
@@ -513,7 +513,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             Event::Wake { node } => self.wake(node),
             Event::Leave { node, incarnation } => {
                 let is_it = self.peers[node as usize].incarnation == incarnation;
-                let lives = matches!(self.peers[node as usize].who, Who::Honest(_));
+                let lives = matches!(self.peers[node as usize].who, PeerKind::Honest(_));
                 if self.session_ns.is_some() && is_it && lives {
                     self.kill(node);
                     let new = self.add();
@@ -529,8 +529,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let address = self.addresses.address(from);
         let peer = &mut self.peers[to as usize];
         match &mut peer.who {
-            Who::Dead => self.wires.counts.unheard += 1,
-            Who::Honest(core) => {
+            PeerKind::Dead => self.wires.counts.unheard += 1,
+            PeerKind::Honest(core) => {
                 self.wires.counts.delivered += 1;
                 let (hash, from_word) = (bytes_hash(bytes), u64::from(from));
                 let trace = &mut self.wires.trace;
@@ -545,12 +545,12 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                     &mut self.out,
                 );
                 self.flush(to);
-                if let Who::Honest(core) = &self.peers[to as usize].who {
+                if let PeerKind::Honest(core) = &self.peers[to as usize].who {
                     self.watch.acted(now, to, core);
                 }
                 self.arm(to);
             }
-            Who::Adversary => {
+            PeerKind::Adversary => {
                 self.wires.counts.delivered += 1;
                 let (hash, from_word) = (bytes_hash(bytes), u64::from(from));
                 let trace = &mut self.wires.trace;
@@ -566,8 +566,8 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         let now = self.now;
         let peer = &mut self.peers[node as usize];
         match &mut peer.who {
-            Who::Dead => self.wires.counts.stale += 1,
-            Who::Honest(core) => {
+            PeerKind::Dead => self.wires.counts.stale += 1,
+            PeerKind::Honest(core) => {
                 if !peer.timer.ring(now) {
                     self.wires.counts.stale += 1;
                     return;
@@ -582,7 +582,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
                 }
                 self.arm(node);
             }
-            Who::Adversary => {
+            PeerKind::Adversary => {
                 self.wires.trace.record(now, node, kind::WAKE, 0, 0);
                 self.adversary.wake(now, node, &mut self.post);
                 self.deliver_post();
@@ -598,7 +598,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     ) -> Option<T> {
         let now = self.now;
         let peer = self.peers.get_mut(node as usize)?;
-        let Who::Honest(core) = &mut peer.who else {
+        let PeerKind::Honest(core) = &mut peer.who else {
             return None;
         };
         self.watch.woken(now, node);
@@ -612,7 +612,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
     #[inline]
     pub(super) fn arm(&mut self, node: u32) {
         let peer = &mut self.peers[node as usize];
-        let Who::Honest(core) = &peer.who else {
+        let PeerKind::Honest(core) = &peer.who else {
             return;
         };
         // Never reschedule for the current instant, or a node could keep time from advancing.
@@ -635,23 +635,23 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             self.watch.sent(now, node, to, datagram);
             match self.addresses.index(to) {
                 _ if is_mute => wires.counts.blocked += 1,
-                Some(to) if to < known => wires.carry(now, node, to, datagram),
+                Some(to) if to < known => wires.transmit(now, node, to, datagram),
                 _ => wires.counts.unheard += 1,
             }
         }
         for event in self.out.events.drain(..) {
-            let said = match &event {
-                Said::SeenAt(_) => continue,
-                Said::Finished(finished) => {
+            let reported = match &event {
+                NodeEvent::SeenAt(_) => continue,
+                NodeEvent::Finished(finished) => {
                     let closest = finished.closest.first();
                     closest.map_or(0, |closest| id_word(closest.id)) ^ finished.took
                 }
-                Said::Peers { peers, .. } => peers.len() as u64,
-                Said::Item { value, .. } => bytes_hash(value),
-                Said::Samples { ids, .. } => ids.len() as u64,
+                NodeEvent::Peers { peers, .. } => peers.len() as u64,
+                NodeEvent::Item { value, .. } => bytes_hash(value),
+                NodeEvent::Samples { ids, .. } => ids.len() as u64,
             };
-            wires.trace.record(now, node, kind::END, said, 0);
-            self.told.push(Ended {
+            wires.trace.record(now, node, kind::END, reported, 0);
+            self.reported_events.push(Ended {
                 at: now,
                 node,
                 event,
@@ -666,7 +666,7 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
         for (from, to, range) in post.datagrams.drain(..) {
             match self.addresses.index(to) {
                 Some(to) if to < known => {
-                    self.wires.carry(self.now, from, to, &post.bytes[range]);
+                    self.wires.transmit(self.now, from, to, &post.bytes[range]);
                 }
                 _ => self.wires.counts.unheard += 1,
             }

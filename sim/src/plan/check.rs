@@ -78,13 +78,13 @@ impl PlanError {
 }
 
 /// A field and a description of its problem.
-type Complaint = (String, String);
+type FieldError = (String, String);
 
-fn demand(
+fn require(
     holds: bool,
     field: impl Into<String>,
     problem: impl Into<String>,
-) -> Result<(), Complaint> {
+) -> Result<(), FieldError> {
     match holds {
         true => Ok(()),
         false => Err((field.into(), problem.into())),
@@ -96,16 +96,16 @@ fn within<T: PartialOrd + std::fmt::Display>(
     low: T,
     high: T,
     field: impl Into<String>,
-) -> Result<(), Complaint> {
+) -> Result<(), FieldError> {
     // Written so that NaN is out of range.
     let holds = value >= low && value <= high;
-    demand(holds, field, format!("{value} is not in {low}..={high}"))
+    require(holds, field, format!("{value} is not in {low}..={high}"))
 }
 
 impl FaultPlan {
     /// Validates the plan. On failure, returns the field and a description of the problem.
     pub fn check(&self) -> Result<(), (String, String)> {
-        demand(
+        require(
             self.version == PLAN_VERSION,
             "version",
             format!(
@@ -124,7 +124,7 @@ impl FaultPlan {
         )?;
         self.network.check()?;
         self.disk.check()?;
-        demand(
+        require(
             self.clocks.len() == self.nodes as usize,
             "clocks",
             format!(
@@ -133,8 +133,8 @@ impl FaultPlan {
                 self.nodes
             ),
         )?;
-        for (place, clock) in self.clocks.iter().enumerate() {
-            let field = |name| format!("clocks[{place}].{name}");
+        for (index, clock) in self.clocks.iter().enumerate() {
+            let field = |name| format!("clocks[{index}].{name}");
             within(
                 clock.offset_ns.unsigned_abs(),
                 0,
@@ -159,17 +159,17 @@ impl FaultPlan {
         self.check_calls()
     }
 
-    fn check_calls(&self) -> Result<(), Complaint> {
+    fn check_calls(&self) -> Result<(), FieldError> {
         let calls = self.calls.as_deref().unwrap_or_default();
         let end = self.horizon_ns + self.liveness_ns;
         let (mut latest, mut numbers) = (0, BTreeMap::new());
-        for (place, call) in calls.iter().enumerate() {
-            let field = |name| format!("calls[{place}].{name}");
+        for (index, call) in calls.iter().enumerate() {
+            let field = |name| format!("calls[{index}].{name}");
             within(call.at_ns, latest, end, field("at_ns"))?;
             latest = call.at_ns;
             within(call.number, 0, MAX_CALL, field("number"))?;
             let before = numbers.insert(call.client, call.number);
-            demand(
+            require(
                 before.is_none_or(|before| before < call.number),
                 field("number"),
                 format!("call numbers of client {} must increase", call.client),
@@ -178,8 +178,8 @@ impl FaultPlan {
         Ok(())
     }
 
-    fn check_outcasts(&self) -> Result<(), Complaint> {
-        demand(
+    fn check_outcasts(&self) -> Result<(), FieldError> {
+        require(
             self.outcasts.is_empty() || self.outcasts.len() * 2 < self.nodes as usize,
             "outcasts",
             format!(
@@ -189,22 +189,22 @@ impl FaultPlan {
             ),
         )?;
         let mut seen = BTreeSet::new();
-        for (place, outcast) in self.outcasts.iter().enumerate() {
-            let field = format!("outcasts[{place}].node");
+        for (index, outcast) in self.outcasts.iter().enumerate() {
+            let field = format!("outcasts[{index}].node");
             let node = outcast.node;
             let problem = format!("node {node}, but the plan has {} nodes", self.nodes);
-            demand(node < self.nodes, field.clone(), problem)?;
-            demand(
+            require(node < self.nodes, field.clone(), problem)?;
+            require(
                 seen.insert(node),
                 field,
                 format!("node {node} is listed twice"),
             )?;
         }
-        for (place, outcast) in self.outcasts.iter().enumerate() {
+        for (index, outcast) in self.outcasts.iter().enumerate() {
             if let Affliction::Bridged { to } = outcast.kind {
-                demand(
+                require(
                     to < self.nodes && !seen.contains(&to),
-                    format!("outcasts[{place}].kind.bridged.to"),
+                    format!("outcasts[{index}].kind.bridged.to"),
                     format!("node {to} does not exist or is itself an outcast"),
                 )?;
             }
@@ -212,8 +212,8 @@ impl FaultPlan {
         Ok(())
     }
 
-    fn check_faults(&self) -> Result<(), Complaint> {
-        demand(
+    fn check_faults(&self) -> Result<(), FieldError> {
+        require(
             self.faults.len() <= MAX_FAULTS,
             "faults",
             format!(
@@ -223,20 +223,20 @@ impl FaultPlan {
         )?;
         let mut ids = BTreeSet::new();
         let mut latest = 0;
-        for (place, fault) in self.faults.iter().enumerate() {
-            let field = |name| format!("faults[{place}].{name}");
-            demand(
+        for (index, fault) in self.faults.iter().enumerate() {
+            let field = |name| format!("faults[{index}].{name}");
+            require(
                 ids.insert(fault.id),
                 field("id"),
                 format!("{} is already used by an earlier fault", fault.id),
             )?;
-            demand(
+            require(
                 fault.at_ns >= latest,
                 field("at_ns"),
                 format!("{} is earlier than the previous fault", fault.at_ns),
             )?;
             latest = fault.at_ns;
-            demand(
+            require(
                 fault.at_ns < self.horizon_ns,
                 field("at_ns"),
                 format!(
@@ -245,29 +245,29 @@ impl FaultPlan {
                 ),
             )?;
             if let Some(until) = fault.until_ns {
-                demand(
+                require(
                     fault.kind.lasts(),
                     field("until_ns"),
                     format!("a {} fault has no duration", fault.kind.name()),
                 )?;
-                demand(
+                require(
                     until > fault.at_ns,
                     field("until_ns"),
                     format!("{until} is not after at_ns"),
                 )?;
             }
-            self.check_kind(place, &fault.kind)?;
+            self.check_kind(index, &fault.kind)?;
         }
         Ok(())
     }
 
-    fn check_kind(&self, place: usize, kind: &FaultKind) -> Result<(), Complaint> {
-        let field = |name| format!("faults[{place}].kind.{}.{name}", kind.name());
+    fn check_kind(&self, index: usize, kind: &FaultKind) -> Result<(), FieldError> {
+        let field = |name| format!("faults[{index}].kind.{}.{name}", kind.name());
         for (name, targets) in kind.targets() {
-            demand(!targets.is_empty(), field(name), "must not be empty")?;
+            require(!targets.is_empty(), field(name), "must not be empty")?;
             for (at, target) in targets.iter().enumerate() {
                 if let Target::Node(node) = target {
-                    demand(
+                    require(
                         *node < self.nodes,
                         format!("{}[{at}]", field(name)),
                         format!("node {node}, but the plan has {} nodes", self.nodes),
@@ -276,7 +276,7 @@ impl FaultPlan {
             }
         }
         match kind {
-            FaultKind::Bridge { bridge, .. } => demand(
+            FaultKind::Bridge { bridge, .. } => require(
                 *bridge != Target::All,
                 field("bridge"),
                 "the bridge must be a single node",
@@ -314,7 +314,7 @@ impl FaultPlan {
 }
 
 impl NetworkProfile {
-    fn check(&self) -> Result<(), Complaint> {
+    fn check(&self) -> Result<(), FieldError> {
         within(self.delay_min_ns, 0, MAX_DELAY_NS, "network.delay_min_ns")?;
         within(self.delay_tail_ns, 0, MAX_DELAY_NS, "network.delay_tail_ns")?;
         within(self.variation, 1.0, 100.0, "network.variation")?;
@@ -334,7 +334,7 @@ impl NetworkProfile {
 }
 
 impl DiskProfile {
-    fn check(&self) -> Result<(), Complaint> {
+    fn check(&self) -> Result<(), FieldError> {
         for (name, time) in [
             ("read_ns", self.read_ns),
             ("write_ns", self.write_ns),
@@ -369,7 +369,7 @@ impl DiskProfile {
             within(weight, 0.0, 1e6, format!("disk.power_cut.{name}"))?;
         }
         let sum: f64 = weights.iter().map(|(_, weight)| weight).sum();
-        demand(
+        require(
             sum > 0.0,
             "disk.power_cut",
             "at least one sector weight must be positive",

@@ -112,8 +112,8 @@ fn swarm_rate(draws: &mut Draws, highest: f64) -> f64 {
 }
 
 fn network(draws: &mut Draws, menu: &Menu) -> NetworkProfile {
-    let most = menu.max_delay_ns.max(200 * US);
-    let mean = draws.magnitude(100 * US, most);
+    let max = menu.max_delay_ns.max(200 * US);
+    let mean = draws.magnitude(100 * US, max);
     // The share of the mean that is jitter ranges from none to nearly all.
     let tail = (mean as f64 * draws.unit()) as u64;
     NetworkProfile {
@@ -162,9 +162,9 @@ fn power_cut(draws: &mut Draws) -> PowerCutProfile {
     let mut weights = [0.0; 4];
     // Loss is always enabled, since it is the most common effect of a power cut.
     let always = 1;
-    for (place, weight) in weights.iter_mut().enumerate() {
+    for (index, weight) in weights.iter_mut().enumerate() {
         let drawn = chance(draws, 0.5, 4.0);
-        if draws.chance(0.7) || place == always {
+        if draws.chance(0.7) || index == always {
             *weight = drawn;
         }
     }
@@ -184,11 +184,11 @@ fn power_cut(draws: &mut Draws) -> PowerCutProfile {
 
 /// Draws the drift bound: either typical of a quartz oscillator, or anything up to the menu's maximum.
 fn drift_bound(draws: &mut Draws, menu: &Menu) -> u32 {
-    let (usual, most) = (
+    let (usual, max) = (
         u64::from(menu.max_drift_ppm.clamp(1, 200)),
         u64::from(menu.max_drift_ppm),
     );
-    let large = draws.magnitude(usual, most.max(usual)) as u32;
+    let large = draws.magnitude(usual, max.max(usual)) as u32;
     let largest = draws.chance(0.5);
     match draws.chance(0.5) {
         true if largest => menu.max_drift_ppm,
@@ -229,9 +229,9 @@ fn draw_extra_nodes(draws: &mut Draws, menu: &Menu) -> u32 {
 
 /// Draws a minority of nodes that stay faulty.
 fn outcasts(draws: &mut Draws, menu: &Menu, nodes: u32) -> Vec<Outcast> {
-    let most = u64::from(nodes.saturating_sub(1) / 2);
-    let count = draws.range(0, most.max(1)) as usize + 1;
-    if !draws.chance(menu.outcasts) || most == 0 {
+    let max = u64::from(nodes.saturating_sub(1) / 2);
+    let count = draws.range(0, max.max(1)) as usize + 1;
+    if !draws.chance(menu.outcasts) || max == 0 {
         return Vec::new();
     }
     let mut order: Vec<u32> = (0..nodes).collect();
@@ -304,8 +304,8 @@ fn faults(
                     false
                 }
             })
-            .expect("the lot is below the sum of weights");
-        let end = episodes.cook(*recipe, at, &mut draws);
+            .expect("the drawn value is below the sum of weights");
+        let end = episodes.add_episode(*recipe, at, &mut draws);
         // The next episode starts either right after this one starts, or after a gap.
         at = match draws.chance(haste) {
             true => at + draws.magnitude(menu.tempo_ns / 10 + 1, 4 * menu.tempo_ns + 1),

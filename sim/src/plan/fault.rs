@@ -330,29 +330,29 @@ impl Fault {
         leader: Option<u32>,
         horizon_ns: u64,
     ) -> Strike {
-        let mut cast = Cast {
+        let mut resolver = TargetResolver {
             nodes,
             leader,
             draws: Draws::new(seed, Domain::Target, u64::from(self.id)),
         };
         match &self.kind {
             FaultKind::Partition { side } => Strike::Network(Disturbance::Partition {
-                side: cast.nodes(side),
+                side: resolver.nodes(side),
             }),
             FaultKind::Bridge { side, bridge } => {
-                let side = cast.nodes(side);
-                let bridge = cast.bridge(*bridge, &side);
+                let side = resolver.nodes(side);
+                let bridge = resolver.bridge(*bridge, &side);
                 Strike::Network(Disturbance::Bridge { side, bridge })
             }
             FaultKind::Isolate { targets } => Strike::Network(Disturbance::Isolate {
-                endpoints: cast.nodes(targets),
+                endpoints: resolver.nodes(targets),
             }),
             FaultKind::OneWay { from, to } => {
-                let (from, to) = cast.both(from, to);
+                let (from, to) = resolver.both(from, to);
                 Strike::Network(Disturbance::OneWay { from, to })
             }
             FaultKind::Hold { from, to } => {
-                let (from, to) = cast.both(from, to);
+                let (from, to) = resolver.both(from, to);
                 let until = self.ends(horizon_ns);
                 Strike::Network(Disturbance::Hold { from, to, until })
             }
@@ -361,37 +361,37 @@ impl Fault {
                 to,
                 probability,
             } => {
-                let (from, to) = cast.both(from, to);
+                let (from, to) = resolver.both(from, to);
                 Strike::Network(Disturbance::Loss {
                     from,
                     to,
                     probability: *probability,
                 })
             }
-            FaultKind::Kill { targets } => Strike::Kill(cast.nodes(targets)),
+            FaultKind::Kill { targets } => Strike::Kill(resolver.nodes(targets)),
             FaultKind::Ambush { lives_ns, down_ns } => Strike::Ambush {
                 lives_ns: *lives_ns,
                 down_ns: *down_ns,
             },
             FaultKind::LateNews => Strike::LateNews,
             FaultKind::CutCandidates { cut_ns } => Strike::CutCandidates { cut_ns: *cut_ns },
-            FaultKind::PowerCut { targets } => Strike::PowerCut(cast.nodes(targets)),
-            FaultKind::Pause { targets } => Strike::Pause(cast.nodes(targets)),
+            FaultKind::PowerCut { targets } => Strike::PowerCut(resolver.nodes(targets)),
+            FaultKind::Pause { targets } => Strike::Pause(resolver.nodes(targets)),
             FaultKind::SlowDisk { targets, factor } => Strike::SlowDisk {
-                nodes: cast.nodes(targets),
+                nodes: resolver.nodes(targets),
                 factor: *factor,
             },
-            FaultKind::SyncError { targets } => Strike::SyncError(cast.nodes(targets)),
+            FaultKind::SyncError { targets } => Strike::SyncError(resolver.nodes(targets)),
             FaultKind::LoseDisk { targets, loss } => Strike::LoseDisk {
-                nodes: cast.nodes(targets),
+                nodes: resolver.nodes(targets),
                 loss: *loss,
             },
             FaultKind::ClockStep { targets, delta_ns } => Strike::ClockStep {
-                nodes: cast.nodes(targets),
+                nodes: resolver.nodes(targets),
                 delta_ns: *delta_ns,
             },
             FaultKind::ClockDrift { targets, drift_ppm } => Strike::ClockDrift {
-                nodes: cast.nodes(targets),
+                nodes: resolver.nodes(targets),
                 drift_ppm: *drift_ppm,
             },
         }
@@ -399,13 +399,13 @@ impl Fault {
 }
 
 /// Resolves symbolic targets to nodes when a fault begins.
-struct Cast {
+struct TargetResolver {
     nodes: u32,
     leader: Option<u32>,
     draws: Draws,
 }
 
-impl Cast {
+impl TargetResolver {
     /// Resolves targets to nodes, sorted and without duplicates.
     fn nodes(&mut self, targets: &[Target]) -> Vec<u32> {
         self.nodes_beside(targets, &[])

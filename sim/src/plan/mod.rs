@@ -15,7 +15,7 @@ mod recipe;
 mod shrink;
 mod turn;
 mod swarm_option;
-pub(crate) mod words;
+pub(crate) mod display;
 
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
@@ -205,17 +205,17 @@ impl FaultPlan {
         let mut steps = Vec::with_capacity(self.faults.len() * 2);
         let end = self.fork.map_or(u64::MAX, |fork| fork.at_ns);
         let begun = self.faults.iter().take_while(|fault| fault.at_ns <= end);
-        for (place, fault) in begun.enumerate() {
+        for (index, fault) in begun.enumerate() {
             steps.push(Step {
                 at_ns: fault.at_ns,
                 phase: Phase::Begin,
-                fault: place,
+                fault: index,
             });
             if fault.kind.lasts() {
                 steps.push(Step {
                     at_ns: fault.ends(self.horizon_ns),
                     phase: Phase::End,
-                    fault: place,
+                    fault: index,
                 });
             }
         }

@@ -51,9 +51,9 @@ fn line_of(json: &str, field: &str) -> usize {
 
 fn member<'a>(json: &'a str, step: &str) -> Option<&'a RawValue> {
     match step.parse::<usize>() {
-        Ok(place) => serde_json::from_str::<Vec<_>>(json)
+        Ok(index) => serde_json::from_str::<Vec<_>>(json)
             .ok()?
-            .get(place)
+            .get(index)
             .copied(),
         Err(_) => serde_json::from_str::<BTreeMap<String, _>>(json)
             .ok()?

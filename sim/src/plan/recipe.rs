@@ -28,7 +28,7 @@ impl<'a> Episodes<'a> {
     }
 
     /// Adds one episode starting at `at`. Returns the time at which its last fault begins or ends.
-    pub(super) fn cook(&mut self, recipe: Recipe, at: u64, draws: &mut Draws) -> u64 {
+    pub(super) fn add_episode(&mut self, recipe: Recipe, at: u64, draws: &mut Draws) -> u64 {
         match recipe {
             Recipe::Partition => self.partition(at, draws),
             Recipe::Flap => self.flap(at, draws),
@@ -39,18 +39,18 @@ impl<'a> Episodes<'a> {
             Recipe::Splinter => self.splinter(at, draws),
             Recipe::LeaderHunt => self.leader_hunt(at, draws),
             Recipe::Kill => {
-                let targets = self.someone(draws);
+                let targets = self.pick_node(draws);
                 self.kill(at, draws, targets)
             }
             Recipe::RollingKills => self.rolling_kills(at, draws),
             Recipe::CrashLoop => self.crash_loop(at, draws),
             Recipe::PowerCut => {
-                let targets = self.someone(draws);
+                let targets = self.pick_node(draws);
                 self.power_cut(at, draws, targets)
             }
             Recipe::Blackout => self.blackout(at, draws),
             Recipe::Pause => {
-                let targets = self.someone(draws);
+                let targets = self.pick_node(draws);
                 let until = at + draws.magnitude(50 * MS, 8_000 * MS);
                 self.add(at, until, FaultKind::Pause { targets })
             }
@@ -58,7 +58,7 @@ impl<'a> Episodes<'a> {
             Recipe::LossBurst => self.loss_burst(at, draws),
             Recipe::SlowDisk => self.slow_disk(at, draws),
             Recipe::SyncError => {
-                let targets = self.someone(draws);
+                let targets = self.pick_node(draws);
                 let until = at + down_time(draws);
                 self.add(at, until, FaultKind::SyncError { targets })
             }
@@ -95,14 +95,14 @@ impl<'a> Episodes<'a> {
 
     /// Adds a fault that takes `count` nodes down, unless that would exceed the menu's limit.
     fn take_down(&mut self, at: u64, until: u64, count: u32, kind: FaultKind) -> u64 {
-        let most = self.menu.max_down.unwrap_or(u32::MAX);
+        let max = self.menu.max_down.unwrap_or(u32::MAX);
         let already: u32 = self
             .down
             .iter()
             .filter(|(from, to, _)| *from < until && at < *to)
             .map(|(_, _, count)| count)
             .sum();
-        if already.saturating_add(count) > most {
+        if already.saturating_add(count) > max {
             return at;
         }
         self.down.push((at, until, count));
@@ -120,7 +120,7 @@ impl<'a> Episodes<'a> {
     }
 
     /// Picks one node, often the leader.
-    fn someone(&self, draws: &mut Draws) -> Vec<Target> {
+    fn pick_node(&self, draws: &mut Draws) -> Vec<Target> {
         let node = draws.range(0, u64::from(self.nodes)) as u32;
         vec![match draws.range(0, 10) {
             0..5 => Target::Leader,
@@ -131,17 +131,17 @@ impl<'a> Episodes<'a> {
 
     /// Picks one side of a partition. With two or more nodes, it is a non-empty proper subset.
     fn side(&self, draws: &mut Draws) -> Vec<Target> {
-        let most = u64::from(self.nodes.max(2));
+        let max = u64::from(self.nodes.max(2));
         if draws.chance(0.5) {
             // The leader in a minority: it stays leader but cannot commit.
-            let minority = draws.range(1, most / 2 + 1) as usize;
+            let minority = draws.range(1, max / 2 + 1) as usize;
             let mut side = vec![Target::Leader];
             side.resize(minority, Target::Follower);
             return side;
         }
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         draws.shuffle(&mut nodes);
-        let size = draws.range(1, most) as usize;
+        let size = draws.range(1, max) as usize;
         nodes.truncate(size);
         nodes.sort_unstable();
         nodes.into_iter().map(Target::Node).collect()
@@ -177,7 +177,7 @@ impl<'a> Episodes<'a> {
     }
 
     fn one_way(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let some = self.someone(draws);
+        let some = self.pick_node(draws);
         let others = match draws.chance(0.6) {
             true => vec![Target::All],
             false => vec![Target::Follower],
@@ -249,8 +249,8 @@ impl<'a> Episodes<'a> {
         let mute = at + draws.magnitude(1 + tempo / 30, tempo);
         let (from, to) = (leader, all);
         self.add(mute, back, FaultKind::OneWay { from, to });
-        let told = back + draws.magnitude(1 + tempo / 10, 10 * tempo);
-        self.add(at, told, FaultKind::LateNews)
+        let delivered_at = back + draws.magnitude(1 + tempo / 10, 10 * tempo);
+        self.add(at, delivered_at, FaultKind::LateNews)
     }
 
     fn cut_candidates(&mut self, at: u64, draws: &mut Draws) -> u64 {
@@ -289,8 +289,8 @@ impl<'a> Episodes<'a> {
         let overlap = draws.chance(0.5);
         for node in nodes {
             let back = self.kill(at, draws, vec![Target::Node(node)]);
-            let pause = draws.magnitude(50 * MS, 1_500 * MS);
-            at = if overlap { at } else { back } + pause;
+            let delay = draws.magnitude(50 * MS, 1_500 * MS);
+            at = if overlap { at } else { back } + delay;
         }
         at
     }
@@ -363,8 +363,8 @@ impl<'a> Episodes<'a> {
         let all = vec![Target::All];
         let (from, to) = match draws.range(0, 3) {
             0 => (all.clone(), all),
-            1 => (self.someone(draws), all),
-            _ => (all, self.someone(draws)),
+            1 => (self.pick_node(draws), all),
+            _ => (all, self.pick_node(draws)),
         };
         let probability = draws.range(100, 900) as f64 / 1_000.0;
         let until = at + draws.magnitude(500 * MS, 8_000 * MS);
@@ -383,13 +383,13 @@ impl<'a> Episodes<'a> {
         if draws.chance(0.3) {
             return self.slow_voter(at, draws);
         }
-        let targets = self.someone(draws);
+        let targets = self.pick_node(draws);
         let factor = draws.magnitude(3, 100) as u32;
         let until = at + draws.magnitude(500 * MS, 8_000 * MS);
         let kind = FaultKind::SlowDisk { targets, factor };
         self.add(at, until, kind);
         if draws.chance(0.4) {
-            let targets = self.someone(draws);
+            let targets = self.pick_node(draws);
             let strike = draws.range(at, until);
             self.power_cut(strike, draws, targets);
         }
@@ -416,7 +416,7 @@ impl<'a> Episodes<'a> {
     fn lose_disk(&mut self, at: u64, draws: &mut Draws) -> u64 {
         let targets = match draws.chance(0.7) {
             true => vec![Target::Follower],
-            false => self.someone(draws),
+            false => self.pick_node(draws),
         };
         let loss = *draws.pick(&[Loss::Everything, Loss::Everything, Loss::Log, Loss::Vote]);
         let until = at + draws.magnitude(20 * MS, 2_000 * MS);
@@ -443,10 +443,10 @@ impl<'a> Episodes<'a> {
     }
 
     fn clock_step(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let targets = self.someone(draws);
-        let most = self.menu.max_step_ns;
-        if most > 0 {
-            let size = draws.magnitude(most.min(MS), most) as i64;
+        let targets = self.pick_node(draws);
+        let max = self.menu.max_step_ns;
+        if max > 0 {
+            let size = draws.magnitude(max.min(MS), max) as i64;
             let delta_ns = if draws.chance(0.5) { size } else { -size };
             self.add(at, at, FaultKind::ClockStep { targets, delta_ns });
         }
@@ -457,9 +457,9 @@ impl<'a> Episodes<'a> {
         if draws.chance(0.5) {
             return self.slow_leader(at, draws);
         }
-        let targets = self.someone(draws);
-        let most = self.drift as i32;
-        let drift_ppm = if draws.chance(0.5) { most } else { -most };
+        let targets = self.pick_node(draws);
+        let max = self.drift as i32;
+        let drift_ppm = if draws.chance(0.5) { max } else { -max };
         let until = at + draws.magnitude(1_000 * MS, 20_000 * MS);
         self.add(at, until, FaultKind::ClockDrift { targets, drift_ppm })
     }
@@ -467,13 +467,13 @@ impl<'a> Episodes<'a> {
     /// Repeatedly partitions the leader while its clock is as slow, and the others' as fast, as allowed. The others'
     /// timeouts can then expire while the leader still considers its lease valid.
     fn slow_leader(&mut self, at: u64, draws: &mut Draws) -> u64 {
-        let (tempo, most) = (self.menu.tempo_ns, self.drift as i32);
+        let (tempo, max) = (self.menu.tempo_ns, self.drift as i32);
         let others = vec![Target::Follower; self.nodes.clamp(2, 10) as usize - 1];
         let mut strike = at;
         for _ in 0..draws.range(2, 5) {
             strike += draws.magnitude(tempo / 2 + 1, 8 * tempo);
             let healed = strike + draws.magnitude(2 * tempo, 10 * tempo);
-            for (targets, drift_ppm) in [(vec![Target::Leader], -most), (others.clone(), most)] {
+            for (targets, drift_ppm) in [(vec![Target::Leader], -max), (others.clone(), max)] {
                 self.add(strike, healed, FaultKind::ClockDrift { targets, drift_ppm });
             }
             let side = vec![Target::Leader];

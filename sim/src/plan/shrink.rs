@@ -41,7 +41,7 @@ const SLACK_NS: u64 = 2_000_000_000;
 /// Minimum fault duration in nanoseconds. Reports would show anything shorter as zero.
 const SHORTEST_NS: u64 = 1_000_000;
 /// Gaps between events longer than this many nanoseconds are shortened.
-const PAUSE_NS: u64 = 50_000_000;
+const MAX_GAP_NS: u64 = 50_000_000;
 /// Rounding units in nanoseconds. Times are rounded to the coarsest one that preserves the failure.
 const UNITS_NS: [u64; 4] = [100_000_000, 10_000_000, 1_000_000, 1_000];
 
@@ -60,48 +60,48 @@ pub fn shrink(
     failed_at: u64,
     trial: &mut Trial,
 ) -> FaultPlan {
-    let mut story = Story {
+    let mut shrinker = Shrinker {
         plan: plan.clone(),
         failed_at,
         trial,
     };
     // Pin the calls first, while the run is still exactly the one that made them.
-    if story.plan.calls.is_none() && !calls.is_empty() {
+    if shrinker.plan.calls.is_none() && !calls.is_empty() {
         let mut calls = calls.to_vec();
         calls.sort_by_key(|call| (call.at_ns, call.client));
         calls.retain(|call| call.at_ns <= plan.horizon_ns + plan.liveness_ns);
-        story.attempt_with(
+        shrinker.attempt_with(
             EFFORTS[1].courses,
             vec![FaultPlan {
                 calls: Some(calls),
-                ..story.plan.clone()
+                ..shrinker.plan.clone()
             }],
         );
     }
-    story.end_early(SLACK_NS);
-    story.simplify_swarm_options(1);
+    shrinker.end_early(SLACK_NS);
+    shrinker.simplify_swarm_options(1);
     for effort in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
-        story.attempt_with(
+        shrinker.attempt_with(
             effort.courses,
             vec![FaultPlan {
                 tight: true,
-                ..story.plan.clone()
+                ..shrinker.plan.clone()
             }],
         );
-        story.settle(effort);
-        if !story.is_long() {
+        shrinker.settle(effort);
+        if !shrinker.is_long() {
             break;
         }
     }
-    story.settle(EFFORTS[0]);
-    story.attempt(vec![FaultPlan {
+    shrinker.settle(EFFORTS[0]);
+    shrinker.attempt(vec![FaultPlan {
         tight: false,
-        ..story.plan.clone()
+        ..shrinker.plan.clone()
     }]);
-    story.end_early(0);
-    story.round();
-    story.plan
+    shrinker.end_early(0);
+    shrinker.round();
+    shrinker.plan
 }
 
 /// The effort to spend on shrinking.
@@ -113,13 +113,13 @@ struct Effort {
     parts: usize,
 }
 
-struct Story<'a, 'b> {
+struct Shrinker<'a, 'b> {
     plan: FaultPlan,
     failed_at: u64,
     trial: &'a mut Trial<'b>,
 }
 
-impl Story<'_, '_> {
+impl Shrinker<'_, '_> {
     /// Removes everything that is not needed to reproduce the failure.
     fn settle(&mut self, effort: Effort) {
         for _ in 0..ROUNDS {
@@ -133,7 +133,7 @@ impl Story<'_, '_> {
             // Tight timing rarely reproduces under other seed offsets, so shorten times last.
             if !self.is_long() {
                 self.shorten_faults();
-                self.hurry();
+                self.shorten_gaps();
             }
             if self.plan == before {
                 break;
@@ -150,7 +150,7 @@ impl Story<'_, '_> {
     /// Adopts the first of these plans that fails in the same way. Returns its index.
     fn attempt(&mut self, plans: Vec<FaultPlan>) -> Option<usize> {
         let is_new = |plan: &FaultPlan| *plan != self.plan && plan.check().is_ok();
-        let (places, mut plans): (Vec<usize>, Vec<FaultPlan>) = plans
+        let (indexes, mut plans): (Vec<usize>, Vec<FaultPlan>) = plans
             .into_iter()
             .enumerate()
             .filter(|(_, plan)| is_new(plan))
@@ -161,10 +161,10 @@ impl Story<'_, '_> {
         let (first, failed_at) = (self.trial)(&plans)?;
         self.plan = plans.swap_remove(first);
         self.failed_at = failed_at;
-        Some(places[first])
+        Some(indexes[first])
     }
 
-    /// Like [`attempt`](Story::attempt), but runs each plan with `courses` different seed offsets.
+    /// Like [`attempt`](Shrinker::attempt), but runs each plan with `courses` different seed offsets.
     fn attempt_with(&mut self, courses: u32, plans: Vec<FaultPlan>) -> Option<usize> {
         let mut all = Vec::new();
         for plan in plans {
@@ -175,7 +175,7 @@ impl Story<'_, '_> {
                 ..plan.clone()
             }));
         }
-        self.attempt(all).map(|place| place / courses as usize)
+        self.attempt(all).map(|index| index / courses as usize)
     }
 
     /// Ends the run `slack` nanoseconds after the violation. A violation detected at the end may also occur in a
@@ -300,7 +300,7 @@ impl Story<'_, '_> {
             |plan| {
                 plan.drift_bound_ppm = plan
                     .drift_bound_ppm
-                    .min(most_drift(plan).max(usual_drift_bound()))
+                    .min(max_drift(plan).max(usual_drift_bound()))
             },
             |plan| plan.network.loss = 0.0,
             |plan| plan.network.duplication = 0.0,
@@ -322,10 +322,10 @@ impl Story<'_, '_> {
 
     /// Shortens faults and reduces their targets.
     fn shorten_faults(&mut self) {
-        for place in 0..self.plan.faults.len() {
+        for index in 0..self.plan.faults.len() {
             let shorter = |part: u64| {
                 let mut plan = self.plan.clone();
-                let fault = &mut plan.faults[place];
+                let fault = &mut plan.faults[index];
                 let lasts = fault.ends(plan.horizon_ns) - fault.at_ns;
                 fault.until_ns = fault
                     .kind
@@ -335,10 +335,10 @@ impl Story<'_, '_> {
             };
             let plans = [16, 4, 2].map(shorter);
             self.attempt(plans.to_vec());
-            while let Some(fewer) = fewer_targets(&self.plan.faults[place]) {
+            while let Some(fewer) = fewer_targets(&self.plan.faults[index]) {
                 let with = |fault| {
                     let mut plan = self.plan.clone();
-                    plan.faults[place] = fault;
+                    plan.faults[index] = fault;
                     plan
                 };
                 let plans = fewer.into_iter().map(with).collect();
@@ -350,12 +350,12 @@ impl Story<'_, '_> {
     }
 
     /// Shortens the gaps between events.
-    fn hurry(&mut self) {
+    fn shorten_gaps(&mut self) {
         let mut after = 0;
         while let Some(next) = times(&self.plan).into_iter().find(|at| *at > after) {
-            let pause = next - after;
-            if pause > PAUSE_NS {
-                let plans = [8, 4, 2].map(|part| self.earlier(after, pause - pause / part));
+            let gap = next - after;
+            if gap > MAX_GAP_NS {
+                let plans = [8, 4, 2].map(|part| self.earlier(after, gap - gap / part));
                 self.attempt(plans.to_vec());
             }
             after = times(&self.plan)
@@ -403,7 +403,7 @@ impl Story<'_, '_> {
 }
 
 /// Returns the largest drift of any clock. Nodes configured with a lower bound would fail without a bug.
-fn most_drift(plan: &FaultPlan) -> u32 {
+fn max_drift(plan: &FaultPlan) -> u32 {
     let of_faults = plan.faults.iter().filter_map(|fault| match fault.kind {
         FaultKind::ClockDrift { drift_ppm, .. } => Some(drift_ppm),
         _ => None,
@@ -439,9 +439,9 @@ fn fewer_targets(fault: &Fault) -> Option<Vec<Fault>> {
     let mut fewer = Vec::new();
     for list in 0..targets_mut(&mut fault.kind.clone()).len() {
         let count = targets_mut(&mut fault.kind.clone())[list].len();
-        for place in (0..count).filter(|_| count > 1) {
+        for index in (0..count).filter(|_| count > 1) {
             let mut other = fault.clone();
-            targets_mut(&mut other.kind)[list].remove(place);
+            targets_mut(&mut other.kind)[list].remove(index);
             fewer.push(other);
         }
     }
@@ -540,7 +540,7 @@ mod tests {
         let small = shrink(&plan, &[], at, &mut |plans| {
             runs += plans.len();
             let mut ends = plans.iter().map(fails).enumerate();
-            ends.find_map(|(place, at)| Some((place, at?)))
+            ends.find_map(|(index, at)| Some((index, at?)))
         });
         assert!(fails(&small).is_some());
         assert_eq!(small.faults.len(), 2, "{small:?}");

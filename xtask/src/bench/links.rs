@@ -27,7 +27,7 @@ pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
     output.note("measuring links; keep the machine otherwise idle");
     let spinner = output.spinner("measuring links");
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let rows: Vec<CheckerRow> = worker.ask(&arguments)?;
+    let rows: Vec<CheckerRow> = worker.query(&arguments)?;
     spinner.finish_and_clear();
     match output {
         Output::Json => println!("{}", crate::json(&rows)),

@@ -74,7 +74,7 @@ impl<'a> Hunter<'a> {
     }
 
     fn clean_hash(&self, bug: &MutantInfo, seed: u64) -> Result<String, XtaskError> {
-        let clean = || self.clean.lock().expect("no thread panics with it");
+        let clean = || self.clean.lock().expect("the lock is not poisoned");
         let key = (bug.scenario.clone(), bug.lane, seed);
         if let Some(hash) = clean().get(&key) {
             return Ok(hash.clone());

@@ -71,8 +71,8 @@ pub fn pack(
 
     let deploy = root.join("engine/deploy");
     let name = format!("{NAME}-{version}-{}-linux", std::env::consts::ARCH);
-    let folder = work.path().join(&name);
-    install(&stripped, &folder.join("engine"), 0o755)?;
+    let directory = work.path().join(&name);
+    install(&stripped, &directory.join("engine"), 0o755)?;
     for file in [
         "holdfast.service",
         "node.toml",
@@ -80,12 +80,12 @@ pub fn pack(
         "UPGRADE.md",
         "dashboard.json",
     ] {
-        install(&deploy.join(file), &folder.join(file), 0o644)?;
+        install(&deploy.join(file), &directory.join(file), 0o644)?;
     }
-    install(&root.join("LICENSE"), &folder.join("LICENSE"), 0o644)?;
+    install(&root.join("LICENSE"), &directory.join("LICENSE"), 0o644)?;
     let notices_file = work.path().join(NOTICES);
     std::fs::write(&notices_file, notices).map_err(XtaskError::io("write the licence notices"))?;
-    install(&notices_file, &folder.join(NOTICES), 0o644)?;
+    install(&notices_file, &directory.join(NOTICES), 0o644)?;
     let tarball = out.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "--sort=name", "-C"]);
@@ -119,7 +119,7 @@ fn debian(
     let deploy = root.join("engine/deploy");
     let tree = work.join("debian");
     install(engine, &tree.join("usr/bin/engine"), 0o755)?;
-    for (file, place) in [
+    for (file, destination) in [
         (
             "holdfast.service",
             "usr/lib/systemd/system/holdfast.service",
@@ -131,7 +131,7 @@ fn debian(
         ("../../LICENSE", "usr/share/doc/holdfast/copyright"),
         ("debian/conffiles", "DEBIAN/conffiles"),
     ] {
-        install(&deploy.join(file), &tree.join(place), 0o644)?;
+        install(&deploy.join(file), &tree.join(destination), 0o644)?;
     }
     install(
         &work.join(NOTICES),
@@ -139,8 +139,8 @@ fn debian(
         0o644,
     )?;
     for script in ["postinst", "prerm", "postrm"] {
-        let place = tree.join("DEBIAN").join(script);
-        install(&deploy.join("debian").join(script), &place, 0o755)?;
+        let destination = tree.join("DEBIAN").join(script);
+        install(&deploy.join("debian").join(script), &destination, 0o755)?;
     }
     let bytes = read(engine)?;
     let control = String::from_utf8_lossy(&read(&deploy.join("debian/control"))?)
@@ -148,8 +148,8 @@ fn debian(
         .replace("{architecture}", architecture)
         .replace("{kilobytes}", &bytes.len().div_ceil(1024).to_string())
         .replace("{glibc}", &glibc(&bytes));
-    let place = tree.join("DEBIAN/control");
-    std::fs::write(&place, control).map_err(XtaskError::io("write the control file"))?;
+    let destination = tree.join("DEBIAN/control");
+    std::fs::write(&destination, control).map_err(XtaskError::io("write the control file"))?;
 
     let package = out.join(format!("{NAME}_{version}_{architecture}.deb"));
     let mut build = Command::new("dpkg-deb");
@@ -180,8 +180,8 @@ fn glibc(program: &[u8]) -> String {
 fn install(from: &Path, to: &Path, mode: u32) -> Result<(), XtaskError> {
     use std::os::unix::fs::PermissionsExt;
     let what = || format!("copy {} to {}", from.display(), to.display());
-    let folder = to.parent().expect("a file in a folder");
-    std::fs::create_dir_all(folder).map_err(XtaskError::io(what()))?;
+    let directory = to.parent().expect("the file has a parent directory");
+    std::fs::create_dir_all(directory).map_err(XtaskError::io(what()))?;
     std::fs::copy(from, to).map_err(XtaskError::io(what()))?;
     let permissions = std::fs::Permissions::from_mode(mode);
     std::fs::set_permissions(to, permissions).map_err(XtaskError::io(what()))

@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 
 /// The number of output lines to keep.
-const REMEMBERED: usize = 60;
+const MAX_KEPT_LINES: usize = 60;
 /// The number of lines of a panic message to show.
-const SHOWN: usize = 6;
+const MAX_PANIC_LINES: usize = 6;
 
 /// The progress of a fuzzing process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Status {
 
 /// The parsed output of the process.
 #[derive(Debug, Default)]
-struct Said {
+struct ProcessOutput {
     status: Status,
     /// The path to which the process wrote a failing input.
     artifact: Option<PathBuf>,
@@ -65,17 +65,17 @@ struct Said {
     has_ended: bool,
 }
 
-impl Said {
+impl ProcessOutput {
     fn read(&mut self, line: String) {
         self.status.read(&line);
         if let Some((_, path)) = line.split_once("Test unit written to ") {
             self.artifact = Some(path.trim().into());
         }
         let is_panic = line.contains("panicked at") || line.starts_with("==");
-        if is_panic || (1..SHOWN).contains(&self.panic.len()) {
+        if is_panic || (1..MAX_PANIC_LINES).contains(&self.panic.len()) {
             self.panic.push(line.clone());
         }
-        if self.lines.len() == REMEMBERED {
+        if self.lines.len() == MAX_KEPT_LINES {
             self.lines.pop_front();
         }
         self.lines.push_back(line);
@@ -90,14 +90,14 @@ pub struct Ended {
     /// The path of the failing input, under the configured artifact prefix.
     pub artifact: Option<PathBuf>,
     /// The start of the panic or crash report.
-    pub last_words: String,
+    pub panic_message: String,
 }
 
 /// A running libFuzzer process.
 #[derive(Debug)]
 pub struct Job {
     child: Mutex<Child>,
-    said: Arc<Mutex<Said>>,
+    output: Arc<Mutex<ProcessOutput>>,
     reader: JoinHandle<()>,
 }
 
@@ -116,37 +116,37 @@ impl Job {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(XtaskError::io("start libFuzzer"))?;
-        let stderr = child.stderr.take().expect("it was piped");
-        let said = Arc::new(Mutex::new(Said::default()));
-        let heard = said.clone();
+        let stderr = child.stderr.take().expect("the stream is piped");
+        let output = Arc::new(Mutex::new(ProcessOutput::default()));
+        let shared_output = output.clone();
         let reader = std::thread::spawn(move || {
             let lines = BufReader::new(stderr).split(b'\n');
             for line in lines.map_while(Result::ok) {
-                lock(&heard).read(String::from_utf8_lossy(&line).into_owned());
+                lock(&shared_output).read(String::from_utf8_lossy(&line).into_owned());
             }
-            lock(&heard).has_ended = true;
+            lock(&shared_output).has_ended = true;
         });
         Ok(Job {
             child: Mutex::new(child),
-            said,
+            output,
             reader,
         })
     }
 
     /// Returns the current progress.
     pub fn status(&self) -> Status {
-        lock(&self.said).status
+        lock(&self.output).status
     }
 
     /// Returns whether the process has closed its standard error.
     pub fn has_ended(&self) -> bool {
-        lock(&self.said).has_ended
+        lock(&self.output).has_ended
     }
 
     /// Returns whether the process ended with a failing input.
     pub fn has_failed(&self) -> bool {
-        let said = lock(&self.said);
-        said.has_ended && said.artifact.is_some()
+        let output = lock(&self.output);
+        output.has_ended && output.artifact.is_some()
     }
 
     /// Kills the process. Its findings are already on disk.
@@ -161,19 +161,19 @@ impl Job {
             .wait()
             .map_err(XtaskError::io("wait for libFuzzer"))?;
         let _ = self.reader.join();
-        let said = lock(&self.said);
+        let output = lock(&self.output);
         // A killed process has no exit code.
-        if said.artifact.is_none() && status.code().is_some_and(|code| code != 0) {
-            let words: Vec<&str> = said.lines.iter().map(String::as_str).collect();
+        if output.artifact.is_none() && status.code().is_some_and(|code| code != 0) {
+            let words: Vec<&str> = output.lines.iter().map(String::as_str).collect();
             return Err(XtaskError::Worker {
                 command: "libFuzzer".to_string(),
                 problem: format!("exited with {status}:\n{}", words.join("\n")),
             });
         }
         Ok(Ended {
-            executed: said.status.executed,
-            artifact: said.artifact.clone(),
-            last_words: said.panic.join("\n"),
+            executed: output.status.executed,
+            artifact: output.artifact.clone(),
+            panic_message: output.panic.join("\n"),
         })
     }
 }
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(ended.executed, 12);
         assert_eq!(ended.artifact, Some("a/crash-1".into()));
         assert!(
-            ended.last_words.contains("panicked at x.rs:1\nit broke"),
+            ended.panic_message.contains("panicked at x.rs:1\nit broke"),
             "{ended:?}"
         );
     }

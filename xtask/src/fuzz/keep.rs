@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// File name prefixes of inputs that caused a failure. These are kept regardless of coverage.
-const BROKE: [&str; 4] = ["crash-", "timeout-", "oom-", "slow-unit-"];
+const FAILURE_PREFIXES: [&str; 4] = ["crash-", "timeout-", "oom-", "slow-unit-"];
 
 /// Statistics of the kept inputs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,15 +37,15 @@ pub fn merge(
         .stdin(Stdio::null())
         .output()
         .map_err(XtaskError::io("start libFuzzer"))?;
-    let said = String::from_utf8_lossy(&merging.stderr);
+    let stderr = String::from_utf8_lossy(&merging.stderr);
     if !merging.status.success() {
         return Err(XtaskError::Worker {
             command: format!("{} -set_cover_merge=1", program.display()),
-            problem: format!("exited with {}:\n{said}", merging.status),
+            problem: format!("exited with {}:\n{stderr}", merging.status),
         });
     }
     replace(kept, fewest.path())?;
-    measure(kept, edges(&said))
+    measure(kept, edges(&stderr))
 }
 
 /// Counts the inputs in `kept` and their bytes.
@@ -65,9 +65,9 @@ pub fn measure(kept: &Path, edges: u64) -> Result<Merged, XtaskError> {
 }
 
 /// Returns the edge coverage before minimisation, from lines such as `#71 DONE  cov: 1445 exec/s: 0`.
-fn edges(said: &str) -> u64 {
-    let told = said.split("cov: ").skip(1);
-    let numbers = told.filter_map(|rest| rest.split_whitespace().next()?.parse().ok());
+fn edges(stderr: &str) -> u64 {
+    let counts = stderr.split("cov: ").skip(1);
+    let numbers = counts.filter_map(|rest| rest.split_whitespace().next()?.parse().ok());
     numbers.max().unwrap_or(0)
 }
 
@@ -75,7 +75,7 @@ fn edges(said: &str) -> u64 {
 fn replace(kept: &Path, fewest: &Path) -> Result<(), XtaskError> {
     let name = |file: &Path| file.file_name().unwrap_or_default().to_os_string();
     for file in files(kept)? {
-        let has_broken = BROKE
+        let has_broken = FAILURE_PREFIXES
             .iter()
             .any(|broke| name(&file).to_string_lossy().starts_with(broke));
         if !has_broken && !fewest.join(name(&file)).is_file() {
@@ -84,17 +84,17 @@ fn replace(kept: &Path, fewest: &Path) -> Result<(), XtaskError> {
         }
     }
     for file in files(fewest)? {
-        let place = kept.join(name(&file));
-        let what = format!("write {}", place.display());
-        std::fs::copy(&file, &place).map_err(XtaskError::io(what))?;
+        let destination = kept.join(name(&file));
+        let what = format!("write {}", destination.display());
+        std::fs::copy(&file, &destination).map_err(XtaskError::io(what))?;
     }
     Ok(())
 }
 
-fn files(folder: &Path) -> Result<Vec<PathBuf>, XtaskError> {
-    let what = || format!("list {}", folder.display());
+fn files(directory: &Path) -> Result<Vec<PathBuf>, XtaskError> {
+    let what = || format!("list {}", directory.display());
     let mut files = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(XtaskError::io(what()))? {
+    for entry in std::fs::read_dir(directory).map_err(XtaskError::io(what()))? {
         files.push(entry.map_err(XtaskError::io(what()))?.path());
     }
     files.sort();

@@ -80,7 +80,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     for target in &targets {
         let program = build(root, target, output)?;
         let report = fuzz(root, target, &program, arguments, output)?;
-        output.note(&told(target, &report));
+        output.note(&format_report(target, &report));
         reports.push(report);
     }
     if output == Output::Json {
@@ -105,7 +105,7 @@ fn chosen(name: Option<&str>) -> Result<Vec<Target>, XtaskError> {
 }
 
 /// Formats a report, with next steps for each failing input.
-fn told(target: &Target, report: &Report) -> String {
+fn format_report(target: &Target, report: &Report) -> String {
     let package = target.package();
     let fixtures = target.fixtures();
     let Report {
@@ -195,9 +195,9 @@ fn fuzz(
 ) -> Result<Report, XtaskError> {
     let kept = root.join(target.fixtures());
     let corpus = root.join("target/fuzz/corpus").join(target.name);
-    for folder in [&kept, &corpus] {
-        std::fs::create_dir_all(folder)
-            .map_err(XtaskError::io(format!("make {}", folder.display())))?;
+    for directory in [&kept, &corpus] {
+        std::fs::create_dir_all(directory)
+            .map_err(XtaskError::io(format!("make {}", directory.display())))?;
     }
     let seconds = arguments.minutes * 60;
     let mut jobs = Vec::new();
@@ -227,11 +227,11 @@ fn fuzz(
         let Ended {
             executed,
             artifact,
-            last_words,
+            panic_message,
         } = job.wait()?;
         executions += executed;
         if let Some(artifact) = artifact {
-            output.note(&last_words);
+            output.note(&panic_message);
             broken_by.push(artifact);
         }
     }
@@ -255,7 +255,7 @@ fn fuzz(
 fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
     let began = Instant::now();
     let bar = output.bar(span.as_secs(), target.name);
-    let mut told = 0;
+    let mut reported = 0;
     while !jobs.iter().all(Job::has_ended) {
         std::thread::sleep(Duration::from_millis(200));
         if jobs.iter().any(Job::has_failed) {
@@ -266,9 +266,9 @@ fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
         bar.set_position(passed);
         bar.set_message(message.clone());
         // Without a visible progress bar, print one line per minute.
-        if bar.is_hidden() && passed / 60 > told {
-            told = passed / 60;
-            output.note(&format!("{}: {told} min, {message}", target.name));
+        if bar.is_hidden() && passed / 60 > reported {
+            reported = passed / 60;
+            output.note(&format!("{}: {reported} min, {message}", target.name));
         }
     }
     bar.finish_and_clear();
@@ -276,13 +276,13 @@ fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
 
 /// Formats the combined progress of jobs that share a corpus.
 fn progress(status: &[Status]) -> String {
-    let most = |value: fn(&Status) -> u64| status.iter().map(value).max().unwrap_or(0);
+    let max = |value: fn(&Status) -> u64| status.iter().map(value).max().unwrap_or(0);
     let executed: u64 = status.iter().map(|status| status.executed).sum();
     let speed: u64 = status.iter().map(|status| status.per_second).sum();
     format!(
         "{executed} executions, {speed}/s, {} edges, {} inputs in the corpus",
-        most(|status| status.edges),
-        most(|status| status.inputs)
+        max(|status| status.edges),
+        max(|status| status.inputs)
     )
 }
 
@@ -328,11 +328,11 @@ mod tests {
             broken_by: Vec::new(),
         };
         let fine = "codec: 5 executions, 6 edges covered, 7 inputs (8 bytes) kept in fixtures/fuzz/kademlia/codec";
-        assert_eq!(told(&TARGETS[0], &report), fine);
+        assert_eq!(format_report(&TARGETS[0], &report), fine);
         report
             .broken_by
             .push("fixtures/fuzz/kademlia/codec/crash-12".into());
-        let text = told(&TARGETS[0], &report);
+        let text = format_report(&TARGETS[0], &report);
         assert!(
             text.starts_with(fine)
                 && text.contains("FAILED on input fixtures/fuzz/kademlia/codec/crash-12\n")

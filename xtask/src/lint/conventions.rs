@@ -25,19 +25,19 @@ const TOP: [&str; 12] = [
 /// Top-level entries that may exist but are not in the repository.
 const IGNORED: [&str; 2] = ["target", "holdfast-data"];
 /// The directories that contain the project's source.
-const ROOMS: [&str; 6] = ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
+const SOURCE_DIRECTORIES: [&str; 6] = ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
 
 /// Checks the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = top(root)?;
-    for room in ROOMS.iter().filter(|room| root.join(room).is_dir()) {
-        for file in files(root, Path::new(room), &[".rs", ".js", ".css", ".html"])? {
+    for directory in SOURCE_DIRECTORIES.iter().filter(|directory| root.join(directory).is_dir()) {
+        for file in files(root, Path::new(directory), &[".rs", ".js", ".css", ".html"])? {
             // Reports from earlier runs are not source.
             if !file.starts_with("reports/runs") {
                 findings.extend(length(&file, &read(root, &file)?));
             }
         }
-        for file in files(root, Path::new(room), &["Cargo.toml"])? {
+        for file in files(root, Path::new(directory), &["Cargo.toml"])? {
             // Tests build this client separately, with the versions in its own lock file.
             if !file.starts_with("fixtures/etcd-client") {
                 findings.extend(manifest(&file, &read(root, &file)?));

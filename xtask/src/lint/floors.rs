@@ -91,23 +91,23 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
         // Other platforms' crates would have to be downloaded first.
         .other_options(["--filter-platform=host-tuple".to_owned()])
         .exec()?;
-    Ok(House::new(&metadata).findings())
+    Ok(Workspace::new(&metadata).findings())
 }
 
-struct House<'a> {
+struct Workspace<'a> {
     root: PathBuf,
     packages: BTreeMap<&'a PackageId, &'a Package>,
     nodes: BTreeMap<&'a PackageId, &'a Node>,
     members: Vec<&'a Package>,
 }
 
-impl<'a> House<'a> {
+impl<'a> Workspace<'a> {
     fn new(metadata: &'a Metadata) -> Self {
         let resolve = metadata
             .resolve
             .as_ref()
             .expect("metadata with dependencies");
-        House {
+        Workspace {
             root: metadata.workspace_root.clone().into(),
             packages: metadata.packages.iter().map(|p| (&p.id, p)).collect(),
             nodes: resolve.nodes.iter().map(|n| (&n.id, n)).collect(),

@@ -59,7 +59,7 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator passed in by the caller";
 
 /// Exemptions: a path prefix and the lifted ban (`*` for all), with the reason in a comment.
-const LIFTED: &[(&str, &str)] = &[
+const EXEMPTIONS: &[(&str, &str)] = &[
     // The production host, which holds all operating system access so that no other code needs it.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
@@ -109,12 +109,12 @@ const LIFTED: &[(&str, &str)] = &[
 /// Checks the engine, the simulator and the scenarios of the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = Vec::new();
-    for room in ["engine", "sim", "scenarios"] {
-        if !root.join(room).is_dir() {
+    for directory in ["engine", "sim", "scenarios"] {
+        if !root.join(directory).is_dir() {
             continue;
         }
         let mut sources = Vec::new();
-        for file in files(root, Path::new(room), &[".rs"])? {
+        for file in files(root, Path::new(directory), &[".rs"])? {
             if !is_beside_sources(&file) {
                 let source = read(root, &file)?;
                 sources.push((file, source));
@@ -145,7 +145,7 @@ fn is_beside_sources(file: &Path) -> bool {
 fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
     let stem = file.file_stem().unwrap_or_default();
     let is_root = ["lib", "main", "mod"].iter().any(|name| stem == *name);
-    let folder = match is_root {
+    let directory = match is_root {
         true => file.parent().unwrap_or(Path::new("")).to_path_buf(),
         false => file.with_extension(""),
     };
@@ -157,7 +157,7 @@ fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
         };
         let word = |i: usize| tokens.get(behind + i).map_or("", |token| token.text);
         if word(0) == "mod" && word(2) == ";" {
-            modules.push(folder.join(word(1)));
+            modules.push(directory.join(word(1)));
         }
     }
     modules
@@ -189,7 +189,7 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
                 findings.push(finding(path.line, problem, "start it with `biased;`"));
             }
         }
-        let writes_sql = STATEMENTS.iter().any(|place| file.starts_with(place));
+        let writes_sql = STATEMENTS.iter().any(|prefix| file.starts_with(prefix));
         if let Some(leak) = LEAKS.iter().find(|leak| path.ends_with(&[*leak]))
             && writes_sql
         {
@@ -198,7 +198,7 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
             findings.push(finding(path.line, format!("`{leak}`"), instead));
         }
         for (words, instead) in BANNED {
-            if path.contains(words) && !is_lifted(file, words) {
+            if path.contains(words) && !is_exempt(file, words) {
                 findings.push(finding(
                     path.line,
                     format!("`{}`", words.join("::")),
@@ -211,12 +211,12 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
     findings
 }
 
-fn is_lifted(file: &Path, words: &[&str]) -> bool {
+fn is_exempt(file: &Path, words: &[&str]) -> bool {
     let ban = words.join("::");
-    let here = |(place, lifted): &(&str, &str)| {
-        file.starts_with(place) && [ban.as_str(), "*"].contains(lifted)
+    let here = |(prefix, lifted): &(&str, &str)| {
+        file.starts_with(prefix) && [ban.as_str(), "*"].contains(lifted)
     };
-    LIFTED.iter().any(here)
+    EXEMPTIONS.iter().any(here)
 }
 
 /// Drops every item under `#[cfg(test)]`.

@@ -1,6 +1,6 @@
 //! The short summary of a simulation, about ten lines, and the HTML overview of the whole run.
 
-use super::{Outcome, Page, Place};
+use super::{Outcome, Page, Target};
 use holdfast_reports::html::{self, Looked, Overview, Shown};
 use holdfast_reports::table::{grouped, short, wrapped};
 use std::collections::BTreeMap;
@@ -36,8 +36,8 @@ impl fmt::Display for Brief<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let outcome = self.0;
         writeln!(f)?;
-        outcome.tell_problems(f)?;
-        outcome.tell_failures(f)?;
+        outcome.write_problems(f)?;
+        outcome.write_failures(f)?;
         let lines = [
             ("scenarios", self.tried()),
             ("faults", self.faults()),
@@ -62,9 +62,9 @@ impl Brief<'_> {
     /// Returns the scenario names, followed by the total simulated time and operations.
     fn tried(&self) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
-        for place in self.0.places() {
-            if !names.contains(&place.scenario) {
-                names.push(place.scenario.clone());
+        for target in self.0.targets() {
+            if !names.contains(&target.scenario) {
+                names.push(target.scenario.clone());
             }
         }
         let lanes = &self.0.summary.lanes;
@@ -97,11 +97,11 @@ impl Brief<'_> {
     }
 
     fn finds(&self) -> Vec<String> {
-        let places = self.0.places();
-        let longest = places.iter().map(|p| p.finds.len()).max().unwrap_or(0);
+        let targets = self.0.targets();
+        let longest = targets.iter().map(|p| p.finds.len()).max().unwrap_or(0);
         let mut finds: Vec<String> = Vec::new();
         for nth in 0..longest {
-            for kind in places.iter().filter_map(|place| place.finds.get(nth)) {
+            for kind in targets.iter().filter_map(|target| target.finds.get(nth)) {
                 if !finds.contains(kind) {
                     finds.push(kind.clone());
                 }
@@ -141,8 +141,8 @@ impl Brief<'_> {
         if let Some(broken) = self.0.failures.first() {
             return vec![(broken.reproduce.clone(), "reproduce the failure")];
         }
-        let what = match self.0.places() {
-            [place] => format!(" {}", place.scenario),
+        let what = match self.0.targets() {
+            [target] => format!(" {}", target.scenario),
             _ => String::new(),
         };
         vec![
@@ -174,16 +174,16 @@ pub(super) fn overview(outcome: &Outcome) -> String {
             file: file(page),
         })
         .collect();
-    let places = outcome.places();
-    fn looked(place: &Place) -> Looked<'_> {
+    let targets = outcome.targets();
+    fn looked(target: &Target) -> Looked<'_> {
         Looked {
-            description: &place.description,
-            finds: &place.finds,
+            description: &target.description,
+            finds: &target.finds,
         }
     }
-    let scenarios: BTreeMap<&str, Looked> = places
+    let scenarios: BTreeMap<&str, Looked> = targets
         .iter()
-        .map(|place| (place.scenario.as_str(), looked(place)))
+        .map(|target| (target.scenario.as_str(), looked(target)))
         .collect();
     html::overview(&Overview {
         passed: outcome.passed,

@@ -1,9 +1,9 @@
 //! Runs many seeds on all CPUs, and reruns a sample to check determinism.
 
 use super::outcome::{Determinism, Divergence, Outcome};
-use super::{Arguments, Place, Search, one};
+use super::{Arguments, Target, Search, one};
 use crate::worker::{AfterFailure, Job, Order, Worker};
-use crate::{Output, XtaskError, cargo, crew};
+use crate::{Output, XtaskError, cargo, pool};
 use holdfast_record::{Lane, SeedRecord};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,15 +15,15 @@ const SAMPLE: u64 = 200;
 /// The number of slices of the seed range that make up the sample.
 const SLICES: u64 = 4;
 /// The maximum number of seeds per job. A worker that dies is restarted for the remaining seeds.
-const LARGEST_JOB: u64 = 500;
+const MAX_JOB_SEEDS: u64 = 500;
 /// The maximum number of seeds per job in a timed run. It is small, so that the last jobs end soon after the deadline.
-const LARGEST_TIMED_JOB: u64 = 4;
+const MAX_TIMED_JOB_SEEDS: u64 = 4;
 /// The share of a lane's time reserved for rerunning the sample, as a divisor.
-const AGAIN: u32 = 5;
+const RERUN_TIME_DIVISOR: u32 = 5;
 /// The share of a lane's time spent varying plans, as a divisor.
 const VARIED: u32 = 3;
 /// The number of initial seeds from which one is chosen for an HTML report when no seed fails.
-const SHOWN_OF: usize = 50;
+const REPORT_CANDIDATES: usize = 50;
 
 /// A search for failures over ranges of seeds.
 #[derive(Debug)]
@@ -52,41 +52,41 @@ impl<'a> Hunt<'a> {
         }
     }
 
-    /// Runs `places` and adds the results to `outcome`. No seed starts after `time` has elapsed.
+    /// Runs `targets` and adds the results to `outcome`. No seed starts after `time` has elapsed.
     pub(super) fn run(
         &self,
         root: &Path,
-        places: &[Place],
+        targets: &[Target],
         time: Option<Duration>,
         outcome: &mut Outcome,
     ) -> Result<(), XtaskError> {
         let end = time.map(|time| Instant::now() + time);
-        for (n, place) in places.iter().enumerate() {
+        for (n, target) in targets.iter().enumerate() {
             let here = Instant::now();
             let left = end.map(|end| end.saturating_duration_since(here));
             // Time that one lane leaves unused goes to the later ones.
-            let time = left.map(|left| left / (places.len() - n) as u32);
+            let time = left.map(|left| left / (targets.len() - n) as u32);
             let varies =
-                place.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
+                target.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
             let varied = time.filter(|_| varies).map(|time| time / VARIED);
             let share = self.share(
                 root,
-                place,
+                target,
                 time.map(|time| time - varied.unwrap_or_default()),
             )?;
-            let (records, determinism) = self.place(place, &share)?;
+            let (records, determinism) = self.run_target(target, &share)?;
             let failed = match varied {
-                Some(time) => self.vary(place, &records, time, outcome)?,
+                Some(time) => self.vary(target, &records, time, outcome)?,
                 None => None,
             };
-            let told = told(place, &records, here.elapsed());
-            outcome.add(place, records, self.arguments.mutant.is_none());
+            let line = progress_line(target, &records, here.elapsed());
+            outcome.add(target, records, self.arguments.mutant.is_none());
             outcome.determinism.push(determinism);
-            self.page(place, outcome)?;
-            self.output.note(&told);
+            self.page(target, outcome)?;
+            self.output.note(&line);
             if let Some(plan) = failed {
                 self.output.note("a varied plan FAILED");
-                one::failed_variant(self.worker, place, &plan, outcome)?;
+                one::failed_variant(self.worker, target, &plan, outcome)?;
             }
         }
         Ok(())
@@ -95,7 +95,7 @@ impl<'a> Hunt<'a> {
     /// Varies the plans that reached rare states, unless a seed has failed. Returns a plan that fails.
     fn vary(
         &self,
-        place: &Place,
+        target: &Target,
         records: &[SeedRecord],
         time: Duration,
         outcome: &mut Outcome,
@@ -106,10 +106,10 @@ impl<'a> Hunt<'a> {
         };
         let spinner = self.output.spinner(&format!(
             "{} {}, varied plans",
-            place.scenario, place.info.lane
+            target.scenario, target.info.lane
         ));
         let varied = self.worker.vary(
-            &self.job(place, 0..0, Order::Up),
+            &self.job(target, 0..0, Order::Up),
             records,
             time,
             self.parallel,
@@ -126,15 +126,15 @@ impl<'a> Hunt<'a> {
     fn share(
         &self,
         root: &Path,
-        place: &Place,
+        target: &Target,
         time: Option<Duration>,
     ) -> Result<Share, XtaskError> {
         let from = self.arguments.from;
         let count = match (self.arguments.seeds, self.arguments.minutes) {
             (Some(seeds), _) => seeds,
             (None, Some(_)) => u64::from(u32::MAX),
-            (None, None) if self.arguments.gate => gate_seeds(root, place)?,
-            (None, None) => place.info.default_seeds,
+            (None, None) if self.arguments.gate => gate_seeds(root, target)?,
+            (None, None) => target.info.default_seeds,
         };
         let end = from.checked_add(count).ok_or_else(|| {
             XtaskError::Usage(format!(
@@ -146,45 +146,45 @@ impl<'a> Hunt<'a> {
                 .arguments
                 .shard
                 .map_or(from..end, |shard| shard.of(from..end)),
-            until: time.map(|time| Instant::now() + time - time / AGAIN),
+            until: time.map(|time| Instant::now() + time - time / RERUN_TIME_DIVISOR),
         })
     }
 
     /// Runs the seeds of a scenario and lane, then reruns a sample. Returns the records in seed order.
-    fn place(
+    fn run_target(
         &self,
-        place: &Place,
+        target: &Target,
         share: &Share,
     ) -> Result<(Vec<SeedRecord>, Determinism), XtaskError> {
-        let what = format!("{} {}", place.scenario, place.info.lane);
+        let what = format!("{} {}", target.scenario, target.info.lane);
         let Range { start, end } = share.seeds;
         let length = (end - start).div_ceil(4 * self.parallel as u64);
         // A low default seed count means that the lane's seeds are slow.
-        let timed = (place.info.default_seeds / 4).clamp(1, LARGEST_TIMED_JOB);
-        let largest = share.until.map_or(LARGEST_JOB, |_| timed);
+        let timed = (target.info.default_seeds / 4).clamp(1, MAX_TIMED_JOB_SEEDS);
+        let largest = share.until.map_or(MAX_JOB_SEEDS, |_| timed);
         let first = self.parallel;
         let chunks = chunks(share.seeds.clone(), length.clamp(1, largest));
         // Every worker gets at least one job, however short the time limit.
         let jobs = chunks
             .enumerate()
             .take_while(|(n, _)| *n < first || share.until.is_none_or(|end| Instant::now() < end))
-            .map(|(_, seeds)| self.job(place, seeds, Order::Up));
+            .map(|(_, seeds)| self.job(target, seeds, Order::Up));
         let records = match share.until {
             Some(until) => self.records(jobs, self.output.countdown(until, &what))?,
             None => self.records(jobs, self.output.bar(end - start, &what))?,
         };
 
         let ran = records.len() as u64;
-        let most = if share.until.is_some() || self.arguments.gate {
-            (ran / u64::from(AGAIN - 1)).max(1)
+        let max = if share.until.is_some() || self.arguments.gate {
+            (ran / u64::from(RERUN_TIME_DIVISOR - 1)).max(1)
         } else {
             SAMPLE
         };
-        let slices = sample_of(start..start + ran, most.min(SAMPLE));
+        let slices = sample_of(start..start + ran, max.min(SAMPLE));
         let sampled = slices.iter().map(|s| s.end - s.start).sum();
         let jobs = slices
             .into_iter()
-            .map(|seeds| self.job(place, seeds, Order::Down));
+            .map(|seeds| self.job(target, seeds, Order::Down));
         let bar = self.output.bar(sampled, &format!("{what}, rerun"));
         let again = self.records(jobs, bar)?;
         let divergences = again
@@ -192,8 +192,8 @@ impl<'a> Hunt<'a> {
             .filter_map(|second| Divergence::between(&records[&second.seed], second))
             .collect();
         let determinism = Determinism {
-            scenario: place.scenario.clone(),
-            lane: place.info.lane,
+            scenario: target.scenario.clone(),
+            lane: target.info.lane,
             seeds: again.len() as u64,
             divergences,
         };
@@ -208,7 +208,7 @@ impl<'a> Hunt<'a> {
     ) -> Result<BTreeMap<u64, SeedRecord>, XtaskError> {
         let mut records = BTreeMap::new();
         let mut failed = 0;
-        crew::run(self.worker, jobs, self.parallel, |_, record| {
+        pool::run(self.worker, jobs, self.parallel, |_, record| {
             if record.failure.is_some() {
                 failed += 1;
                 bar.set_message(format!("{failed} failed"));
@@ -220,10 +220,10 @@ impl<'a> Hunt<'a> {
         Ok(records)
     }
 
-    fn job(&self, place: &Place, seeds: Range<u64>, order: Order) -> Job {
+    fn job(&self, target: &Target, seeds: Range<u64>, order: Order) -> Job {
         Job {
-            scenario: place.scenario.clone(),
-            lane: place.info.lane,
+            scenario: target.scenario.clone(),
+            lane: target.info.lane,
             seeds,
             order,
             mutant: self.arguments.mutant.clone(),
@@ -234,18 +234,18 @@ impl<'a> Hunt<'a> {
 
     /// Reruns one seed to write its HTML report: the lowest failing seed, or else one with many kinds of faults. This
     /// is also an extra determinism check.
-    fn page(&self, place: &Place, outcome: &mut Outcome) -> Result<(), XtaskError> {
-        let shown = outcome.first_failure(place);
-        let Some(shown) = shown.or_else(|| outcome.eventful(place, SHOWN_OF)).cloned() else {
+    fn page(&self, target: &Target, outcome: &mut Outcome) -> Result<(), XtaskError> {
+        let shown = outcome.first_failure(target);
+        let Some(shown) = shown.or_else(|| outcome.eventful(target, REPORT_CANDIDATES)).cloned() else {
             return Ok(());
         };
-        let job = self.job(place, shown.seed..shown.seed + 1, Order::Up);
+        let job = self.job(target, shown.seed..shown.seed + 1, Order::Up);
         let again = one::run_with_page(self.worker, &job, outcome)?;
-        outcome.make_smaller(self.worker, place, None)?;
+        outcome.shrink_first_failure(self.worker, target, None)?;
         let divergence = Divergence::between(&shown, &again);
-        let mut places = outcome.determinism.iter_mut();
-        let here = |d: &&mut Determinism| d.scenario == place.scenario && d.lane == place.info.lane;
-        let determinism = places.find(here).expect("every place was checked");
+        let mut checks = outcome.determinism.iter_mut();
+        let here = |d: &&mut Determinism| d.scenario == target.scenario && d.lane == target.info.lane;
+        let determinism = checks.find(here).expect("every target was checked for determinism");
         if let Some(divergence) = divergence
             && !determinism
                 .divergences
@@ -259,10 +259,10 @@ impl<'a> Hunt<'a> {
 }
 
 /// Returns the number of seeds that the gate runs for a scenario and lane.
-fn gate_seeds(root: &Path, place: &Place) -> Result<u64, XtaskError> {
+fn gate_seeds(root: &Path, target: &Target) -> Result<u64, XtaskError> {
     let path = root.join("scenarios/gate.json");
     let counts: BTreeMap<String, u64> = crate::parse_json(&path, &crate::read_text(&path)?)?;
-    let key = format!("{} {}", place.scenario, place.info.lane);
+    let key = format!("{} {}", target.scenario, target.info.lane);
     let count = counts.get(&key).copied().filter(|count| *count > 0);
     count.ok_or_else(|| {
         XtaskError::Usage(format!(
@@ -273,13 +273,13 @@ fn gate_seeds(root: &Path, place: &Place) -> Result<u64, XtaskError> {
 }
 
 /// Formats the progress line for a finished scenario and lane.
-fn told(place: &Place, records: &[SeedRecord], took: Duration) -> String {
+fn progress_line(target: &Target, records: &[SeedRecord], took: Duration) -> String {
     let failed = records.iter().filter(|r| r.failure.is_some()).count();
     let failed = match failed {
         0 => "no failures".to_owned(),
         n => format!("{n} FAILED"),
     };
-    let what = format!("{} {}", place.scenario, place.info.lane);
+    let what = format!("{} {}", target.scenario, target.info.lane);
     let (seeds, took) = (records.len(), took.as_secs_f64());
     format!("{what:<16} {seeds:>6} seeds in {took:>5.1} s, {failed}")
 }
@@ -289,9 +289,9 @@ pub fn sample(seeds: Range<u64>) -> Vec<Range<u64>> {
     sample_of(seeds, SAMPLE)
 }
 
-fn sample_of(seeds: Range<u64>, most: u64) -> Vec<Range<u64>> {
+fn sample_of(seeds: Range<u64>, max: u64) -> Vec<Range<u64>> {
     let count = seeds.end - seeds.start;
-    let size = most.min(count);
+    let size = max.min(count);
     let slices = SLICES.min(size);
     (0..slices)
         .map(|i| {
@@ -340,7 +340,7 @@ impl Divergence {
 
 /// Returns the fields that must match between two runs of one seed.
 fn comparable(record: &SeedRecord) -> serde_json::Map<String, serde_json::Value> {
-    let json = serde_json::to_value(record).expect("records have texts for keys");
+    let json = serde_json::to_value(record).expect("records have string keys");
     let serde_json::Value::Object(mut fields) = json else {
         unreachable!("a record is an object");
     };
@@ -354,7 +354,7 @@ fn comparable(record: &SeedRecord) -> serde_json::Map<String, serde_json::Value>
     fields
 }
 
-impl Place {
+impl Target {
     /// Returns whether this is the given scenario and lane.
     pub(crate) fn holds(&self, scenario: &str, lane: Lane) -> bool {
         self.scenario == scenario && self.info.lane == lane
@@ -387,8 +387,8 @@ mod tests {
             (r#""abc" => "abd""#, "trace_hash"),
         ] {
             let divergence = Divergence::between(&first, &record(change));
-            let told = divergence.expect("they differ").second;
-            assert!(told.ends_with(&format!("differing in {field}")), "{told}");
+            let second = divergence.expect("they differ").second;
+            assert!(second.ends_with(&format!("differing in {field}")), "{second}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A run as JUnit XML: one test case for each scenario and lane.
 
-use super::{Outcome, Place};
+use super::{Outcome, Target};
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 use std::io;
@@ -9,7 +9,7 @@ use std::io;
 const MAX_PROBLEMS: usize = 20;
 
 struct Case<'a> {
-    place: &'a Place,
+    target: &'a Target,
     seeds: u64,
     cpu_seconds: f64,
     problems: Vec<String>,
@@ -17,9 +17,9 @@ struct Case<'a> {
 
 pub(super) fn xml(outcome: &Outcome) -> io::Result<Vec<u8>> {
     let cases: Vec<Case> = outcome
-        .places()
+        .targets()
         .iter()
-        .map(|place| Case::new(outcome, place))
+        .map(|target| Case::new(outcome, target))
         .collect();
     let count = |wanted: fn(&&Case) -> bool| cases.iter().filter(wanted).count().to_string();
     let totals = [
@@ -46,20 +46,20 @@ pub(super) fn xml(outcome: &Outcome) -> io::Result<Vec<u8>> {
 }
 
 impl<'a> Case<'a> {
-    fn new(outcome: &Outcome, place: &'a Place) -> Self {
+    fn new(outcome: &Outcome, target: &'a Target) -> Self {
         let mut problems = Vec::new();
         for failure in &outcome.failures {
-            if place.holds(&failure.scenario, failure.lane) {
+            if target.holds(&failure.scenario, failure.lane) {
                 problems.push(failure.to_string());
             }
         }
         for sample in &outcome.determinism {
-            if place.holds(&sample.scenario, sample.lane) && !sample.divergences.is_empty() {
+            if target.holds(&sample.scenario, sample.lane) && !sample.divergences.is_empty() {
                 problems.push(sample.to_string());
             }
         }
         for unreached in &outcome.unreached {
-            if place.holds(&unreached.scenario, unreached.lane) && unreached.required {
+            if target.holds(&unreached.scenario, unreached.lane) && unreached.required {
                 problems.push(format!("no seed reached the mark `{}`", unreached.mark));
             }
         }
@@ -69,9 +69,9 @@ impl<'a> Case<'a> {
             .summary
             .lanes
             .iter()
-            .find(|lane| place.holds(&lane.scenario, lane.lane));
+            .find(|lane| target.holds(&lane.scenario, lane.lane));
         Case {
-            place,
+            target,
             seeds: summary.map_or(0, |lane| lane.seeds),
             cpu_seconds: summary.map_or(0.0, |lane| lane.cpu_ms_per_seed * lane.seeds as f64 / 1e3),
             problems,
@@ -83,10 +83,10 @@ impl<'a> Case<'a> {
         let is_invalid = |character| matches!(character, '\0'..='\x08' | '\x0b'..='\x1f' | '\u{fffe}' | '\u{ffff}');
         let details = self.problems.join("\n\n").replace(is_invalid, "\u{fffd}");
         let case = writer.create_element("testcase").with_attributes([
-            ("classname", self.place.scenario.as_str()),
+            ("classname", self.target.scenario.as_str()),
             (
                 "name",
-                &format!("{} {}", self.place.scenario, self.place.info.lane),
+                &format!("{} {}", self.target.scenario, self.target.info.lane),
             ),
             ("time", &format!("{:.3}", self.cpu_seconds)),
         ]);

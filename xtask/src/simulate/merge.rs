@@ -1,6 +1,6 @@
 //! `cargo xtask merge`: one report and one verdict from the shards of a run.
 
-use super::{Folder, Outcome, Place, Shard};
+use super::{RunDirectory, Outcome, Target, Shard};
 use crate::{Output, Verdict, XtaskError, parse_json, read_text};
 use holdfast_record::SeedRecord;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ struct Manifest {
     run: String,
     /// `None` outside a git checkout.
     commit: Option<String>,
-    places: Vec<Place>,
+    places: Vec<Target>,
 }
 
 pub(super) fn write_manifest(
@@ -48,7 +48,7 @@ pub(super) fn write_manifest(
         shard,
         run,
         commit: commit.ok().map(|line| line.trim().to_owned()),
-        places: outcome.places().to_vec(),
+        places: outcome.targets().to_vec(),
     };
     outcome
         .folder
@@ -70,7 +70,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError> {
     let manifests = read_manifests(directories)?;
     let Manifest { run, places, .. } = &manifests[0].0;
-    let folder = Folder::create(root, &format!("{run}-merged"))?;
+    let folder = RunDirectory::create(root, &format!("{run}-merged"))?;
 
     let mut records = Vec::new();
     let mut shards = Vec::new();
@@ -82,9 +82,9 @@ pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError
 
     // Coverage marks are checked over the seeds of all shards.
     let mut merged = Outcome::new(folder, shards[0].mutant.clone());
-    for place in places {
-        let own = records.extract_if(.., |record| place.holds(&record.scenario, record.lane));
-        merged.add(place, own.collect(), merged.mutant.is_none());
+    for target in places {
+        let own = records.extract_if(.., |record| target.holds(&record.scenario, record.lane));
+        merged.add(target, own.collect(), merged.mutant.is_none());
     }
 
     // Use the shards' own failures, which also include the shrunk plans.
@@ -144,7 +144,7 @@ fn read_manifests(directories: &[PathBuf]) -> Result<Vec<(Manifest, &PathBuf)>, 
 }
 
 /// Copies a shard's pages and plans into `merged`, and returns its summary with the new paths.
-fn import(directory: &Path, merged: &Folder, shard: Shard) -> Result<Outcome, XtaskError> {
+fn import(directory: &Path, merged: &RunDirectory, shard: Shard) -> Result<Outcome, XtaskError> {
     let summary = directory.join("summary.json");
     let text = read_text(&summary)?;
     let original: Outcome = parse_json(&summary, &text)?;

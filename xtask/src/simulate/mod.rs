@@ -1,7 +1,7 @@
 //! `cargo xtask simulate`: runs many seeds, or a single seed with an HTML report.
 //!
 //! [`hunt`] runs seed ranges on all CPUs and reruns a sample in other processes; [`one`] runs one seed or plan;
-//! [`smaller`] shrinks a failed run; [`outcome`] holds the results, and [`brief`] summarizes them. Everything specific
+//! [`shrink`] shrinks a failed run; [`outcome`] holds the results, and [`brief`] summarizes them. Everything specific
 //! to the engine and its faults is in the worker.
 
 mod brief;
@@ -13,15 +13,15 @@ mod outcome;
 mod report;
 mod search;
 mod shard;
-mod smaller;
+mod shrink;
 mod workers;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
-pub use outcome::{Broken, Determinism, Divergence, Folder, Outcome, Page, Unreached};
+pub use outcome::{Broken, Determinism, Divergence, RunDirectory, Outcome, Page, Unreached};
 pub use search::Search;
 pub use shard::Shard;
-pub use smaller::Smaller;
+pub use shrink::Smaller;
 
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError};
@@ -95,7 +95,7 @@ pub struct Arguments {
 }
 
 /// The duration of a run without arguments. A new user waits for this plus the first build.
-const FIRST_LOOK: Duration = Duration::from_secs(90);
+const DEFAULT_DURATION: Duration = Duration::from_secs(90);
 
 fn minutes(text: &str) -> Result<f64, String> {
     // A number without a unit is in minutes.
@@ -115,10 +115,10 @@ impl Arguments {
 
     /// Returns the time limit for starting new seeds, or `None` if only the seed count limits the run.
     fn time(&self) -> Option<Duration> {
-        let nothing_said = self.scenario.is_none() && self.lane.is_none() && !self.has_extent();
+        let is_default_run = self.scenario.is_none() && self.lane.is_none() && !self.has_extent();
         match self.minutes {
             Some(minutes) => Some(Duration::from_secs_f64(minutes * 60.0)),
-            None => nothing_said.then_some(FIRST_LOOK),
+            None => is_default_run.then_some(DEFAULT_DURATION),
         }
     }
 }
@@ -137,7 +137,7 @@ not reached in 20 times as many seeds as it usually needs. --tables also lists t
 
 /// A scenario in a lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct Target {
     /// The scenario's name.
     pub scenario: String,
     /// A one-line description of the scenario.
@@ -201,11 +201,11 @@ pub fn run_with(
         );
     }
     // Validated first: the scenario names the directory that the run replaces.
-    let places = places(&scenarios, arguments.scenario.as_deref(), arguments.lane)?;
-    let folder = || Folder::create(root, &run_name(arguments));
+    let targets = targets(&scenarios, arguments.scenario.as_deref(), arguments.lane)?;
+    let folder = || RunDirectory::create(root, &run_name(arguments));
     match (&arguments.replay, arguments.seed) {
         (Some(plan), _) => one::replay(worker, &scenarios, arguments, plan, folder()?),
-        (None, Some(seed)) => one::seed(worker, &places, arguments, seed, folder()?),
+        (None, Some(seed)) => one::seed(worker, &targets, arguments, seed, folder()?),
         (None, None) => run_stages(root, arguments, [Ok((vec![worker.clone()], 1.0))]),
     }
 }
@@ -221,28 +221,28 @@ fn run_stages(
     let suffix = arguments
         .shard
         .map(|Shard { index, count }| format!("-shard-{index}-of-{count}"));
-    let folder = Folder::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
+    let folder = RunDirectory::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
     let mut outcome = Outcome::new(folder, arguments.mutant.clone());
 
     let mut elapsed = Duration::ZERO;
     for stage in stages {
         let (workers, share) = stage?;
         for worker in workers {
-            let mut places = places(
+            let mut targets = targets(
                 &worker.scenarios()?,
                 arguments.scenario.as_deref(),
                 arguments.lane,
             )?;
-            places.retain(|place| {
+            targets.retain(|target| {
                 !outcome
-                    .places()
+                    .targets()
                     .iter()
-                    .any(|done| done.holds(&place.scenario, place.info.lane))
+                    .any(|done| done.holds(&target.scenario, target.info.lane))
             });
 
             let started = Instant::now();
             let time = arguments.time().map(|time| time.mul_f64(share));
-            Hunt::new(&worker, arguments).run(root, &places, time, &mut outcome)?;
+            Hunt::new(&worker, arguments).run(root, &targets, time, &mut outcome)?;
             elapsed += started.elapsed();
         }
     }
@@ -255,15 +255,15 @@ fn run_stages(
 }
 
 /// Returns the selected scenarios and lanes, in the worker's order.
-pub fn places(
+pub fn targets(
     scenarios: &[ScenarioInfo],
     name: Option<&str>,
     lane: Option<Lane>,
-) -> Result<Vec<Place>, XtaskError> {
+) -> Result<Vec<Target>, XtaskError> {
     if let Some(name) = name {
         known(scenarios, name)?;
     }
-    let mut places = Vec::new();
+    let mut targets = Vec::new();
     for scenario in scenarios
         .iter()
         .filter(|s| name.is_none_or(|n| n == s.name))
@@ -273,7 +273,7 @@ pub fn places(
             .iter()
             .filter(|i| lane.is_none_or(|l| l == i.lane))
         {
-            places.push(Place {
+            targets.push(Target {
                 scenario: scenario.name.clone(),
                 description: scenario.description.clone(),
                 finds: scenario.finds.clone(),
@@ -281,14 +281,14 @@ pub fn places(
             });
         }
     }
-    if places.is_empty() {
+    if targets.is_empty() {
         let lane = lane
             .map(|l| format!(" in the {l} lane"))
             .unwrap_or_default();
         let what = name.unwrap_or("the scenario set");
         return Err(XtaskError::Usage(format!("{what} does not run{lane}")));
     }
-    Ok(places)
+    Ok(targets)
 }
 
 pub(crate) fn known(scenarios: &[ScenarioInfo], name: &str) -> Result<(), XtaskError> {

@@ -1,7 +1,7 @@
 //! Runs a single seed or plan and writes its HTML report.
 
-use super::outcome::{Folder, Outcome};
-use super::{Arguments, Place, known, reproduce};
+use super::outcome::{RunDirectory, Outcome};
+use super::{Arguments, Target, known, reproduce};
 use crate::XtaskError;
 use crate::worker::{AfterFailure, Job, Order, Worker};
 use holdfast_record::worker::ScenarioInfo;
@@ -12,20 +12,20 @@ use std::time::Instant;
 /// Runs one seed in each selected scenario and lane.
 pub(super) fn seed(
     worker: &Worker,
-    places: &[Place],
+    targets: &[Target],
     arguments: &Arguments,
     seed: u64,
-    folder: Folder,
+    folder: RunDirectory,
 ) -> Result<Outcome, XtaskError> {
     let began = Instant::now();
     let end = seed
         .checked_add(1)
         .ok_or_else(|| XtaskError::Usage(format!("seed {seed} is out of range")))?;
     let mut outcome = Outcome::new(folder, arguments.mutant.clone());
-    for place in places {
+    for target in targets {
         let job = Job {
-            scenario: place.scenario.clone(),
-            lane: place.info.lane,
+            scenario: target.scenario.clone(),
+            lane: target.info.lane,
             seeds: seed..end,
             order: Order::Up,
             mutant: arguments.mutant.clone(),
@@ -33,8 +33,8 @@ pub(super) fn seed(
             after_failure: AfterFailure::Continue,
         };
         let record = run_with_page(worker, &job, &mut outcome)?;
-        outcome.add(place, vec![record], false);
-        outcome.make_smaller(worker, place, None)?;
+        outcome.add(target, vec![record], false);
+        outcome.shrink_first_failure(worker, target, None)?;
     }
     outcome.finish(began.elapsed())
 }
@@ -61,7 +61,7 @@ pub(super) fn replay(
     scenarios: &[ScenarioInfo],
     arguments: &Arguments,
     plan: &Path,
-    folder: Folder,
+    folder: RunDirectory,
 ) -> Result<Outcome, XtaskError> {
     let began = Instant::now();
     let scenario = match &arguments.scenario {
@@ -81,23 +81,23 @@ pub(super) fn replay(
         story.as_ref(),
         &again,
     )?;
-    let place = super::places(scenarios, Some(&scenario), Some(record.lane))?;
-    outcome.add(&place[0], vec![record], false);
+    let target = super::targets(scenarios, Some(&scenario), Some(record.lane))?;
+    outcome.add(&target[0], vec![record], false);
     for broken in &mut outcome.failures {
         broken.reproduce.clone_from(&again);
     }
-    outcome.make_smaller(worker, &place[0], Some(plan))?;
+    outcome.shrink_first_failure(worker, &target[0], Some(plan))?;
     outcome.finish(began.elapsed())
 }
 
 /// Adds a failing varied plan to the outcome, with its HTML report and shrunk run.
 pub(super) fn failed_variant(
     worker: &Worker,
-    place: &Place,
+    target: &Target,
     plan: &str,
     outcome: &mut Outcome,
 ) -> Result<(), XtaskError> {
-    let (scenario, lane, mutant) = (&place.scenario, place.info.lane, outcome.mutant.clone());
+    let (scenario, lane, mutant) = (&target.scenario, target.info.lane, outcome.mutant.clone());
     let name = format!("{scenario}-{lane}-varied");
     let file = format!("{name}.plan.json");
     let shown = outcome.folder.write(&file, plan.as_bytes())?;
@@ -124,8 +124,8 @@ pub(super) fn failed_variant(
         &again,
     )?;
     outcome.add_records(vec![record]);
-    outcome.failures.last_mut().expect("it failed").reproduce = again;
-    outcome.make_smaller(worker, place, Some(&path))
+    outcome.failures.last_mut().expect("a failure was just recorded").reproduce = again;
+    outcome.shrink_first_failure(worker, target, Some(&path))
 }
 
 /// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.

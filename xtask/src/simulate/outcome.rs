@@ -1,8 +1,8 @@
 //! The result of a simulation: its report files, JSON document and text output.
 
 use super::brief::Brief;
-use super::smaller::{Smaller, smaller};
-use super::{Place, Search, reproduce};
+use super::shrink::{Smaller, smaller};
+use super::{Target, Search, reproduce};
 use crate::XtaskError;
 use crate::worker::{Cause, Source, Worker};
 use holdfast_record::{Lane, SeedRecord, Timeline};
@@ -16,21 +16,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The number of failing seeds printed per property. The JSON document lists all of them.
-const TOLD: usize = 3;
+const MAX_PRINTED_SEEDS: usize = 3;
 /// A mark counts as missed if it is not reached in this multiple of the average number of seeds that it needs. That
 /// happens by chance once in 500 million runs.
-const SURELY: u64 = 20;
+const MISSED_MARK_FACTOR: u64 = 20;
 
 /// The output directory of a run. It is displayed relative to the workspace root.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Folder {
+pub struct RunDirectory {
     #[serde(skip)]
     root: PathBuf,
     relative: PathBuf,
 }
 
-impl Folder {
+impl RunDirectory {
     /// Creates an empty directory in `reports/runs`, replacing the output of an earlier run with the same name.
     pub(super) fn create(root: &Path, name: &str) -> Result<Self, XtaskError> {
         let is_plain =
@@ -43,7 +43,7 @@ impl Folder {
             std::fs::remove_dir_all(&path).map_err(XtaskError::io(what("empty")))?;
         }
         std::fs::create_dir_all(&path).map_err(XtaskError::io(what("create")))?;
-        Ok(Folder {
+        Ok(RunDirectory {
             root: root.to_path_buf(),
             relative,
         })
@@ -78,7 +78,7 @@ pub struct Outcome {
     /// The planted bug, if any.
     pub mutant: Option<String>,
     /// The directory of records.jsonl, records.parquet and the HTML reports.
-    pub folder: Folder,
+    pub folder: RunDirectory,
     /// All failing seeds, ordered by scenario, lane and seed.
     pub failures: Vec<Broken>,
     /// The results of the determinism check, per scenario and lane.
@@ -95,7 +95,7 @@ pub struct Outcome {
     records: Vec<SeedRecord>,
     /// The scenarios and lanes that ran, in order.
     #[serde(skip)]
-    places: Vec<Place>,
+    targets: Vec<Target>,
 }
 
 /// A seed that violated a property.
@@ -176,7 +176,7 @@ pub struct Page {
 
 impl Outcome {
     /// Creates an empty outcome.
-    pub(super) fn new(folder: Folder, mutant: Option<String>) -> Self {
+    pub(super) fn new(folder: RunDirectory, mutant: Option<String>) -> Self {
         Outcome {
             passed: false,
             seeds: 0,
@@ -190,23 +190,23 @@ impl Outcome {
             pages: Vec::new(),
             summary: Summary::default(),
             records: Vec::new(),
-            places: Vec::new(),
+            targets: Vec::new(),
         }
     }
 
     /// Adds the records of a scenario and lane, one per seed. If `marks_count` is set, a mark that is unreached after
     /// many times the seeds it usually needs fails the run.
-    pub(super) fn add(&mut self, place: &Place, records: Vec<SeedRecord>, marks_count: bool) {
-        self.places.push(place.clone());
+    pub(super) fn add(&mut self, target: &Target, records: Vec<SeedRecord>, marks_count: bool) {
+        self.targets.push(target.clone());
         let ran = records.len() as u64;
-        for mark in &place.info.marks {
+        for mark in &target.info.marks {
             let mut counts = records.iter().filter_map(|r| r.marks.get(mark));
             if !counts.any(|count| *count > 0) {
-                let every = place.info.mark_every.get(mark);
-                let is_missed = every.is_some_and(|every| ran >= every.saturating_mul(SURELY));
+                let every = target.info.mark_every.get(mark);
+                let is_missed = every.is_some_and(|every| ran >= every.saturating_mul(MISSED_MARK_FACTOR));
                 self.unreached.push(Unreached {
-                    scenario: place.scenario.clone(),
-                    lane: place.info.lane,
+                    scenario: target.scenario.clone(),
+                    lane: target.info.lane,
                     mark: mark.clone(),
                     required: marks_count && is_missed,
                 });
@@ -239,29 +239,29 @@ impl Outcome {
     }
 
     /// Returns the record of the lowest failing seed of a scenario and lane.
-    pub(super) fn first_failure(&self, place: &Place) -> Option<&SeedRecord> {
+    pub(super) fn first_failure(&self, target: &Target) -> Option<&SeedRecord> {
         let failed = self.records.iter().filter(|r| r.failure.is_some());
         failed
-            .filter(|r| place.holds(&r.scenario, r.lane))
+            .filter(|r| target.holds(&r.scenario, r.lane))
             .min_by_key(|r| r.seed)
     }
 
     /// Returns the record with the most kinds of faults among the first `of` seeds of a scenario and lane.
-    pub(super) fn eventful(&self, place: &Place, of: usize) -> Option<&SeedRecord> {
-        let here = |r: &&SeedRecord| place.holds(&r.scenario, r.lane);
+    pub(super) fn eventful(&self, target: &Target, of: usize) -> Option<&SeedRecord> {
+        let here = |r: &&SeedRecord| target.holds(&r.scenario, r.lane);
         let kinds = |r: &SeedRecord| r.faults.values().filter(|count| **count > 0).count();
         let first = self.records.iter().filter(here).take(of);
         first.max_by_key(|r| (kinds(r), std::cmp::Reverse(r.seed)))
     }
 
     /// Shrinks the first failure of a scenario and lane.
-    pub(super) fn make_smaller(
+    pub(super) fn shrink_first_failure(
         &mut self,
         worker: &Worker,
-        place: &Place,
+        target: &Target,
         plan: Option<&Path>,
     ) -> Result<(), XtaskError> {
-        let here = |broken: &&Broken| place.holds(&broken.scenario, broken.lane);
+        let here = |broken: &&Broken| target.holds(&broken.scenario, broken.lane);
         let Some(first) = self.failures.iter().filter(here).min_by_key(|b| b.seed) else {
             return Ok(());
         };
@@ -284,8 +284,8 @@ impl Outcome {
             );
         }
         let mut failures = self.failures.iter_mut();
-        let this = |b: &&mut Broken| place.holds(&b.scenario, b.lane) && b.seed == seed;
-        failures.find(this).expect("it is there").smaller = smaller;
+        let this = |b: &&mut Broken| target.holds(&b.scenario, b.lane) && b.seed == seed;
+        failures.find(this).expect("the failure is recorded").smaller = smaller;
         Ok(())
     }
 
@@ -333,7 +333,7 @@ impl Outcome {
         let missing = self.unreached.iter().any(|mark| mark.required);
         self.passed = self.failures.is_empty() && !diverged && !missing;
         let lines = self.records.iter().map(|record| {
-            serde_json::to_string(record).expect("records have texts for keys") + "\n"
+            serde_json::to_string(record).expect("records have string keys") + "\n"
         });
         let lines: String = lines.collect();
         self.folder.write("records.jsonl", lines.as_bytes())?;
@@ -362,8 +362,8 @@ impl fmt::Display for Outcome {
         for search in &self.searches {
             writeln!(f, "{search}")?;
         }
-        self.tell_unreached(f)?;
-        self.tell_failures(f)?;
+        self.write_unreached(f)?;
+        self.write_failures(f)?;
         for page in &self.pages {
             let Page {
                 scenario,
@@ -398,21 +398,21 @@ impl Outcome {
     }
 
     /// Returns the scenarios and lanes that ran, in order.
-    pub(super) fn places(&self) -> &[Place] {
-        &self.places
+    pub(super) fn targets(&self) -> &[Target] {
+        &self.targets
     }
 
     /// Writes the problems other than failures: nondeterministic seeds and missed marks.
-    pub(super) fn tell_problems(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    pub(super) fn write_problems(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for determinism in &self.determinism {
             if !determinism.divergences.is_empty() {
                 writeln!(f, "{determinism}")?;
             }
         }
-        self.tell_unreached(f)
+        self.write_unreached(f)
     }
 
-    fn tell_unreached(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn write_unreached(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for mark in self.unreached.iter().filter(|mark| mark.required) {
             let Unreached {
                 scenario,
@@ -428,20 +428,20 @@ impl Outcome {
         Ok(())
     }
 
-    pub(super) fn tell_failures(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut told: BTreeMap<(&str, Lane, &str), usize> = BTreeMap::new();
+    pub(super) fn write_failures(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut printed: BTreeMap<(&str, Lane, &str), usize> = BTreeMap::new();
         for broken in &self.failures {
-            let count = told
+            let count = printed
                 .entry((&broken.scenario, broken.lane, &broken.property))
                 .or_default();
             *count += 1;
-            if *count <= TOLD {
+            if *count <= MAX_PRINTED_SEEDS {
                 writeln!(f, "{broken}")?;
             }
         }
-        for ((scenario, lane, property), count) in told {
-            if count > TOLD {
-                let more = count - TOLD;
+        for ((scenario, lane, property), count) in printed {
+            if count > MAX_PRINTED_SEEDS {
+                let more = count - MAX_PRINTED_SEEDS;
                 writeln!(
                     f,
                     "... and {property} was violated in {more} more seeds of {scenario} {lane}"
@@ -501,7 +501,7 @@ impl fmt::Display for Determinism {
             seed,
             first,
             second,
-        } in divergences.iter().take(TOLD)
+        } in divergences.iter().take(MAX_PRINTED_SEEDS)
         {
             write!(f, "\n  seed {seed}: {first}, then {second}")?;
         }

@@ -1,6 +1,6 @@
 //! `cargo xtask simulate gnutella --report`: compares search strategies on one overlay.
 
-use super::{Arguments, Folder};
+use super::{Arguments, RunDirectory};
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, cargo};
 use holdfast_record::comparison::Comparison;
@@ -24,8 +24,8 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
     output.note("comparing search strategies; this takes a few minutes");
     let command = ["compare", "--seed", &seed];
     let comparison: Comparison = match output {
-        Output::Json => program.ask(&command)?,
-        Output::Text => program.ask_with_progress(&command)?,
+        Output::Json => program.query(&command)?,
+        Output::Text => program.query_with_progress(&command)?,
     };
     let page = write(root, &comparison)?;
     match output {
@@ -41,7 +41,7 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
 /// Writes the data, the main chart and the HTML report, and returns the report's path.
 fn write(root: &Path, comparison: &Comparison) -> Result<PathBuf, XtaskError> {
     let seed = comparison.seed;
-    let folder = Folder::create(root, &format!("{SCENARIO}-report-seed-{seed}"))?;
+    let folder = RunDirectory::create(root, &format!("{SCENARIO}-report-seed-{seed}"))?;
     folder.write("comparison.json", crate::json(comparison).as_bytes())?;
     folder.write("messages.svg", html::messages_svg(comparison).as_bytes())?;
     let reproduce = format!("cargo xtask simulate {SCENARIO} --report --seed {seed}");

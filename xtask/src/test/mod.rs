@@ -110,7 +110,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         let installer = scope.spawn(|| install(root, arguments));
         (
             selection.build(output),
-            installer.join().expect("it does not panic"),
+            installer.join().expect("the installer does not panic"),
         )
     });
     let Prerequisites {

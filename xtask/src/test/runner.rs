@@ -3,7 +3,7 @@
 use super::Arguments;
 use super::programs::{Program, Selection};
 use super::report::{Report, Status};
-use crate::{XtaskError, cargo, crew};
+use crate::{XtaskError, cargo, pool};
 use std::ffi::OsString;
 use std::process::Stdio;
 
@@ -37,7 +37,7 @@ impl Runner<'_> {
             self.run_nextest(report)?;
         } else {
             let parallel = parallelism(cargo::processors().max(4))?;
-            let statuses = crew::map(&tests, parallel, |(program, name)| {
+            let statuses = pool::map(&tests, parallel, |(program, name)| {
                 self.run_one(program, name)
             })?;
             for ((program, name), status) in tests.iter().zip(statuses) {

@@ -2,7 +2,7 @@
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "a tool reads the file that it is told to"
+    reason = "a command-line tool reads the file that it is given"
 )]
 
 use holdfast_hunt::history::{Level, Outcome, judge, read};

@@ -4,7 +4,7 @@ use super::Malformed;
 use serde_json::{Map, Number, Value};
 
 /// Maximum nesting depth.
-const DEEPEST: usize = 100;
+const MAX_DEPTH: usize = 100;
 
 /// Parses all values in `text`, each with its line number. An enclosing top-level vector is unwrapped.
 pub(super) fn read(text: &str) -> Result<Vec<(usize, Value)>, Malformed> {
@@ -66,7 +66,7 @@ impl<'a> Reader<'a> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Value, Malformed> {
-        if depth > DEEPEST {
+        if depth > MAX_DEPTH {
             return Err(self.wrong("too deeply nested"));
         }
         match self.peek() {

@@ -23,7 +23,7 @@ impl Graph {
     /// Finds a short cycle of edges of the given kinds. Returns each node with the kind of the edge that leads to the
     /// next.
     pub(super) fn cycle(&self, kinds: &[u8]) -> Option<Vec<(u32, u8)>> {
-        let group = self.knot(kinds)?;
+        let group = self.smallest_component(kinds)?;
         let members: BTreeMap<u32, ()> = group.iter().map(|node| (*node, ())).collect();
         // Find the shortest cycle through each of a limited number of nodes.
         let tried = group.iter().take(100);
@@ -57,10 +57,10 @@ impl Graph {
         all.push(one);
         let short = steps.cycle(&all)?;
         let mut cycle = Vec::new();
-        for (place, (from, kind)) in short.iter().enumerate() {
+        for (index, (from, kind)) in short.iter().enumerate() {
             cycle.push((*from, *kind));
             if *kind == one {
-                let end = short[(place + 1) % short.len()].0;
+                let end = short[(index + 1) % short.len()].0;
                 cycle.push(over[&(*from, end)]);
             }
         }
@@ -98,7 +98,7 @@ impl Graph {
     }
 
     /// Finds the smallest strongly connected component that contains a cycle, using Tarjan's algorithm (1972).
-    fn knot(&self, kinds: &[u8]) -> Option<Vec<u32>> {
+    fn smallest_component(&self, kinds: &[u8]) -> Option<Vec<u32>> {
         let mut state = Tarjan::default();
         for start in self.edges.keys() {
             if !state.found.contains_key(start) {
@@ -129,16 +129,16 @@ impl Tarjan {
     }
 
     fn lower(&mut self, node: u32, to: u32) {
-        let entry = self.found.get_mut(&node).expect("it was found");
+        let entry = self.found.get_mut(&node).expect("the node was visited");
         entry.1 = entry.1.min(to);
     }
 
     fn visit(&mut self, graph: &Graph, start: u32, kinds: &[u8]) {
         let mut way = Vec::new();
         self.enter(start, &mut way);
-        while let Some((node, place)) = way.pop() {
-            if let Some((next, kind)) = graph.after(node).get(place) {
-                way.push((node, place + 1));
+        while let Some((node, index)) = way.pop() {
+            if let Some((next, kind)) = graph.after(node).get(index) {
+                way.push((node, index + 1));
                 if !kinds.contains(kind) {
                     continue;
                 }
@@ -158,7 +158,7 @@ impl Tarjan {
             }
             if number == lowest {
                 let from = self.open.iter().rposition(|open| *open == node);
-                let group = self.open.split_off(from.expect("it is open"));
+                let group = self.open.split_off(from.expect("the node is on the stack"));
                 for member in &group {
                     self.is_open.insert(*member, false);
                 }

@@ -89,14 +89,14 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
             });
             continue;
         };
-        let Some(place) = open.remove(&event.process) else {
+        let Some(index) = open.remove(&event.process) else {
             let problem = format!(
                 "process {} completes an operation that it did not invoke",
                 event.process
             );
             return Err(Malformed::new(line, problem));
         };
-        let operation = &mut operations[place];
+        let operation = &mut operations[index];
         if event.f != operation.f || !fits(&operation.f, &operation.value, &event.value) {
             let problem = format!(
                 "process {} invoked `{} {}` on line {}, but this line completes `{} {}`",
@@ -127,7 +127,7 @@ fn client_events(text: &str) -> Result<Vec<(usize, Event)>, Malformed> {
     let numbers = all
         .iter()
         .filter_map(|(_, event)| field(event, "process")?.as_i64());
-    let free = numbers.max().map_or(0, |most| most.saturating_add(1));
+    let free = numbers.max().map_or(0, |max| max.saturating_add(1));
     let mut names = BTreeMap::new();
     let mut number = |name: &str| {
         let next = free.saturating_add(names.len() as i64);
@@ -157,27 +157,27 @@ fn plain(value: &Value) -> Value {
 }
 
 /// Returns whether a response matches an invocation: they must be equal except for the values read.
-fn fits(f: &str, asked: &Value, told: &Value) -> bool {
-    if asked.is_null() || told.is_null() {
+fn fits(f: &str, invoked: &Value, returned: &Value) -> bool {
+    if invoked.is_null() || returned.is_null() {
         return true;
     }
-    match (f, asked, told) {
+    match (f, invoked, returned) {
         // With several registers, the value is a pair of the key and the value read.
-        ("read", Value::Array(asked), Value::Array(told))
-            if asked.len() == 2 && told.len() == 2 =>
+        ("read", Value::Array(invoked), Value::Array(returned))
+            if invoked.len() == 2 && returned.len() == 2 =>
         {
-            asked[0] == told[0]
+            invoked[0] == returned[0]
         }
         ("read", ..) => true,
-        ("txn", Value::Array(asked), Value::Array(told)) => {
-            let same = |(asked, told): (&Value, &Value)| {
-                asked[0] == told[0]
-                    && asked[1] == told[1]
-                    && (asked[0] == "r" || asked[2] == told[2])
+        ("txn", Value::Array(invoked), Value::Array(returned)) => {
+            let same = |(invoked, returned): (&Value, &Value)| {
+                invoked[0] == returned[0]
+                    && invoked[1] == returned[1]
+                    && (invoked[0] == "r" || invoked[2] == returned[2])
             };
-            asked.len() == told.len() && asked.iter().zip(told).all(same)
+            invoked.len() == returned.len() && invoked.iter().zip(returned).all(same)
         }
-        _ => asked == told,
+        _ => invoked == returned,
     }
 }
 

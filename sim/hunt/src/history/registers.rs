@@ -22,7 +22,7 @@ enum Call {
 #[derive(Default)]
 struct Register {
     calls: Vec<linearizability::Operation<Call, Number>>,
-    places: Vec<usize>,
+    indexes: Vec<usize>,
 }
 
 struct Values(BTreeMap<String, Number>);
@@ -69,7 +69,7 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
         .iter()
         .any(|one| one.f == "write" && one.value.as_array().is_some_and(|pair| pair.len() == 2));
     let mut registers: BTreeMap<String, Register> = BTreeMap::new();
-    for (place, operation) in operations.iter().enumerate() {
+    for (index, operation) in operations.iter().enumerate() {
         let (key, value) = match (&operation.value, has_keys) {
             (Value::Array(pair), true) if pair.len() == 2 => (pair[0].to_string(), &pair[1]),
             (_, true) => {
@@ -106,7 +106,7 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             0
         };
         let register = registers.entry(key).or_default();
-        register.places.push(place);
+        register.indexes.push(index);
         register.calls.push(linearizability::Operation {
             called: operation.called as u64,
             returned: operation.ended.map(|ended| (ended as u64, read)),
@@ -122,14 +122,14 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
             Verdict::Linearizable => {}
             Verdict::Undecided => return Ok((None, Vec::new())),
             Verdict::Violation { longest, stuck } => {
-                let tell = |place: &usize| told(&operations[register.places[*place]]);
+                let describe_at = |index: &usize| describe(&operations[register.indexes[*index]]);
                 why.push(match key.as_str() {
                     "" => "no valid order exists for these operations:".to_owned(),
                     key => format!("register {key}: no valid order exists for these operations:"),
                 });
-                let before = longest.iter().rev().take(3).rev().map(tell);
+                let before = longest.iter().rev().take(3).rev().map(describe_at);
                 why.extend(before.map(|line| format!("  after {line}")));
-                why.push(format!("  {}", tell(&stuck)));
+                why.push(format!("  {}", describe_at(&stuck)));
             }
         }
     }
@@ -151,13 +151,13 @@ fn unwritten(operations: &[Operation], registers: &BTreeMap<String, Register>) -
                 written.insert(value);
             }
         }
-        for (call, place) in register.calls.iter().zip(&register.places) {
+        for (call, index) in register.calls.iter().zip(&register.indexes) {
             if let (Call::Read, Some((_, value))) = (call.call, &call.returned)
                 && !written.contains(value)
             {
                 why.push(format!(
                     "read of a value that was never written, or whose write failed: {}",
-                    told(&operations[*place])
+                    describe(&operations[*index])
                 ));
             }
         }
@@ -166,7 +166,7 @@ fn unwritten(operations: &[Operation], registers: &BTreeMap<String, Register>) -
     why
 }
 
-fn told(operation: &Operation) -> String {
+fn describe(operation: &Operation) -> String {
     let Operation {
         process,
         f,
@@ -204,8 +204,8 @@ fn are_sessions_right(operations: &[Operation], registers: &BTreeMap<String, Reg
                 order.add(before, value, 0);
             }
         };
-        for (call, place) in register.calls.iter().zip(&register.places) {
-            let process = operations[*place].process;
+        for (call, index) in register.calls.iter().zip(&register.indexes) {
+            let process = operations[*index].process;
             match (call.call, &call.returned) {
                 (Call::Read, Some((_, value))) => follow(process, *value),
                 (Call::Write(value), _) => follow(process, value),

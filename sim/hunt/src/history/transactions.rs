@@ -76,7 +76,7 @@ impl<'a> Transaction<'a> {
         })
     }
 
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let Operation {
             process,
             value,
@@ -100,7 +100,7 @@ struct Seen {
     by: Vec<usize>,
 }
 
-struct Judge<'a> {
+struct Checker<'a> {
     transactions: Vec<Transaction<'a>>,
     writers: HashMap<(String, String), Writer>,
     /// The writers of each key that is not a list.
@@ -115,7 +115,7 @@ struct Judge<'a> {
 
 pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<String>), Malformed> {
     let transactions = operations.iter().map(Transaction::of);
-    let mut judge = Judge {
+    let mut checker = Checker {
         transactions: transactions.collect::<Result<_, _>>()?,
         writers: HashMap::new(),
         written: BTreeMap::new(),
@@ -124,22 +124,22 @@ pub(super) fn judge(operations: &[Operation]) -> Result<(Option<Level>, Vec<Stri
         lost: None,
         why: Vec::new(),
     };
-    judge.find_writers()?;
-    judge.read_orders();
-    judge.read_values();
-    judge.follow_values();
-    judge.follow_time();
-    if !judge.why.is_empty() {
-        return Ok((Some(Level::Nothing), judge.why));
+    checker.find_writers()?;
+    checker.read_orders();
+    checker.read_values();
+    checker.follow_values();
+    checker.follow_time();
+    if !checker.why.is_empty() {
+        return Ok((Some(Level::Nothing), checker.why));
     }
-    let (level, cycle) = judge.weakest_cycle();
-    judge.why.extend(cycle.into_iter().flatten());
-    Ok((Some(level), judge.why))
+    let (level, cycle) = checker.weakest_cycle();
+    checker.why.extend(cycle.into_iter().flatten());
+    Ok((Some(level), checker.why))
 }
 
-impl Judge<'_> {
+impl Checker<'_> {
     fn find_writers(&mut self) -> Result<(), Malformed> {
-        for (place, transaction) in self.transactions.iter().enumerate() {
+        for (index, transaction) in self.transactions.iter().enumerate() {
             let mut last: BTreeMap<&str, &str> = BTreeMap::new();
             for step in &transaction.steps {
                 let (Step::Append(key, value) | Step::Write(key, value)) = step else {
@@ -148,11 +148,11 @@ impl Judge<'_> {
                 if matches!(step, Step::Write(..)) {
                     let written = self.written.entry(key.clone()).or_default();
                     if transaction.operation.outcome == Outcome::Done {
-                        written.push(place);
+                        written.push(index);
                     }
                 }
                 let writer = Writer {
-                    transaction: place,
+                    transaction: index,
                     is_last: true,
                 };
                 if let Some(before) = last.insert(key, value)
@@ -195,7 +195,7 @@ impl Judge<'_> {
                         {
                             why.push(format!(
                                 "transaction does not read its own append: {}",
-                                transaction.told()
+                                transaction.describe()
                             ));
                         }
                         let known = self.orders.entry(key.clone()).or_default();
@@ -205,7 +205,7 @@ impl Judge<'_> {
                         if known[..common] != read[..common] {
                             why.push(format!(
                                 "incompatible order of elements in {key}: {}",
-                                transaction.told()
+                                transaction.describe()
                             ));
                         } else if read.len() > known.len() {
                             known.clone_from(read);
@@ -214,7 +214,7 @@ impl Judge<'_> {
                         if distinct.len() < read.len() {
                             why.push(format!(
                                 "duplicate element in {key}: {}",
-                                transaction.told()
+                                transaction.describe()
                             ));
                         }
                     }
@@ -239,7 +239,7 @@ impl Judge<'_> {
         }
         // Appended elements that were never read come after all observed elements.
         let mut unread: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (place, transaction) in self.transactions.iter().enumerate() {
+        for (index, transaction) in self.transactions.iter().enumerate() {
             for step in &transaction.steps {
                 if let Step::Append(key, value) = step
                     && transaction.operation.outcome == Outcome::Done
@@ -248,13 +248,13 @@ impl Judge<'_> {
                         .get(key)
                         .is_some_and(|order| order.contains(value))
                 {
-                    unread.entry(key).or_default().push(place);
+                    unread.entry(key).or_default().push(index);
                 }
             }
         }
         // A write that follows a read overwrites the value that was read.
         let mut replaced: BTreeMap<(&str, Option<&str>), Vec<usize>> = BTreeMap::new();
-        for (place, transaction) in self.transactions.iter().enumerate() {
+        for (index, transaction) in self.transactions.iter().enumerate() {
             let mut read: BTreeMap<&str, Option<&str>> = BTreeMap::new();
             for step in &transaction.steps {
                 match step {
@@ -265,7 +265,7 @@ impl Judge<'_> {
                         if let Some(before) = read.insert(key, Some(value))
                             && transaction.operation.outcome != Outcome::Failed
                         {
-                            replaced.entry((key, before)).or_default().push(place);
+                            replaced.entry((key, before)).or_default().push(index);
                         }
                     }
                     _ => {}
@@ -273,7 +273,7 @@ impl Judge<'_> {
             }
         }
         let is_done =
-            |place: &&usize| self.transactions[**place].operation.outcome == Outcome::Done;
+            |index: &&usize| self.transactions[**index].operation.outcome == Outcome::Done;
         let sure = replaced
             .values()
             .map(|by| by.iter().filter(is_done).copied());
@@ -285,7 +285,7 @@ impl Judge<'_> {
                 edges.extend(by.iter().map(|by| (one.transaction, *by, REPLACED)));
             }
         }
-        for (place, transaction) in self.transactions.iter().enumerate() {
+        for (index, transaction) in self.transactions.iter().enumerate() {
             for step in &transaction.steps {
                 let Step::Read(key, Some(values)) = step else {
                     continue;
@@ -295,45 +295,45 @@ impl Judge<'_> {
                     match writer(key, last) {
                         None => why.push(format!(
                             "{last} was never written to {key}: {}",
-                            transaction.told()
+                            transaction.describe()
                         )),
-                        Some(one) if one.transaction == place => {}
+                        Some(one) if one.transaction == index => {}
                         Some(one) => {
                             let other = &self.transactions[one.transaction];
                             if !one.is_last {
                                 why.push(format!(
                                     "intermediate read of another transaction: {}",
-                                    transaction.told()
+                                    transaction.describe()
                                 ));
                             }
-                            edges.push((one.transaction, place, READ));
+                            edges.push((one.transaction, index, READ));
                             if other.operation.outcome == Outcome::Failed {
                                 why.push(format!(
                                     "read of an aborted write: {}",
-                                    transaction.told()
+                                    transaction.describe()
                                 ));
                             }
                         }
                     }
                 }
                 if let Some(by) = replaced.get(&(key.as_str(), last)) {
-                    edges.extend(by.iter().map(|by| (place, *by, MISSED)));
+                    edges.extend(by.iter().map(|by| (index, *by, MISSED)));
                 }
                 if last.is_none() {
                     // The key had no value yet.
                     let later = self.written.get(key).into_iter().flatten();
-                    edges.extend(later.map(|later| (place, *later, MISSED)));
+                    edges.extend(later.map(|later| (index, *later, MISSED)));
                 }
                 if let Some(order) = self.orders.get(key) {
                     match order.get(values.len()) {
                         Some(next) => {
                             edges.extend(
-                                writer(key, next).map(|next| (place, next.transaction, MISSED)),
+                                writer(key, next).map(|next| (index, next.transaction, MISSED)),
                             );
                         }
                         None => {
                             let later = unread.get(key.as_str()).into_iter().flatten();
-                            edges.extend(later.map(|later| (place, *later, MISSED)));
+                            edges.extend(later.map(|later| (index, *later, MISSED)));
                         }
                     }
                 }
@@ -353,7 +353,7 @@ impl Judge<'_> {
             let mut seen: BTreeMap<&str, Seen> = BTreeMap::new();
             let mut last: BTreeMap<i64, &str> = BTreeMap::new();
             let mut pairs = BTreeSet::new();
-            for (place, transaction) in self.transactions.iter().enumerate() {
+            for (index, transaction) in self.transactions.iter().enumerate() {
                 let operation = transaction.operation;
                 let Some(ended) = operation
                     .ended
@@ -377,7 +377,7 @@ impl Judge<'_> {
                     });
                     seen.first_end = seen.first_end.min(ended);
                     seen.last_call = seen.last_call.max(operation.called);
-                    seen.by.push(place);
+                    seen.by.push(index);
                     if let Some(before) = last.insert(operation.process, value)
                         && before != value
                     {
@@ -388,10 +388,10 @@ impl Judge<'_> {
             let mut order: Vec<_> = seen.iter().collect();
             order.sort_by_key(|(_, seen)| seen.first_end);
             let latest = order.iter().max_by_key(|(_, seen)| seen.last_call).copied();
-            for (place, (value, one)) in order.iter().enumerate() {
+            for (index, (value, one)) in order.iter().enumerate() {
                 let others = match order.len() <= MANY_VALUES {
                     true => &order[..],
-                    false => &order[place + 1..(place + 2).min(order.len())],
+                    false => &order[index + 1..(index + 2).min(order.len())],
                 };
                 for (other, next) in others.iter().copied().chain(latest) {
                     if other != *value && one.first_end < next.last_call {
@@ -414,35 +414,35 @@ impl Judge<'_> {
     /// Adds real-time and per-client ordering edges.
     fn follow_time(&mut self) {
         let mut events = Vec::new();
-        for (place, transaction) in self.transactions.iter().enumerate() {
+        for (index, transaction) in self.transactions.iter().enumerate() {
             let operation = transaction.operation;
             if operation.outcome == Outcome::Failed {
                 continue;
             }
-            events.push((operation.called, false, place));
-            events.extend(operation.ended.map(|ended| (ended, true, place)));
+            events.push((operation.called, false, index));
+            events.extend(operation.ended.map(|ended| (ended, true, index)));
         }
         events.sort_unstable();
         let mut last: BTreeMap<i64, usize> = BTreeMap::new();
         // The frontier of completed transactions: those that do not precede another completed transaction.
         let mut ended: BTreeSet<usize> = BTreeSet::new();
-        for (_, is_end, place) in events {
-            let operation = self.transactions[place].operation;
+        for (_, is_end, index) in events {
+            let operation = self.transactions[index].operation;
             if is_end {
                 let called = operation.called;
                 ended.retain(|other| {
                     let end = self.transactions[*other].operation.ended;
                     end.is_some_and(|end| end > called)
                 });
-                ended.insert(place);
-                last.insert(operation.process, place);
+                ended.insert(index);
+                last.insert(operation.process, index);
                 continue;
             }
             if let Some(before) = last.get(&operation.process) {
-                self.graph.add(*before as u32, place as u32, SAME_CLIENT);
+                self.graph.add(*before as u32, index as u32, SAME_CLIENT);
             }
             for before in &ended {
-                self.graph.add(*before as u32, place as u32, ENDED_BEFORE);
+                self.graph.add(*before as u32, index as u32, ENDED_BEFORE);
             }
         }
     }
@@ -450,9 +450,9 @@ impl Judge<'_> {
     /// Returns the strongest level that no cycle violates, and the cycle that violates the next level.
     fn weakest_cycle(&self) -> (Level, Option<Vec<String>>) {
         let data = [REPLACED, READ, MISSED];
-        let told = |cycle: Vec<(u32, u8)>| Some(self.told(&cycle));
+        let describe_cycle = |cycle: Vec<(u32, u8)>| Some(self.describe(&cycle));
         if let Some(cycle) = self.graph.cycle(&[REPLACED, READ]) {
-            return (Level::Nothing, told(cycle));
+            return (Level::Nothing, describe_cycle(cycle));
         }
         if let Some(lost) = &self.lost {
             let mut lines = vec![
@@ -460,38 +460,38 @@ impl Judge<'_> {
             ];
             lines.extend(
                 lost.iter()
-                    .map(|place| format!("  {}", self.transactions[*place].told())),
+                    .map(|index| format!("  {}", self.transactions[*index].describe())),
             );
             return (Level::ReadCommitted, Some(lines));
         }
         // Snapshot isolation permits only cycles with two adjacent anti-dependency edges.
         if let Some(cycle) = self.graph.cycle_without_two(&[REPLACED, READ], MISSED) {
-            return (Level::ReadCommitted, told(cycle));
+            return (Level::ReadCommitted, describe_cycle(cycle));
         }
         if let Some(cycle) = self.graph.cycle(&data) {
-            return (Level::SnapshotIsolation, told(cycle));
+            return (Level::SnapshotIsolation, describe_cycle(cycle));
         }
         if let Some(cycle) = self
             .graph
             .cycle(&[REPLACED, READ, MISSED, SAME_CLIENT, SEEN_LATER])
         {
-            return (Level::Serializable, told(cycle));
+            return (Level::Serializable, describe_cycle(cycle));
         }
         match self
             .graph
             .cycle(&[REPLACED, READ, MISSED, ENDED_BEFORE, SEEN_LATER_BY_TIME])
         {
-            Some(cycle) => (Level::Sessions, told(cycle)),
+            Some(cycle) => (Level::Sessions, describe_cycle(cycle)),
             None => (Level::Strict, None),
         }
     }
 
-    fn told(&self, cycle: &[(u32, u8)]) -> Vec<String> {
+    fn describe(&self, cycle: &[(u32, u8)]) -> Vec<String> {
         let mut lines = vec![
             "dependency cycle: each transaction must precede the next, and the last must precede the first:"
                 .to_owned(),
         ];
-        for (place, kind) in cycle {
+        for (index, kind) in cycle {
             let why = match *kind {
                 REPLACED => "the next transaction overwrites its write",
                 READ => "the next transaction reads its write",
@@ -504,7 +504,7 @@ impl Judge<'_> {
             };
             lines.push(format!(
                 "  {}: {why}",
-                self.transactions[*place as usize].told()
+                self.transactions[*index as usize].describe()
             ));
         }
         lines

@@ -3,7 +3,7 @@
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "a tool on a developer's machine: it starts the programs that it is told to"
+    reason = "a tool on a developer's machine: it starts the programs that it is given"
 )]
 
 mod network;
@@ -19,8 +19,8 @@ const USAGE: &str = "maelstrom -w WORKLOAD --bin PROGRAM [--node-count N] [--con
 
 fn main() -> ExitCode {
     match run(std::env::args().skip(1)) {
-        Ok(Ok(said)) => {
-            println!("{said}");
+        Ok(Ok(summary)) => {
+            println!("{summary}");
             ExitCode::SUCCESS
         }
         Ok(Err(broken)) => {

@@ -68,7 +68,7 @@ pub struct Operation {
     pub client: u32,
     /// The node that received the request.
     pub node: u32,
-    pub asked: Value,
+    pub request: Value,
     pub answer: Answer,
     /// Whether it is one of the final reads.
     pub is_last: bool,
@@ -88,14 +88,14 @@ pub enum Answer {
 enum Event {
     Deliver(u32, Message),
     /// A client sends a request.
-    Ask(u32),
+    Request(u32),
     TimeOut(u32, u64),
     Partition(bool),
     /// The final reads begin.
     Last,
 }
 
-enum Heard {
+enum NodeOutput {
     Line(u32, String),
     End(u32),
 }
@@ -120,7 +120,7 @@ pub struct Network {
     services: Vec<Service>,
     links: Links,
     heap: EventHeap<Event>,
-    heard: Receiver<Heard>,
+    outputs: Receiver<NodeOutput>,
     operations: Vec<Operation>,
     draws: Draws,
     events: usize,
@@ -132,7 +132,7 @@ pub struct Network {
 impl Network {
     /// Starts and initializes all nodes.
     pub fn start(settings: Settings, workload: Workload) -> Result<Network, String> {
-        let (sender, heard) = channel();
+        let (sender, outputs) = channel();
         let nodes = (0..settings.nodes).map(|node| Node::start(&settings, node, &sender));
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
         let services = Service::all();
@@ -164,14 +164,14 @@ impl Network {
             workload,
             nodes,
             services,
-            heard,
+            outputs,
         };
-        network.introduce()?;
+        network.initialize()?;
         Ok(network)
     }
 
     /// Sends `init` (and `topology`, if needed) to every node and waits for the responses before any client starts.
-    fn introduce(&mut self) -> Result<(), String> {
+    fn initialize(&mut self) -> Result<(), String> {
         let names: Vec<String> = (0..self.settings.nodes).map(node_name).collect();
         let mut questions = vec![("init", Value::Null)];
         if self.workload.has_topology() {
@@ -190,18 +190,18 @@ impl Network {
                     dest: name.clone(),
                     body,
                 };
-                self.nodes[node].tell(&message);
+                self.nodes[node].write_message(&message);
             }
             let mut silent = names.len();
             while silent > 0 {
-                match self.heard.recv_timeout(Duration::from_secs(10)) {
-                    Ok(Heard::Line(node, line)) => {
+                match self.outputs.recv_timeout(Duration::from_secs(10)) {
+                    Ok(NodeOutput::Line(node, line)) => {
                         let message = read(node, &line)?;
                         // Messages between nodes are dropped at this stage, as if the network came up later.
                         silent -=
                             usize::from(message.dest == "c0" && message.body["in_reply_to"] == 0);
                     }
-                    Ok(Heard::End(node)) => return Err(self.ended(node)),
+                    Ok(NodeOutput::End(node)) => return Err(self.ended(node)),
                     Err(_) => {
                         return Err(format!(
                             "{silent} of the nodes did not respond to `{kind}` within 10 s; check that each line is \
@@ -218,7 +218,7 @@ impl Network {
     pub fn run(mut self) -> Result<Vec<Operation>, String> {
         self.began = Instant::now();
         for client in 0..self.settings.clients {
-            self.ask_later(client);
+            self.schedule_request(client);
         }
         if self.settings.has_partitions {
             self.heap.push(
@@ -227,7 +227,7 @@ impl Network {
             );
         }
         let end = self.settings.lasts.as_nanos() as u64;
-        let recovery = match self.settings.has_partitions || self.workload.asks_at_last() {
+        let recovery = match self.settings.has_partitions || self.workload.has_final_reads() {
             true => RECOVERY.as_nanos() as u64,
             false => 0,
         };
@@ -235,7 +235,7 @@ impl Network {
         loop {
             let now = self.now();
             while let Some((_, event)) = self.heap.pop_due(now) {
-                self.happen(now, event)?;
+                self.handle_event(now, event)?;
             }
             if self.is_over && self.clients.iter().all(|client| client.waits.is_none()) {
                 let count = self.operations.len().max(1) as f64;
@@ -247,15 +247,15 @@ impl Network {
             }
             let next = self.heap.next_at().unwrap_or(now + 1_000_000_000);
             match self
-                .heard
+                .outputs
                 .recv_timeout(Duration::from_nanos(next.saturating_sub(self.now())))
             {
-                Ok(Heard::Line(node, line)) => {
+                Ok(NodeOutput::Line(node, line)) => {
                     let message = read(node, &line)?;
                     self.between += u64::from(message.dest.starts_with('n'));
                     self.send(node, message)?;
                 }
-                Ok(Heard::End(node)) => return Err(self.ended(node)),
+                Ok(NodeOutput::End(node)) => return Err(self.ended(node)),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Err("all nodes have exited".into()),
             }
@@ -272,10 +272,10 @@ impl Network {
         format!("{} exited: {status}", node_name(node))
     }
 
-    fn happen(&mut self, now: u64, event: Event) -> Result<(), String> {
+    fn handle_event(&mut self, now: u64, event: Event) -> Result<(), String> {
         match event {
             Event::Deliver(to, message) => self.deliver(to, message)?,
-            Event::Ask(client) if now < self.settings.lasts.as_nanos() as u64 => {
+            Event::Request(client) if now < self.settings.lasts.as_nanos() as u64 => {
                 if self.clients[client as usize].waits.is_none() {
                     let node = self.draws.range(0, self.settings.nodes.into()) as u32;
                     let body = self
@@ -284,12 +284,12 @@ impl Network {
                     self.ask(client, node, body, false)?;
                 }
             }
-            Event::Ask(_) => {}
+            Event::Request(_) => {}
             Event::TimeOut(client, number) => {
                 let waits = &mut self.clients[client as usize].waits;
                 if waits.is_some_and(|(other, _)| other == number) {
                     *waits = None;
-                    self.ask_later(client);
+                    self.schedule_request(client);
                 }
             }
             Event::Partition(begins) => {
@@ -322,24 +322,24 @@ impl Network {
         Ok(())
     }
 
-    fn ask_later(&mut self, client: u32) {
+    fn schedule_request(&mut self, client: u32) {
         let mean = f64::from(self.settings.clients) / self.settings.rate.max(0.01) * 1e9;
-        let pause = self.draws.exponential(mean as u64);
-        self.heap.push(self.now() + pause, Event::Ask(client));
+        let delay = self.draws.exponential(mean as u64);
+        self.heap.push(self.now() + delay, Event::Request(client));
     }
 
-    fn ask(&mut self, client: u32, node: u32, asked: Value, is_last: bool) -> Result<(), String> {
+    fn ask(&mut self, client: u32, node: u32, request: Value, is_last: bool) -> Result<(), String> {
         let state = &mut self.clients[client as usize];
         let number = state.next;
         state.next += 1;
         state.waits = Some((number, self.operations.len()));
         self.events += 1;
-        let mut body = asked.clone();
+        let mut body = request.clone();
         body["msg_id"] = number.into();
         self.operations.push(Operation {
             client,
             node,
-            asked,
+            request,
             answer: Answer::Unknown,
             is_last,
             called: self.events,
@@ -357,7 +357,7 @@ impl Network {
 
     /// Submits a message to the network.
     fn send(&mut self, from: u32, message: Message) -> Result<(), String> {
-        let Some(to) = self.place(&message.dest) else {
+        let Some(to) = self.endpoint_of(&message.dest) else {
             return Err(format!(
                 "{} sent a message to unknown destination `{}`",
                 message.src, message.dest
@@ -376,7 +376,7 @@ impl Network {
         Ok(())
     }
 
-    fn place(&self, name: &str) -> Option<u32> {
+    fn endpoint_of(&self, name: &str) -> Option<u32> {
         let number = |prefix| name.strip_prefix(prefix)?.parse::<u32>().ok();
         let (nodes, clients) = (self.settings.nodes, self.settings.clients);
         if let Some(node) = number("n") {
@@ -395,7 +395,7 @@ impl Network {
     fn deliver(&mut self, to: u32, message: Message) -> Result<(), String> {
         let (nodes, clients) = (self.settings.nodes, self.settings.clients);
         if to < nodes {
-            self.nodes[to as usize].tell(&message);
+            self.nodes[to as usize].write_message(&message);
             return Ok(());
         }
         if to >= nodes + clients {
@@ -418,13 +418,13 @@ impl Network {
             ));
         }
         // Ignore responses to requests that the client has abandoned.
-        let Some((_, place)) = waits.filter(|(number, _)| message.body["in_reply_to"] == *number)
+        let Some((_, index)) = waits.filter(|(number, _)| message.body["in_reply_to"] == *number)
         else {
             return Ok(());
         };
         self.clients[client as usize].waits = None;
         self.events += 1;
-        let operation = &mut self.operations[place];
+        let operation = &mut self.operations[index];
         operation.answer = match (message.body["type"].as_str(), message.body["code"].as_u64()) {
             // Codes 0 (timeout) and 13 (crash) are indeterminate.
             (Some("error"), Some(0 | 13)) => Answer::Unknown,
@@ -436,14 +436,14 @@ impl Network {
                 ));
             }
             _ => {
-                check_answer(&operation.asked, &message)?;
+                check_response(&operation.request, &message)?;
                 Answer::Done(message.body)
             }
         };
         if !matches!(operation.answer, Answer::Unknown) {
             operation.ended = Some(self.events);
         }
-        self.ask_later(client);
+        self.schedule_request(client);
         Ok(())
     }
 }
@@ -459,29 +459,29 @@ impl Drop for Network {
 }
 
 impl Node {
-    fn start(settings: &Settings, number: u32, heard: &Sender<Heard>) -> Result<Node, String> {
+    fn start(settings: &Settings, number: u32, outputs: &Sender<NodeOutput>) -> Result<Node, String> {
         let mut process = Command::new(&settings.program)
             .args(&settings.arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .map_err(|error| format!("{}: {error}", settings.program))?;
-        let output = process.stdout.take().expect("it was piped");
-        let heard = heard.clone();
+        let output = process.stdout.take().expect("the stream is piped");
+        let outputs = outputs.clone();
         thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
-                if heard.send(Heard::Line(number, line)).is_err() {
+                if outputs.send(NodeOutput::Line(number, line)).is_err() {
                     return;
                 }
             }
             // The receiver may have been dropped.
-            let _ = heard.send(Heard::End(number));
+            let _ = outputs.send(NodeOutput::End(number));
         });
-        let input = process.stdin.take().expect("it was piped");
+        let input = process.stdin.take().expect("the stream is piped");
         Ok(Node { process, input })
     }
 
-    fn tell(&mut self, message: &Message) {
+    fn write_message(&mut self, message: &Message) {
         let line = serde_json::to_string(message).expect("a message is plain data");
         // If the node has exited, the end of its output reveals that.
         let _ = writeln!(self.input, "{line}");
@@ -489,14 +489,14 @@ impl Node {
 }
 
 /// Checks that a response has the type and fields that its request requires.
-fn check_answer(asked: &Value, Message { src, body, .. }: &Message) -> Result<(), String> {
-    let expected = format!("{}_ok", asked["type"].as_str().unwrap_or_default());
+fn check_response(request: &Value, Message { src, body, .. }: &Message) -> Result<(), String> {
+    let expected = format!("{}_ok", request["type"].as_str().unwrap_or_default());
     if body["type"] != *expected {
         return Err(format!(
-            "{src} responded to {asked} with {body}; expected `{expected}`"
+            "{src} responded to {request} with {body}; expected `{expected}`"
         ));
     }
-    if asked["type"] == "read" && asked.get("key").is_some() && body.get("value").is_none() {
+    if request["type"] == "read" && request.get("key").is_some() && body.get("value").is_none() {
         return Err(format!("response from {src} is missing `value`: {body}"));
     }
     Ok(())

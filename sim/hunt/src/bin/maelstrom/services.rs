@@ -18,29 +18,29 @@ impl Service {
         ["lin-kv", "seq-kv", "lww-kv"].map(service).into()
     }
 
-    pub fn answer(&mut self, asked: &Value) -> Value {
-        let key = asked["key"].to_string();
+    pub fn answer(&mut self, request: &Value) -> Value {
+        let key = request["key"].to_string();
         let missing = json!({"type": "error", "code": 20, "text": "key does not exist"});
-        match asked["type"].as_str().unwrap_or_default() {
+        match request["type"].as_str().unwrap_or_default() {
             "read" => match self.values.get(&key) {
                 Some(value) => json!({"type": "read_ok", "value": value}),
                 None => missing,
             },
             "write" => {
-                self.values.insert(key, asked["value"].clone());
+                self.values.insert(key, request["value"].clone());
                 json!({"type": "write_ok"})
             }
             "cas" => {
-                let may_create = asked["create_if_not_exists"] == true;
+                let may_create = request["create_if_not_exists"] == true;
                 match self.values.get(&key) {
                     None if !may_create => return missing,
-                    Some(value) if *value != asked["from"] => {
-                        let text = format!("expected {}, but had {value}", asked["from"]);
+                    Some(value) if *value != request["from"] => {
+                        let text = format!("expected {}, but had {value}", request["from"]);
                         return json!({"type": "error", "code": 22, "text": text});
                     }
                     _ => {}
                 }
-                self.values.insert(key, asked["to"].clone());
+                self.values.insert(key, request["to"].clone());
                 json!({"type": "cas_ok"})
             }
             other => {

@@ -53,7 +53,7 @@ impl Workload {
         self == Workload::Broadcast
     }
 
-    pub fn asks_at_last(self) -> bool {
+    pub fn has_final_reads(self) -> bool {
         self.last().is_some()
     }
 
@@ -91,16 +91,16 @@ impl Workload {
                 } else {
                     "w"
                 };
-                let step = |place: u64, draws: &mut Draws| {
+                let step = |index: u64, draws: &mut Draws| {
                     // Rotate the keys so that lists do not grow without bound.
                     let key = draws.range(0, KEYS) + number / 100 * KEYS;
                     match draws.chance(0.5) {
                         true => json!(["r", key, null]),
-                        false => json!([kind, key, number * 10 + place]),
+                        false => json!([kind, key, number * 10 + index]),
                     }
                 };
                 let length = draws.range(1, 5);
-                let steps: Vec<_> = (0..length).map(|place| step(place, draws)).collect();
+                let steps: Vec<_> = (0..length).map(|index| step(index, draws)).collect();
                 json!({"type": "txn", "txn": steps})
             }
         }
@@ -118,7 +118,7 @@ impl Workload {
                 operations.len()
             ));
         }
-        let is_read = |one: &&Operation| one.asked["type"] == "read";
+        let is_read = |one: &&Operation| one.request["type"] == "read";
         let mut reads = operations.iter().filter(is_read).peekable();
         // Code 20 (key does not exist) counts as a successful read.
         if reads.peek().is_some()
@@ -126,7 +126,7 @@ impl Workload {
         {
             return Err("no read succeeded, so there is nothing to check".into());
         }
-        let said = match self {
+        let summary = match self {
             Workload::Echo => echoes(operations)?,
             Workload::UniqueIds => unique(operations)?,
             Workload::Broadcast => set(operations, "message", "messages")?,
@@ -137,7 +137,7 @@ impl Workload {
             }
         };
         Ok(format!(
-            "PASSED, {done} of {} operations succeeded: {said}",
+            "PASSED, {done} of {} operations succeeded: {summary}",
             operations.len()
         ))
     }
@@ -149,16 +149,16 @@ fn answers<'a>(
     kind: &'a str,
 ) -> impl Iterator<Item = (&'a Operation, &'a Value)> {
     operations.iter().filter_map(move |one| match &one.answer {
-        Answer::Done(body) if one.asked["type"] == kind => Some((one, body)),
+        Answer::Done(body) if one.request["type"] == kind => Some((one, body)),
         _ => None,
     })
 }
 
 fn echoes(operations: &[Operation]) -> Result<String, String> {
-    match answers(operations, "echo").find(|(one, body)| body["echo"] != one.asked["echo"]) {
+    match answers(operations, "echo").find(|(one, body)| body["echo"] != one.request["echo"]) {
         Some((one, body)) => Err(format!(
             "request {} got the wrong response {body}",
-            one.asked
+            one.request
         )),
         None => Ok("every echo matches its request".into()),
     }
@@ -187,11 +187,11 @@ fn unique(operations: &[Operation]) -> Result<String, String> {
 
 /// Checks that every node ends up with all acknowledged elements, and has no element that was never added.
 fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, String> {
-    let added = operations.iter().filter(|one| !one.asked[field].is_null());
+    let added = operations.iter().filter(|one| !one.request[field].is_null());
     let added: BTreeMap<String, bool> = added
         .map(|one| {
             (
-                one.asked[field].to_string(),
+                one.request[field].to_string(),
                 matches!(one.answer, Answer::Done(_)),
             )
         })
@@ -232,10 +232,10 @@ fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, Stri
 }
 
 fn counter(operations: &[Operation]) -> Result<String, String> {
-    let deltas = operations.iter().filter(|one| one.asked["type"] == "add");
+    let deltas = operations.iter().filter(|one| one.request["type"] == "add");
     let (mut low, mut high) = (0, 0);
     for one in deltas {
-        let delta = one.asked["delta"].as_i64().unwrap_or(0);
+        let delta = one.request["delta"].as_i64().unwrap_or(0);
         match one.answer {
             Answer::Done(_) => (low, high) = (low + delta, high + delta),
             Answer::Refused(_) => {}
@@ -271,8 +271,8 @@ fn history(workload: Workload, operations: &[Operation]) -> Result<String, Strin
 
 /// Converts the operation to a history operation.
 fn operation(one: &Operation) -> history::Operation {
-    let asked = &one.asked;
-    let kind = asked["type"].as_str().unwrap_or_default();
+    let request = &one.request;
+    let kind = request["type"].as_str().unwrap_or_default();
     let (outcome, body) = match &one.answer {
         Answer::Done(body) => (Outcome::Done, body),
         // The key has not been written yet.
@@ -283,11 +283,11 @@ fn operation(one: &Operation) -> history::Operation {
     let value = match kind {
         "txn" => match body["txn"].is_array() {
             true => body["txn"].clone(),
-            false => asked["txn"].clone(),
+            false => request["txn"].clone(),
         },
-        "read" => json!([asked["key"], body["value"]]),
-        "cas" => json!([asked["key"], [asked["from"], asked["to"]]]),
-        _ => json!([asked["key"], asked["value"]]),
+        "read" => json!([request["key"], body["value"]]),
+        "cas" => json!([request["key"], [request["from"], request["to"]]]),
+        _ => json!([request["key"], request["value"]]),
     };
     history::Operation {
         process: i64::from(one.client),

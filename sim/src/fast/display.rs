@@ -1,13 +1,13 @@
 //! Short event labels for the timeline.
 
-use super::cluster::ParcelBody;
+use super::cluster::EnvelopeBody;
 use holdfast_raft::{Body, Event as RaftEvent};
 use holdfast_replica::{Event, Message};
 
 /// Returns the label of a message.
-pub(super) fn message<C, A>(body: &ParcelBody<C, A>) -> String {
+pub(super) fn message<C, A>(body: &EnvelopeBody<C, A>) -> String {
     match body {
-        ParcelBody::Peer(Message::Raft(message)) => {
+        EnvelopeBody::Peer(Message::Raft(message)) => {
             let what = match &message.body {
                 Body::Vote { pre: true, .. } => "pre-vote?".into(),
                 Body::Vote { .. } => "vote?".into(),
@@ -37,14 +37,14 @@ pub(super) fn message<C, A>(body: &ParcelBody<C, A>) -> String {
             };
             format!("{what} (term {})", message.term)
         }
-        ParcelBody::Peer(Message::SnapshotChunk { meta, offset, .. }) => {
+        EnvelopeBody::Peer(Message::SnapshotChunk { meta, offset, .. }) => {
             format!("snapshot @{} from byte {offset}", meta.index)
         }
-        ParcelBody::Peer(Message::SnapshotReceived { received, .. }) => {
+        EnvelopeBody::Peer(Message::SnapshotReceived { received, .. }) => {
             format!("snapshot: {received} bytes received")
         }
-        ParcelBody::Request { .. } => "request".into(),
-        ParcelBody::Reply { .. } => "reply".into(),
+        EnvelopeBody::Request { .. } => "request".into(),
+        EnvelopeBody::Reply { .. } => "reply".into(),
     }
 }
 

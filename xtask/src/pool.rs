@@ -26,10 +26,10 @@ pub fn run(
         for _ in 0..parallel.max(1) {
             let sender = sender.clone();
             scope.spawn(move || {
-                while let Some((place, job)) = next() {
+                while let Some((index, job)) = next() {
                     // The receiver is dropped after an error, and later records are then discarded.
                     let done = worker.run(&job, |record| {
-                        let _ = sender.send(Ok((place, record)));
+                        let _ = sender.send(Ok((index, record)));
                     });
                     if let Err(error) = done {
                         let _ = sender.send(Err(error));
@@ -40,7 +40,7 @@ pub fn run(
         drop(sender);
         for result in results {
             match result {
-                Ok((place, record)) => each(place, record),
+                Ok((index, record)) => each(index, record),
                 Err(error) => {
                     *queue.lock().expect("no iterator of jobs panics") = None;
                     return Err(error);

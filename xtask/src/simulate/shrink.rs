@@ -59,7 +59,7 @@ pub(super) fn smaller(
         drawn.events.sort_by_key(TimelineEvent::at);
     }
     outcome.write_page(name, &record, Some(&drawn), &reproduce)?;
-    let page = outcome.pages.last().expect("it was just written");
+    let page = outcome.pages.last().expect("a report was just written");
     Ok(Some(Smaller {
         faults: shrunk.faults,
         calls: shrunk.calls,
