@@ -56,8 +56,8 @@ impl<N: Ord> Clock<N> {
 
     /// Returns the counter for `name`, or 0 if it has no entry.
     pub fn get(&self, name: &N) -> u64 {
-        let place = self.0.binary_search_by(|(one, _)| one.cmp(name));
-        place.map_or(0, |place| self.0[place].1)
+        let index = self.0.binary_search_by(|(key, _)| key.cmp(name));
+        index.map_or(0, |index| self.0[index].1)
     }
 
     /// Returns whether the clock covers an event.
@@ -74,9 +74,9 @@ impl<N: Ord> Clock<N> {
 
     /// Raises the counter for `name` to at least `number`.
     pub fn raise(&mut self, name: N, number: u64) {
-        match self.0.binary_search_by(|(one, _)| one.cmp(&name)) {
-            Ok(place) => self.0[place].1 = self.0[place].1.max(number),
-            Err(place) if number > 0 => self.0.insert(place, (name, number)),
+        match self.0.binary_search_by(|(key, _)| key.cmp(&name)) {
+            Ok(index) => self.0[index].1 = self.0[index].1.max(number),
+            Err(index) if number > 0 => self.0.insert(index, (name, number)),
             Err(_) => {}
         }
     }

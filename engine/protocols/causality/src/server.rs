@@ -102,9 +102,9 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Returns the values of a key and the causal context for the next write.
     pub fn get(&self, key: &K) -> (Vec<&V>, Clock<u64>) {
-        self.keys.get(key).map_or_else(Default::default, |found| {
-            let values = found.values().iter().map(|(_, value)| value);
-            (values.collect(), found.context())
+        self.keys.get(key).map_or_else(Default::default, |siblings| {
+            let values = siblings.values().iter().map(|(_, value)| value);
+            (values.collect(), siblings.context())
         })
     }
 
@@ -115,13 +115,13 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
             planted!(self.mutant, NoDots),
             planted!(self.mutant, LastWriteWins),
         );
-        let found = self.keys.entry(key).or_default();
+        let siblings = self.keys.entry(key).or_default();
         if last_wins {
-            found.values.clear();
+            siblings.values.clear();
         }
-        match found.clock <= *context || !no_dots {
-            true => found.put(dot, context, value),
-            false => found.put(dot, &Clock::default(), value),
+        match siblings.clock <= *context || !no_dots {
+            true => siblings.put(dot, context, value),
+            false => siblings.put(dot, &Clock::default(), value),
         }
         if planted!(self.mutant, Pruned) {
             self.prune();
@@ -133,11 +133,11 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     pub fn delete(&mut self, key: &K, context: &Clock<u64>) {
         let is_forgotten = planted!(self.mutant, DeletedForgotten);
         let number = self.reflects.increment(self.name);
-        let found = self.keys.entry(key.clone()).or_default();
-        found.delete(context);
+        let siblings = self.keys.entry(key.clone()).or_default();
+        siblings.delete(context);
         // A delete also gets a dot: the tombstone is needed until all servers have applied it.
-        found.clock.raise(self.name, number);
-        if is_forgotten && found.values.is_empty() {
+        siblings.clock.raise(self.name, number);
+        if is_forgotten && siblings.values.is_empty() {
             self.keys.remove(key);
         }
     }
@@ -178,21 +178,21 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
         let mut stable = (*first).clone();
         others.iter().for_each(|clock| stable.meet(clock));
         self.stable.merge(&stable);
-        self.keys.retain(|_, found| {
-            if found.clock <= self.stable {
-                found.clock = Clock::default();
+        self.keys.retain(|_, siblings| {
+            if siblings.clock <= self.stable {
+                siblings.clock = Clock::default();
             }
-            !found.values.is_empty() || !found.clock.is_empty()
+            !siblings.values.is_empty() || !siblings.clock.is_empty()
         });
     }
 
     /// Prunes clocks as described for [`Mutant::Pruned`].
     fn prune(&mut self) {
-        for found in self.keys.values_mut() {
-            let mut entries: Vec<_> = found.clock.iter().map(|(name, n)| (n, *name)).collect();
+        for siblings in self.keys.values_mut() {
+            let mut entries: Vec<_> = siblings.clock.iter().map(|(name, n)| (n, *name)).collect();
             entries.sort_unstable_by(|a, b| b.cmp(a));
             let kept = entries.into_iter().take(2).map(|(n, name)| (name, n));
-            found.clock = kept.collect();
+            siblings.clock = kept.collect();
         }
     }
 }

@@ -8,7 +8,7 @@ use serde::{Serialize, de::DeserializeOwned};
 /// and a CRC-32C of the key.
 const VERSION: u8 = 1;
 /// The maximum token length.
-const MAX_LETTERS: usize = 64 << 10;
+const MAX_TOKEN_LEN: usize = 64 << 10;
 
 /// An error from decoding a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -36,7 +36,7 @@ pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> Strin
 
 /// Decodes a token that was issued for `key`.
 pub fn decode<N: Ord + DeserializeOwned>(key: &[u8], token: &str) -> Result<Clock<N>, TokenError> {
-    let is_long = token.len() > MAX_LETTERS;
+    let is_long = token.len() > MAX_TOKEN_LEN;
     let bytes = BASE64.decode(token).ok().filter(|_| !is_long);
     let bytes = bytes.ok_or(TokenError::Damaged)?;
     let (bytes, of_key) = bytes.split_last_chunk::<4>().ok_or(TokenError::Damaged)?;

@@ -10,7 +10,7 @@ use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum total size of pending updates whose dependencies are missing.
-const MAX_WAITING: usize = 8 << 20;
+const MAX_PENDING_BYTES: usize = 8 << 20;
 
 /// The reason an update was not fully applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,7 +38,7 @@ pub fn authors(update: &[u8]) -> Result<BTreeSet<u64>, Malformed> {
 pub(crate) struct Waiting {
     update: Vec<u8>,
     /// The missing units. The update is retried when any of them arrives.
-    lacks: Vec<Id>,
+    missing: Vec<Id>,
 }
 
 /// The runs of one client that are being applied.
@@ -55,24 +55,24 @@ impl Document {
     /// Fails if the update is malformed or the buffer for pending updates is full.
     pub fn apply(&mut self, update: &[u8]) -> Result<(), ApplyError> {
         let update = Update::decode(update)?;
-        self.take_in(update)?;
+        self.apply_decoded(update)?;
         while self
             .waiting
             .iter()
-            .any(|one| one.lacks.iter().any(|id| self.has(*id)))
+            .any(|one| one.missing.iter().any(|id| self.has(*id)))
         {
             let waiting = std::mem::take(&mut self.waiting);
             let mut all = Update::default();
             for one in &waiting {
-                let update = Update::decode(&one.update).expect("it was written here");
+                let update = Update::decode(&one.update).expect("pending updates were encoded locally");
                 all.blocks.extend(update.blocks);
                 for (client, ranges) in update.deletions.0 {
                     all.deletions.0.entry(client).or_default().extend(ranges);
                 }
             }
-            self.take_in(all)?;
+            self.apply_decoded(all)?;
         }
-        self.tidy();
+        self.compact();
         Ok(())
     }
 
@@ -82,21 +82,21 @@ impl Document {
     }
 
     /// Applies the parts whose dependencies are present, and buffers the rest.
-    fn take_in(&mut self, update: Update<'_>) -> Result<(), ApplyError> {
+    fn apply_decoded(&mut self, update: Update<'_>) -> Result<(), ApplyError> {
         let mut queues: Vec<Queue<'_>> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut queue_indexes = BTreeMap::new();
         for (client, runs) in update.blocks {
-            match places.get(&client) {
+            match queue_indexes.get(&client) {
                 None => {
-                    places.insert(client, queues.len());
+                    queue_indexes.insert(client, queues.len());
                     queues.push(Queue {
                         client,
                         runs,
                         next: 0,
                     });
                 }
-                Some(place) => {
-                    let known: &mut Queue<'_> = &mut queues[*place];
+                Some(index) => {
+                    let known: &mut Queue<'_> = &mut queues[*index];
                     known.runs.extend(runs);
                     known.runs.sort_by_key(|run| run.clock);
                 }
@@ -107,13 +107,13 @@ impl Document {
         let mut ready: Vec<usize> = (0..queues.len()).rev().collect();
         // The blocked queues, keyed by the client whose units they need.
         let mut waiters: BTreeMap<u64, Vec<(u32, usize)>> = BTreeMap::new();
-        while let Some(place) = ready.pop() {
-            let queue = &mut queues[place];
+        while let Some(index) = ready.pop() {
+            let queue = &mut queues[index];
             let client = queue.client;
             while let Some(run) = queue.runs.get(queue.next) {
-                if let Some(lacking) = self.lacking(client, run) {
-                    let list = waiters.entry(lacking.client).or_default();
-                    list.push((lacking.clock, place));
+                if let Some(dependency) = self.missing_dependency(client, run) {
+                    let list = waiters.entry(dependency.client).or_default();
+                    list.push((dependency.clock, index));
                     break;
                 }
                 self.integrate(client, run);
@@ -127,16 +127,16 @@ impl Document {
                 );
             }
         }
-        let mut lacks = Vec::new();
+        let mut missing = Vec::new();
         for (client, list) in &waiters {
             let ids = list.iter().map(|(clock, _)| Id {
                 client: *client,
                 clock: *clock,
             });
-            lacks.extend(ids);
+            missing.extend(ids);
         }
-        let deletions = self.delete_all(update.deletions, &mut lacks);
-        if lacks.is_empty() || planted!(self.mutant, LateDropped) {
+        let deletions = self.delete_all(update.deletions, &mut missing);
+        if missing.is_empty() || planted!(self.mutant, LateDropped) {
             return Ok(());
         }
         let rest = queues
@@ -148,15 +148,15 @@ impl Document {
         };
         let update = rest.encode();
         let kept: usize = self.waiting.iter().map(|one| one.update.len()).sum();
-        if kept + update.len() > MAX_WAITING {
+        if kept + update.len() > MAX_PENDING_BYTES {
             return Err(ApplyError::TooMuchWaits);
         }
-        self.waiting.push(Waiting { update, lacks });
+        self.waiting.push(Waiting { update, missing });
         Ok(())
     }
 
     /// Returns a missing unit that the run depends on, if any.
-    fn lacking(&self, client: u64, run: &Run<'_>) -> Option<Id> {
+    fn missing_dependency(&self, client: u64, run: &Run<'_>) -> Option<Id> {
         let before = run.clock.checked_sub(1).map(|clock| Id { client, clock });
         let parent = match run.parent {
             Parent::Unit(id) => Some(id),
@@ -167,7 +167,7 @@ impl Document {
     }
 
     /// Applies the deletions of known units, and returns the remaining deletions.
-    fn delete_all(&mut self, deletions: Deletions, lacks: &mut Vec<Id>) -> Deletions {
+    fn delete_all(&mut self, deletions: Deletions, missing: &mut Vec<Id>) -> Deletions {
         let mut rest = Deletions::default();
         for (client, ranges) in deletions.0 {
             let (number, known) = (self.number(client), self.known(client));
@@ -181,7 +181,7 @@ impl Document {
                 if end > known && !planted!(self.mutant, DeletionsDropped) {
                     let clock = clock.max(known);
                     rest.add(client, clock, end - clock);
-                    lacks.push(Id { client, clock });
+                    missing.push(Id { client, clock });
                 }
             }
         }

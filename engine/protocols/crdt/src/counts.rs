@@ -43,18 +43,18 @@ impl Node {
         self.counts[..self.width()].iter().sum()
     }
 
-    fn place_of(&self, child: u32) -> usize {
-        let place = self.children[..self.width()]
+    fn index_of(&self, child: u32) -> usize {
+        let index = self.children[..self.width()]
             .iter()
             .position(|one| *one == child);
-        place.expect("a child knows its parent")
+        index.expect("a node is listed in its parent")
     }
 
-    fn insert(&mut self, place: usize, child: u32, count: u32) {
+    fn insert(&mut self, index: usize, child: u32, count: u32) {
         let width = self.width();
-        self.children.copy_within(place..width, place + 1);
-        self.counts.copy_within(place..width, place + 1);
-        (self.children[place], self.counts[place]) = (child, count);
+        self.children.copy_within(index..width, index + 1);
+        self.counts.copy_within(index..width, index + 1);
+        (self.children[index], self.counts[index]) = (child, count);
         self.width += 1;
     }
 }
@@ -96,13 +96,13 @@ impl Counts {
     /// Sets the count of an item.
     pub fn change(&mut self, leaf: u32, item: u32, count: u32) {
         let node = &mut self.nodes[leaf as usize];
-        let place = node.place_of(item);
-        let before = std::mem::replace(&mut node.counts[place], count);
-        self.pass_up(leaf, count.wrapping_sub(before));
+        let index = node.index_of(item);
+        let before = std::mem::replace(&mut node.counts[index], count);
+        self.propagate(leaf, count.wrapping_sub(before));
     }
 
     /// Adds `difference` to a node's count in all its ancestors. Subtraction is expressed as wrapping addition.
-    fn pass_up(&mut self, mut node: u32, difference: u32) {
+    fn propagate(&mut self, mut node: u32, difference: u32) {
         if difference == 0 {
             return;
         }
@@ -112,8 +112,8 @@ impl Counts {
                 return;
             }
             let above = &mut self.nodes[parent as usize];
-            let place = above.place_of(node);
-            above.counts[place] = above.counts[place].wrapping_add(difference);
+            let index = above.index_of(node);
+            above.counts[index] = above.counts[index].wrapping_add(difference);
             node = parent;
         }
     }
@@ -126,13 +126,13 @@ impl Counts {
         count: u32,
         moved: &mut impl FnMut(u32, u32),
     ) {
-        let (leaf, place) = match after {
-            Some((leaf, other)) => (leaf, self.nodes[leaf as usize].place_of(other) + 1),
+        let (leaf, index) = match after {
+            Some((leaf, other)) => (leaf, self.nodes[leaf as usize].index_of(other) + 1),
             None => (self.first_leaf(), 0),
         };
-        let leaf = self.put(leaf, place, item, count, moved);
+        let leaf = self.put(leaf, index, item, count, moved);
         moved(item, leaf);
-        self.pass_up(leaf, count);
+        self.propagate(leaf, count);
     }
 
     fn first_leaf(&self) -> u32 {
@@ -148,18 +148,18 @@ impl Counts {
     fn put(
         &mut self,
         node: u32,
-        place: usize,
+        index: usize,
         child: u32,
         count: u32,
         moved: &mut impl FnMut(u32, u32),
     ) -> u32 {
         let full = &mut self.nodes[node as usize];
         if full.width() < WIDTH {
-            full.insert(place, child, count);
+            full.insert(index, child, count);
             return node;
         }
         // Most insertions append, so keep the left node full when splitting at the end.
-        let keep = if place == WIDTH { WIDTH } else { WIDTH / 2 };
+        let keep = if index == WIDTH { WIDTH } else { WIDTH / 2 };
         let mut right = Node::new(full.is_leaf);
         let rest = keep..WIDTH;
         right.children[..rest.len()].copy_from_slice(&full.children[rest.clone()]);
@@ -185,29 +185,29 @@ impl Counts {
                 self.root
             }
             parent => {
-                self.pass_up(node, total.wrapping_neg());
+                self.propagate(node, total.wrapping_neg());
                 parent
             }
         };
-        let behind = self.nodes[parent as usize].place_of(node) + 1;
+        let behind = self.nodes[parent as usize].index_of(node) + 1;
         let parent = self.put(parent, behind, new, total, moved);
         self.nodes[new as usize].parent = parent;
-        self.pass_up(parent, total);
-        let (node, place) = match place > keep || keep == WIDTH {
-            true => (new, place - keep),
-            false => (node, place),
+        self.propagate(parent, total);
+        let (node, index) = match index > keep || keep == WIDTH {
+            true => (new, index - keep),
+            false => (node, index),
         };
-        self.nodes[node as usize].insert(place, child, count);
+        self.nodes[node as usize].insert(index, child, count);
         node
     }
 
     /// Removes an item whose count is zero.
     pub fn remove(&mut self, leaf: u32, item: u32) {
         let node = &mut self.nodes[leaf as usize];
-        let (place, width) = (node.place_of(item), node.width());
-        debug_assert_eq!(node.counts[place], 0, "the item's count must be zero");
-        node.children.copy_within(place + 1..width, place);
-        node.counts.copy_within(place + 1..width, place);
+        let (index, width) = (node.index_of(item), node.width());
+        debug_assert_eq!(node.counts[index], 0, "the item's count must be zero");
+        node.children.copy_within(index + 1..width, index);
+        node.counts.copy_within(index + 1..width, index);
         node.width -= 1;
     }
 
@@ -215,14 +215,14 @@ impl Counts {
     pub fn find(&self, mut position: u32) -> Option<(u32, u32)> {
         let mut node = &self.nodes[self.root as usize];
         loop {
-            let mut place = 0;
-            while position >= *node.counts[..node.width()].get(place)? {
-                position -= node.counts[place];
-                place += 1;
+            let mut index = 0;
+            while position >= *node.counts[..node.width()].get(index)? {
+                position -= node.counts[index];
+                index += 1;
             }
             match node.is_leaf {
-                true => return Some((node.children[place], position)),
-                false => node = &self.nodes[node.children[place] as usize],
+                true => return Some((node.children[index], position)),
+                false => node = &self.nodes[node.children[index] as usize],
             }
         }
     }
@@ -232,7 +232,7 @@ impl Counts {
         let (mut child, mut node, mut before) = (item, leaf, 0);
         while node != NONE {
             let here = &self.nodes[node as usize];
-            before += here.counts[..here.place_of(child)].iter().sum::<u32>();
+            before += here.counts[..here.index_of(child)].iter().sum::<u32>();
             (child, node) = (node, here.parent);
         }
         before
@@ -241,14 +241,14 @@ impl Counts {
     /// Returns whether the first item precedes the second. Each is given with its leaf.
     pub fn is_before(&self, one: (u32, u32), other: (u32, u32)) -> bool {
         let path = |(leaf, item): (u32, u32)| {
-            let (mut child, mut node, mut places) = (item, leaf, Vec::new());
+            let (mut child, mut node, mut indexes) = (item, leaf, Vec::new());
             while node != NONE {
                 let here = &self.nodes[node as usize];
-                places.push(here.place_of(child));
+                indexes.push(here.index_of(child));
                 (child, node) = (node, here.parent);
             }
-            places.reverse();
-            places
+            indexes.reverse();
+            indexes
         };
         path(one) < path(other)
     }
@@ -274,18 +274,18 @@ mod tests {
                 leaves[item as usize] = leaf
             });
             for item in plain.len() as u32..3_000 {
-                let place = if draw(2) == 0 {
+                let index = if draw(2) == 0 {
                     plain.len()
                 } else {
                     draw(plain.len() + 1)
                 };
-                let after = place.checked_sub(1).map(|before| plain[before].0);
+                let after = index.checked_sub(1).map(|before| plain[before].0);
                 let after = after.map(|other| (leaves[other as usize], other));
                 let count = draw(4) as u32;
                 counts.insert(after, item, count, &mut |item, leaf| {
                     leaves[item as usize] = leaf
                 });
-                plain.insert(place, (item, count));
+                plain.insert(index, (item, count));
                 let changed = draw(plain.len());
                 let (other, count) = (plain[changed].0, draw(5) as u32);
                 counts.change(leaves[other as usize], other, count);
@@ -296,13 +296,13 @@ mod tests {
                 }
             }
             let mut before = 0;
-            for (place, (item, count)) in plain.iter().enumerate() {
+            for (index, (item, count)) in plain.iter().enumerate() {
                 let leaf = leaves[*item as usize];
                 assert_eq!(counts.position(leaf, *item), before);
                 for within in 0..*count {
                     assert_eq!(counts.find(before + within), Some((*item, within)));
                 }
-                if let Some((last, _)) = place.checked_sub(1).map(|place| plain[place]) {
+                if let Some((last, _)) = index.checked_sub(1).map(|index| plain[index]) {
                     assert!(counts.is_before((leaves[last as usize], last), (leaf, *item)));
                 }
                 before += count;

@@ -13,7 +13,7 @@ impl Document {
         if item.is_deleted() {
             return;
         }
-        self.tell(&item);
+        self.record_deletion(&item);
         self.remember(&item);
         let list = &mut self.lists[item.list as usize];
         list.length -= item.count();
@@ -25,7 +25,7 @@ impl Document {
         }
         self.items[number as usize].kind = Kind::Deleted;
         match item.kind {
-            Kind::Type => self.forget(item.begin),
+            Kind::Type => self.collect_type(item.begin),
             _ => self.garbage += item.bytes as usize,
         }
         let mut number = number;
@@ -39,11 +39,11 @@ impl Document {
     }
 
     /// Records the deletion of an item's units.
-    fn tell(&mut self, item: &Item) {
+    fn record_deletion(&mut self, item: &Item) {
         self.deleted += u64::from(item.length);
-        if let Some(told) = &mut self.told {
+        if let Some(deletions) = &mut self.edit_deletions {
             let client = self.clients[item.first.client as usize].id;
-            told.add(client, item.first.clock, item.length);
+            deletions.add(client, item.first.clock, item.length);
         }
     }
 
@@ -76,7 +76,7 @@ impl Document {
     }
 
     /// Garbage-collects a type and everything nested in it. Only the number of units is kept.
-    fn forget(&mut self, number: u32) {
+    fn collect_type(&mut self, number: u32) {
         let mut types = vec![number];
         while let Some(number) = types.pop() {
             let gone = self.types.remove(number as usize);
@@ -88,7 +88,7 @@ impl Document {
                     let item = self.items[number as usize];
                     next = item.right;
                     if !item.is_deleted() {
-                        self.tell(&item);
+                        self.record_deletion(&item);
                         match item.kind {
                             Kind::Type => types.push(item.begin),
                             _ => self.garbage += item.bytes as usize,
@@ -97,14 +97,14 @@ impl Document {
                     let kept = &mut self.items[number as usize];
                     (kept.kind, kept.list) = (Kind::Gone, NONE);
                     (kept.origin, kept.right_origin) = (NOTHING, NOTHING);
-                    self.gather(number);
+                    self.merge_collected(number);
                 }
             }
         }
     }
 
     /// Merges garbage-collected units with the adjacent garbage-collected units of the same client.
-    fn gather(&mut self, number: u32) {
+    fn merge_collected(&mut self, number: u32) {
         let item = self.items[number as usize];
         let client = &mut self.clients[item.first.client as usize];
         let mut first = (number, item.first.clock);
@@ -130,7 +130,7 @@ impl Document {
     }
 
     /// Appends garbage-collected units, of which only the IDs are known.
-    pub(crate) fn bury(&mut self, first: Unit, length: u32) {
+    pub(crate) fn append_collected(&mut self, first: Unit, length: u32) {
         self.inserted += u64::from(length);
         self.deleted += u64::from(length);
         let client = &mut self.clients[first.client as usize];

@@ -28,12 +28,12 @@ impl Changed {
 impl Document {
     /// Compares a text with an earlier state of this document, by character identity and not by content.
     pub fn changes_since(&self, earlier: &Document, place: &Place) -> Vec<Changed> {
-        let mut pieces: Vec<Changed> = Vec::new();
+        let mut segments: Vec<Changed> = Vec::new();
         let Some(list) = self
             .find_type(place)
             .map(|found| self.types[found as usize].list)
         else {
-            return pieces;
+            return segments;
         };
         for item in self.items_of(list) {
             let mut clock = item.first.clock;
@@ -49,24 +49,24 @@ impl Document {
                 };
                 if let Some((document, of)) = source {
                     let text = document.part(of, clock, end);
-                    let mut piece = match (is_there, was_there) {
+                    let mut segment = match (is_there, was_there) {
                         (true, true) => Changed::Kept(text),
                         (true, false) => Changed::Inserted(text),
                         _ => Changed::Deleted(text),
                     };
-                    match pieces.last_mut() {
+                    match segments.last_mut() {
                         Some(last)
-                            if std::mem::discriminant(last) == std::mem::discriminant(&piece) =>
+                            if std::mem::discriminant(last) == std::mem::discriminant(&segment) =>
                         {
-                            last.text().push_str(piece.text());
+                            last.text().push_str(segment.text());
                         }
-                        _ => pieces.push(piece),
+                        _ => segments.push(segment),
                     }
                 }
                 clock = end;
             }
         }
-        pieces
+        segments
     }
 
     /// Returns the item that holds a unit, if it is text, and the clock up to which that result holds.

@@ -13,7 +13,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 /// Unreferenced content is compacted once it exceeds both this many bytes and half of all content.
 const MAX_GARBAGE: usize = 4 << 10;
 /// Items up to this many bytes are moved to the end of the content buffer, so that new units can be appended to them.
-const MOVED: u32 = 256;
+const MAX_MOVED_BYTES: u32 = 256;
 
 /// The ordering rule for concurrent inserts at the same position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct Document {
     pub(crate) deleted: u64,
     pub(crate) waiting: Vec<Waiting>,
     /// The deletions to include in the update of the edit in progress.
-    pub(crate) told: Option<Deletions>,
+    pub(crate) edit_deletions: Option<Deletions>,
     /// Copies of deleted content, recorded while an undoable edit is in progress.
     pub(crate) removed: Option<Vec<Removed>>,
     pub(crate) mutant: Option<Mutant>,
@@ -76,7 +76,7 @@ impl Document {
             inserted: 0,
             deleted: 0,
             waiting: Vec::new(),
-            told: None,
+            edit_deletions: None,
             removed: None,
             mutant: None,
         }
@@ -284,7 +284,7 @@ impl Document {
         }
         if grown.kind != Kind::Deleted {
             if (grown.begin + grown.bytes) as usize != self.content.len() {
-                if grown.bytes > MOVED {
+                if grown.bytes > MAX_MOVED_BYTES {
                     return false;
                 }
                 let held = self.held(&grown).to_vec();
@@ -343,7 +343,7 @@ impl Document {
     }
 
     /// Compacts the content buffer if too much of it is unreferenced.
-    pub(crate) fn tidy(&mut self) {
+    pub(crate) fn compact(&mut self) {
         if self.garbage <= MAX_GARBAGE.max(self.content.len() / 2) {
             return;
         }

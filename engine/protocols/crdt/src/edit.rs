@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::{borrow::Cow, collections::BTreeMap};
 
 /// Lists with up to this many items are searched linearly.
-const WALKED: u32 = 32;
+const MAX_LINEAR_ITEMS: u32 = 32;
 
 /// A reference to a text, map, array or XML node in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl Document {
     /// code units, and a position inside a character is rounded up to the end of that character.
     pub fn edit(&mut self, client: u64) -> Edit<'_> {
         let client = self.client(client);
-        self.told = Some(Deletions::default());
+        self.edit_deletions = Some(Deletions::default());
         Edit {
             begin: self.clients[client as usize].known,
             client,
@@ -128,7 +128,7 @@ impl Document {
             return Err(EditError::TooFar { length });
         }
         let mut found = here.first;
-        if here.items <= WALKED && here.counts.is_none() {
+        if here.items <= MAX_LINEAR_ITEMS && here.counts.is_none() {
             while within >= self.items[found as usize].count() {
                 within -= self.items[found as usize].count();
                 found = self.items[found as usize].right;
@@ -137,9 +137,9 @@ impl Document {
             self.count(list);
             let counts = self.lists[list as usize].counts.as_ref();
             (found, within) = counts
-                .expect("just made")
+                .expect("the position index was just built")
                 .find(within)
-                .expect("it is in reach");
+                .expect("the position is in range");
         }
         self.cut_at(found, within + 1);
         Ok(found)
@@ -360,7 +360,7 @@ impl Edit<'_> {
 
     /// Finishes the edit. Returns the update for other replicas, or `None` if nothing changed.
     pub fn finish(self) -> Option<Vec<u8>> {
-        let mut deletions = self.document.told.take().expect("an edit is under way");
+        let mut deletions = self.document.edit_deletions.take().expect("an edit is in progress");
         self.document.removed = None;
         deletions.join();
         let known = self.document.clients[self.client as usize].known;
@@ -369,7 +369,7 @@ impl Edit<'_> {
         }
         let mut writer = Writer::default();
         self.document.write(&mut writer, self.client, self.begin);
-        self.document.tidy();
+        self.document.compact();
         Some(writer.end(&deletions))
     }
 
@@ -534,10 +534,10 @@ impl Edit<'_> {
             && let Some((number, item)) = self.next(cursor)
         {
             let mark = (item.kind == Kind::Format).then(|| self.document.mark_of(&item));
-            let is_said = mark
+            let is_restored = mark
                 .as_ref()
                 .is_some_and(|(name, value)| before.get(name) == Some(value));
-            if !item.is_deleted() && !is_said {
+            if !item.is_deleted() && !is_restored {
                 break;
             }
             if let Some((name, _)) = &mark {
@@ -587,8 +587,8 @@ impl Document {
     /// Returns the name and value of a mark.
     pub(crate) fn mark_of(&self, item: &Item) -> (String, Value) {
         let mut reader = Reader(self.held(item));
-        let name = reader.text().expect("it was read before").to_owned();
-        let value = reader.text().expect("it was read before");
+        let name = reader.text().expect("content was validated when it was decoded").to_owned();
+        let value = reader.text().expect("content was validated when it was decoded");
         (name, json::parse(value).unwrap_or_default())
     }
 }

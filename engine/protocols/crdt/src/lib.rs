@@ -8,6 +8,32 @@
 //! - The format is Yjs update format version 1, so Yjs clients can edit the same documents. Content that this engine
 //!   does not interpret is preserved unchanged.
 //! - An edit takes time logarithmic in the document's length, because positions are found in a counted B-tree.
+//!
+//! # Examples
+//!
+//! Two replicas edit the same text concurrently, exchange their updates and converge.
+//!
+//! ```
+//! use holdfast_crdt::{Document, Place};
+//!
+//! let notes = Place::from("notes");
+//! let mut alice = Document::default();
+//! let mut bob = Document::default();
+//!
+//! let mut edit = alice.edit(1);
+//! edit.write(&notes, 0, "Hello")?;
+//! let from_alice = edit.finish().expect("the edit changed the text");
+//!
+//! let mut edit = bob.edit(2);
+//! edit.write(&notes, 0, " world")?;
+//! let from_bob = edit.finish().expect("the edit changed the text");
+//!
+//! alice.apply(&from_bob)?;
+//! bob.apply(&from_alice)?;
+//! assert_eq!(alice.text(&notes), "Hello world");
+//! assert_eq!(bob.text(&notes), "Hello world");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod anchor;
 mod any;
@@ -22,7 +48,7 @@ mod encode;
 mod item;
 mod json;
 mod mutant;
-mod place;
+mod integrate;
 mod read;
 mod tokens;
 mod tree;

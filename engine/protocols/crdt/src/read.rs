@@ -120,7 +120,7 @@ impl Document {
 
     fn shape(&self, number: u32) -> Shape<'_> {
         let shape = &self.types[number as usize].shape;
-        Shape::read(&mut Reader(shape)).expect("it was read before")
+        Shape::read(&mut Reader(shape)).expect("content was validated when it was decoded")
     }
 
     pub(crate) fn items_of(&self, list: u32) -> impl Iterator<Item = &Item> {
@@ -182,42 +182,42 @@ impl Document {
         members
     }
 
-    /// Calls `tell` with each value in an item.
-    fn read_item(&self, item: &Item, depth: usize, tell: &mut impl FnMut(Held)) {
+    /// Calls `emit` with each value in an item.
+    fn read_item(&self, item: &Item, depth: usize, emit: &mut impl FnMut(Held)) {
         const READ: &str = "it was validated when it was decoded";
         let mut reader = match item.kind {
             Kind::Deleted | Kind::Gone | Kind::Format | Kind::Skip => return,
             Kind::Type => {
-                return tell(self.read_type(item.begin, self.shape(item.begin), depth + 1));
+                return emit(self.read_type(item.begin, self.shape(item.begin), depth + 1));
             }
             _ => Reader(self.held(item)),
         };
         match item.kind {
             Kind::Any => {
                 for _ in 0..item.length {
-                    tell(Held::Value(Any::read(&mut reader).expect(READ)));
+                    emit(Held::Value(Any::read(&mut reader).expect(READ)));
                 }
             }
             Kind::Json | Kind::Embed => {
                 for _ in 0..item.length {
                     let value = json::parse(reader.text().expect(READ));
-                    tell(Held::Value(
+                    emit(Held::Value(
                         value.map_or(Any::Undefined, |value| Any::from(&value)),
                     ));
                 }
             }
             Kind::Binary => {
                 let bytes = reader.buffer().expect(READ).to_vec();
-                tell(Held::Value(Any::Bytes(bytes)));
+                emit(Held::Value(Any::Bytes(bytes)));
             }
             Kind::Document => {
                 let guid = reader.text().expect(READ).to_owned();
                 let options = Any::read(&mut reader).expect(READ);
-                tell(Held::Document { guid, options });
+                emit(Held::Document { guid, options });
             }
             _ => {
                 let text = String::from_utf8(reader.0.to_vec()).expect(READ);
-                tell(Held::Value(Any::Text(text)));
+                emit(Held::Value(Any::Text(text)));
             }
         }
     }

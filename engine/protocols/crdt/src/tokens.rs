@@ -3,12 +3,12 @@
 //! Each kind is stored in a root map, which Yjs clients can also read and change. Each author writes separate members,
 //! so concurrent writes are never lost. A member's name is a JSON array:
 //!
-//! | map | member | its value |
+//! | map | member | value |
 //! |---|---|---|
 //! | `$counters` | `[name, author]` | the sum that this author has added |
-//! | `$flags`, `$strict_flags` | `[name, author]` | whether it is on |
-//! | `$registers` | `[name, author]` | what was written |
-//! | `$sets`, `$strict_sets` | `[name, element, author]` | whether the element is in |
+//! | `$flags`, `$strict_flags` | `[name, author]` | whether the flag is on |
+//! | `$registers` | `[name, author]` | the written value |
+//! | `$sets`, `$strict_sets` | `[name, element, author]` | whether the set contains the element |
 //!
 //! A write to a flag, register or set first deletes the existing members for the same entry, so several members remain
 //! only after concurrent writes. Counters keep all members.
@@ -50,14 +50,14 @@ impl Wins {
     }
 
     /// Resolves the authors' values to whether the element is present or the flag is on.
-    fn judge(self, said: &[Any]) -> bool {
-        let says = |wanted: bool| said.contains(&Any::Bool(wanted));
-        says(true) && (self == Wins::Addition || !says(false))
+    fn resolve(self, values: &[Any]) -> bool {
+        let contains = |wanted: bool| values.contains(&Any::Bool(wanted));
+        contains(true) && (self == Wins::Addition || !contains(false))
     }
 }
 
 /// Returns the name prefix shared by all members for `path`.
-fn beginning(path: &[Value]) -> String {
+fn prefix(path: &[Value]) -> String {
     let mut name = Value::from(path).to_string();
     name.pop();
     name.push(',');
@@ -65,23 +65,23 @@ fn beginning(path: &[Value]) -> String {
 }
 
 impl Document {
-    /// Returns the members of a root map whose names start with `beginning`. U+FFFD also matches a lone surrogate.
+    /// Returns the members of a root map whose names start with `prefix`. U+FFFD also matches a lone surrogate.
     pub(crate) fn members_from<'a>(
         &'a self,
         map: &str,
-        beginning: &'a str,
+        prefix: &'a str,
     ) -> impl Iterator<Item = (&'a str, Any)> {
         let members = self.roots.get(map);
         let members = members.map(|number| &self.types[*number as usize].members);
-        let exact = beginning.split(char::REPLACEMENT_CHARACTER).next();
-        let exact = exact.unwrap_or(beginning);
+        let exact = prefix.split(char::REPLACEMENT_CHARACTER).next();
+        let exact = exact.unwrap_or(prefix);
         let from = (Bound::Included(exact), Bound::Unbounded);
         let members = members.map(|members| members.range::<str, _>(from));
         let members = members.into_iter().flatten();
         let members = members
             .take_while(move |(name, _)| name.starts_with(exact))
             .filter(move |(name, _)| {
-                exact == beginning || json::well_formed(name).starts_with(beginning)
+                exact == prefix || json::well_formed(name).starts_with(prefix)
             });
         members.filter_map(|(name, list)| Some((&name[..], self.value_of(*list)?)))
     }
@@ -91,18 +91,18 @@ impl Document {
         let last = self.lists[list as usize].last;
         let item = self.items.get(last as usize).filter(|_| last != NONE)?;
         let is_value = item.kind == Kind::Any;
-        is_value.then(|| Any::read(&mut Reader(self.held(item))).expect("it was read before"))
+        is_value.then(|| Any::read(&mut Reader(self.held(item))).expect("content was validated when it was decoded"))
     }
 
-    fn said(&self, map: &str, path: &[Value]) -> Vec<Any> {
-        let beginning = beginning(path);
-        self.members_from(map, &beginning)
+    fn author_values(&self, map: &str, path: &[Value]) -> Vec<Any> {
+        let prefix = prefix(path);
+        self.members_from(map, &prefix)
             .map(|member| member.1)
             .collect()
     }
 
     /// Returns all authors' values in a map, grouped by path.
-    fn all_said(&self, map: &str) -> Vec<(Vec<Value>, Vec<Any>)> {
+    fn all_author_values(&self, map: &str) -> Vec<(Vec<Value>, Vec<Any>)> {
         let mut all = Vec::<(Vec<Value>, Vec<Any>)>::new();
         // Members with the same path are adjacent.
         for (name, value) in self.members_from(map, "") {
@@ -111,7 +111,7 @@ impl Document {
             let mut path = path.unwrap_or_else(|_| vec![name.into(), Value::Null]);
             path.pop();
             match all.last_mut().filter(|(about, _)| *about == path) {
-                Some((_, said)) => said.push(value),
+                Some((_, values)) => values.push(value),
                 None => all.push((path, vec![value])),
             }
         }
@@ -120,23 +120,23 @@ impl Document {
 
     /// Returns the value of a counter.
     pub fn counter(&self, name: &str) -> i64 {
-        sum(&self.said(COUNTERS, &[name.into()]))
+        sum(&self.author_values(COUNTERS, &[name.into()]))
     }
 
     /// Returns whether a flag is on.
     pub fn flag(&self, name: &str, wins: Wins) -> bool {
-        wins.judge(&self.said(wins.flags(), &[name.into()]))
+        wins.resolve(&self.author_values(wins.flags(), &[name.into()]))
     }
 
     /// Returns the values of a register. There are several after concurrent writes.
     pub fn register(&self, name: &str) -> Vec<Value> {
-        let said = self.said(REGISTERS, &[name.into()]);
-        said.iter().map(Any::to_json).collect()
+        let values = self.author_values(REGISTERS, &[name.into()]);
+        values.iter().map(Any::to_json).collect()
     }
 
     /// Returns whether a set contains an element.
     pub fn has_element(&self, set: &str, element: &Value, wins: Wins) -> bool {
-        wins.judge(&self.said(wins.sets(), &[set.into(), plain(element)]))
+        wins.resolve(&self.author_values(wins.sets(), &[set.into(), plain(element)]))
     }
 
     /// Returns the counters, flags, registers, sets or trees in a root map as JSON, or `None` for any other map.
@@ -147,20 +147,20 @@ impl Document {
             _ => Wins::Addition,
         };
         let read: fn(Wins, &[Any]) -> Value = match map {
-            COUNTERS => |_, said| match said {
+            COUNTERS => |_, values| match values {
                 // A client stored a non-numeric value here.
                 [other] if !matches!(other, Any::Number(_)) => other.to_json(),
-                _ => sum(said).into(),
+                _ => sum(values).into(),
             },
-            REGISTERS => |_, said| said.iter().map(Any::to_json).collect(),
+            REGISTERS => |_, values| values.iter().map(Any::to_json).collect(),
             "$flags" | "$strict_flags" | "$sets" | "$strict_sets" => {
-                |wins, said| wins.judge(said).into()
+                |wins, values| wins.resolve(values).into()
             }
             _ => return None,
         };
         let mut all = serde_json::Map::new();
-        for (path, said) in self.all_said(map) {
-            let value = read(wins, &said);
+        for (path, values) in self.all_author_values(map) {
+            let value = read(wins, &values);
             match &path[..] {
                 [Value::String(name)] => drop(all.insert(name.clone(), value)),
                 [Value::String(name), element] => {
@@ -176,12 +176,12 @@ impl Document {
     }
 }
 
-fn sum(said: &[Any]) -> i64 {
+fn sum(values: &[Any]) -> i64 {
     let number = |value: &Any| match value {
         Any::Number(number) => *number as i64,
         _ => 0,
     };
-    said.iter().map(number).fold(0, i64::saturating_add)
+    values.iter().map(number).fold(0, i64::saturating_add)
 }
 
 /// Normalizes an element to its JavaScript form, in which 1.0 is 1.
@@ -208,25 +208,25 @@ impl Edit<'_> {
 
     /// Turns a flag on or off.
     pub fn turn(&mut self, flag: &str, is_on: bool, wins: Wins) {
-        self.say(wins.flags(), &[flag.into()], Some(&Any::Bool(is_on)));
+        self.replace_members(wins.flags(), &[flag.into()], Some(&Any::Bool(is_on)));
     }
 
     /// Sets a register, replacing all its current values.
     pub fn assign(&mut self, register: &str, value: &Value) {
-        self.say(REGISTERS, &[register.into()], Some(&Any::from(value)));
+        self.replace_members(REGISTERS, &[register.into()], Some(&Any::from(value)));
     }
 
     /// Adds an element to a set.
     pub fn add(&mut self, set: &str, element: &Value, wins: Wins) {
         let path = [set.into(), plain(element)];
-        self.say(wins.sets(), &path, Some(&Any::Bool(true)));
+        self.replace_members(wins.sets(), &path, Some(&Any::Bool(true)));
     }
 
     /// Removes an element from a set.
     pub fn remove(&mut self, set: &str, element: &Value, wins: Wins) {
         let path = [set.into(), plain(element)];
-        let said = (wins == Wins::Removal).then_some(Any::Bool(false));
-        self.say(wins.sets(), &path, said.as_ref());
+        let tombstone = (wins == Wins::Removal).then_some(Any::Bool(false));
+        self.replace_members(wins.sets(), &path, tombstone.as_ref());
     }
 
     fn own_member(&self, path: &[Value]) -> String {
@@ -235,16 +235,16 @@ impl Edit<'_> {
         } else {
             self.next_unit().client
         };
-        format!("{}{author}]", beginning(path))
+        format!("{}{author}]", prefix(path))
     }
 
     /// Removes the existing members for `path`, and writes this author's new value, if any.
-    fn say(&mut self, map: &str, path: &[Value], value: Option<&Any>) {
-        let (own, beginning) = (self.own_member(path), beginning(path));
-        let known = self.document().members_from(map, &beginning);
+    fn replace_members(&mut self, map: &str, path: &[Value], value: Option<&Any>) {
+        let (own, prefix) = (self.own_member(path), prefix(path));
+        let known = self.document().members_from(map, &prefix);
         let known: Vec<_> = known.map(|member| member.0.to_owned()).collect();
         for name in known.iter().filter(|name| value.is_none() || **name != own) {
-            self.take_out(map, name);
+            self.remove_member(map, name);
         }
         if let Some(value) = value {
             self.write_member(map, &own, value);
@@ -263,11 +263,11 @@ impl Edit<'_> {
 
     pub(crate) fn write_member(&mut self, map: &str, name: &str, value: &Any) {
         let written = self.set(&Place::from(map), &self.stored_name(map, name), value);
-        written.expect("there is every map at the root");
+        written.expect("root maps are created on first use");
     }
 
-    pub(crate) fn take_out(&mut self, map: &str, name: &str) {
+    pub(crate) fn remove_member(&mut self, map: &str, name: &str) {
         let taken = self.unset(&Place::from(map), &self.stored_name(map, name));
-        taken.expect("there is every map at the root");
+        taken.expect("root maps are created on first use");
     }
 }

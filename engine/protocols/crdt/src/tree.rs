@@ -50,10 +50,10 @@ pub(crate) struct Tree {
 }
 
 impl Spot {
-    fn read(place: &Value) -> Option<Spot> {
-        let at = place.get("at")?.as_array()?;
+    fn read(location: &Value) -> Option<Spot> {
+        let at = location.get("at")?.as_array()?;
         Some(Spot {
-            under: place.get("under")?.as_str().map(str::to_owned),
+            under: location.get("under")?.as_str().map(str::to_owned),
             at: at.iter().map(Value::as_f64).collect::<Option<_>>()?,
         })
     }
@@ -77,22 +77,22 @@ fn path(member: &str) -> Option<Vec<String>> {
 
 impl Tree {
     fn read(document: &Document, name: &str) -> Tree {
-        let beginning = format!("[{},", Value::from(name));
+        let prefix = format!("[{},", Value::from(name));
         let mut nodes = BTreeMap::new();
-        let mut places = BTreeMap::new();
-        for (member, value) in document.members_from(TREES, &beginning) {
+        let mut locations = BTreeMap::new();
+        for (member, value) in document.members_from(TREES, &prefix) {
             match path(member).as_deref() {
                 Some([_, id]) => drop(nodes.insert(id.clone(), value)),
-                Some([_, id, _]) => drop(places.insert(id.clone(), value.to_json())),
+                Some([_, id, _]) => drop(locations.insert(id.clone(), value.to_json())),
                 _ => {}
             }
         }
         let nodes = nodes.into_iter().map(|(id, value)| {
-            let place = places.remove(&id).unwrap_or_default();
+            let location = locations.remove(&id).unwrap_or_default();
             let known = Known {
                 value,
-                spot: Spot::read(&place).unwrap_or_default(),
-                before: place.get("before").and_then(Spot::read),
+                spot: Spot::read(&location).unwrap_or_default(),
+                before: location.get("before").and_then(Spot::read),
                 is_repaired: false,
             };
             (id, known)
@@ -128,11 +128,11 @@ impl Tree {
             for id in orphans {
                 self.put(&id, None);
             }
-            let circles = self.circles();
-            if circles.is_empty() {
+            let cycles = self.cycles();
+            if cycles.is_empty() {
                 return;
             }
-            for id in circles {
+            for id in cycles {
                 let before = self.nodes.get_mut(&id).and_then(|node| node.before.take());
                 // A node at the root cannot form a new cycle, so this terminates quickly for any input.
                 self.put(&id, before.filter(|_| round < MAX_ROUNDS));
@@ -142,7 +142,7 @@ impl Tree {
 
     /// Overrides a node's stored position. `None` moves it to the root.
     fn put(&mut self, id: &str, spot: Option<Spot>) {
-        let node = self.nodes.get_mut(id).expect("it is there");
+        let node = self.nodes.get_mut(id).expect("the node exists");
         node.is_repaired = true;
         match spot {
             Some(spot) => node.spot = spot,
@@ -151,20 +151,20 @@ impl Tree {
     }
 
     /// Returns the node with the lowest ID in each cycle.
-    fn circles(&self) -> Vec<String> {
-        let (mut done, mut circles) = (BTreeSet::new(), Vec::new());
+    fn cycles(&self) -> Vec<String> {
+        let (mut done, mut cycles) = (BTreeSet::new(), Vec::new());
         for start in self.nodes.keys() {
-            let (mut way, mut next) = (Vec::new(), Some(start));
+            let (mut path, mut next) = (Vec::new(), Some(start));
             while let Some(id) = next.filter(|id| !done.contains(*id)) {
                 done.insert(id);
-                way.push(id);
+                path.push(id);
                 next = self.nodes[id].spot.under.as_ref();
             }
-            if let Some(begin) = next.and_then(|next| way.iter().position(|id| *id == next)) {
-                circles.extend(way[begin..].iter().min().map(|id| (*id).clone()));
+            if let Some(begin) = next.and_then(|next| path.iter().position(|id| *id == next)) {
+                cycles.extend(path[begin..].iter().min().map(|id| (*id).clone()));
             }
         }
-        circles
+        cycles
     }
 
     /// Returns the children of a node, in order.
@@ -174,17 +174,17 @@ impl Tree {
 
     /// Returns the descendants of a node, or all nodes, in pre-order.
     fn below(&self, root: Option<String>) -> Vec<&String> {
-        let mut found = Vec::new();
+        let mut descendants = Vec::new();
         let mut next: Vec<_> = self.under(root).iter().rev().collect();
         while let Some(id) = next.pop() {
-            found.push(id);
+            descendants.push(id);
             next.extend(self.under(Some(id.clone())).iter().rev());
         }
-        found
+        descendants
     }
 
     /// Removes a node from its parent's list of children.
-    fn lift(&mut self, id: &str) {
+    fn detach(&mut self, id: &str) {
         if let Some(node) = self.nodes.get(id)
             && let Some(beside) = self.branches.get_mut(&node.spot.under)
         {
@@ -195,8 +195,8 @@ impl Tree {
     /// Returns whether a node is `other` or one of its descendants.
     fn is_in(&self, id: &str, other: &str) -> bool {
         let under = |id: &&str| self.nodes.get(*id)?.spot.under.as_deref();
-        let way = std::iter::successors(Some(id), under);
-        way.take(self.nodes.len()).any(|id| id == other)
+        let path = std::iter::successors(Some(id), under);
+        path.take(self.nodes.len()).any(|id| id == other)
     }
 }
 
@@ -319,7 +319,7 @@ impl Edit<'_> {
         if position > length {
             return Err(EditError::TooFar { length });
         }
-        tree.lift(id);
+        tree.detach(id);
         let beside = tree.under(under.clone());
         let at = |number: Option<u32>| Some(&tree.nodes[beside.get(number? as usize)?].spot.at[..]);
         let next = self.next_unit();
@@ -330,7 +330,7 @@ impl Edit<'_> {
             under: under.clone(),
             at,
         };
-        let mut place = spot.write();
+        let mut location = spot.write();
         let (before, value) = match tree.nodes.remove(id) {
             Some(known) => (Some(known.spot), known.value),
             None => {
@@ -339,13 +339,13 @@ impl Edit<'_> {
             }
         };
         if let Some(before) = &before {
-            place["before"] = before.write();
+            location["before"] = before.write();
         }
-        self.write_place(name, id, &place);
+        self.write_location(name, id, &location);
         // Persist the repaired positions that the author sees. Otherwise this move could return other nodes to their
         // stored positions.
         for (other, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_repaired) {
-            self.write_place(name, other, &node.spot.write());
+            self.write_location(name, other, &node.spot.write());
             node.is_repaired = false;
         }
         let node = Known {
@@ -360,9 +360,9 @@ impl Edit<'_> {
         Ok(())
     }
 
-    fn write_place(&mut self, tree: &str, id: &str, place: &Value) {
+    fn write_location(&mut self, tree: &str, id: &str, location: &Value) {
         let member = json!([tree, id, "place"]).to_string();
-        self.write_member(TREES, &member, &Any::from(place));
+        self.write_member(TREES, &member, &Any::from(location));
     }
 
     /// Sets the value of a tree node.
@@ -387,11 +387,11 @@ impl Edit<'_> {
             if !known.nodes.contains_key(id) {
                 return Err(EditError::NotThere);
             }
-            known.lift(id);
+            known.detach(id);
             let below = known.below(Some(id.to_owned())).into_iter().cloned();
             for id in below.chain([id.to_owned()]).collect::<Vec<_>>() {
-                edit.take_out(TREES, &json!([tree, id]).to_string());
-                edit.take_out(TREES, &json!([tree, id, "place"]).to_string());
+                edit.remove_member(TREES, &json!([tree, id]).to_string());
+                edit.remove_member(TREES, &json!([tree, id, "place"]).to_string());
                 known.nodes.remove(&id);
                 known.branches.remove(&Some(id));
             }

@@ -83,11 +83,11 @@ impl Edit<'_> {
             }
         }
         for removed in &undo.removed {
-            self.bring_back(removed);
+            self.restore(removed);
         }
     }
 
-    fn bring_back(&mut self, removed: &Removed) {
+    fn restore(&mut self, removed: &Removed) {
         let unit = Unit {
             client: self.document.client(removed.last.client),
             clock: removed.last.clock,

@@ -1,7 +1,7 @@
 use crate::item::NONE;
 
 /// Maximum number of items in a chunk.
-const PIECE: usize = 512;
+const CHUNK_LEN: usize = 512;
 
 /// An index from one client's units to the items that hold them.
 #[derive(Clone, Debug)]
@@ -11,7 +11,7 @@ pub(crate) struct Units {
     /// The number of known units.
     pub known: u32,
     /// The first clock and index of each item, sorted and split into chunks so that an insertion moves few entries.
-    pieces: Vec<Vec<(u32, u32)>>,
+    chunks: Vec<Vec<(u32, u32)>>,
 }
 
 impl Units {
@@ -19,76 +19,76 @@ impl Units {
         Units {
             id,
             known: 0,
-            pieces: Vec::new(),
+            chunks: Vec::new(),
         }
     }
 
     /// Returns the chunk and offset of the item that holds the unit.
-    fn place(&self, clock: u32) -> (usize, usize) {
-        let piece = self.pieces.partition_point(|piece| piece[0].0 <= clock) - 1;
-        let within = self.pieces[piece].partition_point(|one| one.0 <= clock) - 1;
-        (piece, within)
+    fn locate(&self, clock: u32) -> (usize, usize) {
+        let chunk = self.chunks.partition_point(|chunk| chunk[0].0 <= clock) - 1;
+        let within = self.chunks[chunk].partition_point(|one| one.0 <= clock) - 1;
+        (chunk, within)
     }
 
     /// Returns the item that holds a known unit.
     pub fn find(&self, clock: u32) -> u32 {
         debug_assert!(clock < self.known, "the unit must be known");
         // Fast path: it is usually the last item.
-        if let Some((first, item)) = self.pieces.last().and_then(|piece| piece.last())
+        if let Some((first, item)) = self.chunks.last().and_then(|chunk| chunk.last())
             && *first <= clock
         {
             return *item;
         }
-        let (piece, within) = self.place(clock);
-        self.pieces[piece][within].1
+        let (chunk, within) = self.locate(clock);
+        self.chunks[chunk][within].1
     }
 
     /// Returns the item that holds the last unit.
     pub fn last(&self) -> u32 {
-        let last = self.pieces.last().and_then(|piece| piece.last());
+        let last = self.chunks.last().and_then(|chunk| chunk.last());
         last.map_or(NONE, |one| one.1)
     }
 
     /// Appends an item whose units follow the last known unit.
     pub fn push(&mut self, clock: u32, item: u32) {
-        match self.pieces.last_mut() {
-            Some(last) if last.len() < PIECE => last.push((clock, item)),
-            _ => self.pieces.push(vec![(clock, item)]),
+        match self.chunks.last_mut() {
+            Some(last) if last.len() < CHUNK_LEN => last.push((clock, item)),
+            _ => self.chunks.push(vec![(clock, item)]),
         }
     }
 
     /// Inserts an item that was split off another.
     pub fn insert(&mut self, clock: u32, item: u32) {
-        let (piece, within) = self.place(clock);
-        let full = &mut self.pieces[piece];
+        let (chunk, within) = self.locate(clock);
+        let full = &mut self.chunks[chunk];
         full.insert(within + 1, (clock, item));
-        if full.len() > PIECE {
-            let rest = full.split_off(PIECE / 2);
-            self.pieces.insert(piece + 1, rest);
+        if full.len() > CHUNK_LEN {
+            let rest = full.split_off(CHUNK_LEN / 2);
+            self.chunks.insert(chunk + 1, rest);
         }
     }
 
     /// Removes an item that was merged into another.
     pub fn remove(&mut self, clock: u32) {
-        let (piece, within) = self.place(clock);
-        debug_assert_eq!(self.pieces[piece][within].0, clock);
-        self.pieces[piece].remove(within);
-        if self.pieces[piece].is_empty() {
-            self.pieces.remove(piece);
+        let (chunk, within) = self.locate(clock);
+        debug_assert_eq!(self.chunks[chunk][within].0, clock);
+        self.chunks[chunk].remove(within);
+        if self.chunks[chunk].is_empty() {
+            self.chunks.remove(chunk);
         }
     }
 
     /// Returns the items in clock order, starting with the one that holds this unit.
     pub fn from(&self, clock: u32) -> impl Iterator<Item = u32> + '_ {
-        let (piece, within) = match clock < self.known {
-            true => self.place(clock),
-            false => (self.pieces.len(), 0),
+        let (chunk, within) = match clock < self.known {
+            true => self.locate(clock),
+            false => (self.chunks.len(), 0),
         };
         let first = self
-            .pieces
-            .get(piece)
-            .map_or(&[][..], |piece| &piece[within..]);
-        let rest = self.pieces.iter().skip(piece + 1).flatten();
+            .chunks
+            .get(chunk)
+            .map_or(&[][..], |chunk| &chunk[within..]);
+        let rest = self.chunks.iter().skip(chunk + 1).flatten();
         first.iter().chain(rest).map(|one| one.1)
     }
 }

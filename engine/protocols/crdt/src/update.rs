@@ -307,25 +307,25 @@ pub(crate) fn units(text: &str) -> u32 {
 /// Splits a run's content after `after` units. Splitting a surrogate pair produces two replacement characters, as in
 /// JavaScript.
 pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'_, [u8]>) {
-    let whole = |place: usize| {
-        let (left, right) = bytes.split_at(place);
+    let whole = |offset: usize| {
+        let (left, right) = bytes.split_at(offset);
         (left.into(), right.into())
     };
     match kind {
         Kind::Text => {
-            let text = std::str::from_utf8(bytes).expect("it was a text");
+            let text = std::str::from_utf8(bytes).expect("text content is UTF-8");
             if units(text) as usize == bytes.len() {
                 return whole(after as usize);
             }
             let mut passed = 0;
-            for (place, char) in text.char_indices() {
+            for (offset, char) in text.char_indices() {
                 if passed == after {
-                    return whole(place);
+                    return whole(offset);
                 }
                 passed += char.len_utf16() as u32;
                 if passed > after {
-                    let left = [&bytes[..place], REPLACEMENT].concat();
-                    let right = [REPLACEMENT, &bytes[place + char.len_utf8()..]].concat();
+                    let left = [&bytes[..offset], REPLACEMENT].concat();
+                    let right = [REPLACEMENT, &bytes[offset + char.len_utf8()..]].concat();
                     return (left.into(), right.into());
                 }
             }
@@ -338,7 +338,7 @@ pub(crate) fn cut(kind: Kind, bytes: &[u8], after: u32) -> (Cow<'_, [u8]>, Cow<'
                     Kind::Any => Any::skip(&mut reader),
                     _ => reader.text().map(drop),
                 };
-                skipped.expect("it was read before");
+                skipped.expect("content was validated when it was decoded");
             }
             whole(bytes.len() - reader.0.len())
         }
@@ -492,7 +492,7 @@ impl Writer {
         self.flush();
         let mut head = Vec::new();
         let number = KINDS.iter().position(|kind| *kind == run.kind);
-        let mut info = number.expect("all are listed") as u8;
+        let mut info = number.expect("KINDS lists every kind") as u8;
         if !matches!(run.kind, Kind::Gone | Kind::Skip) {
             let flags = [
                 (run.origin.is_some(), ORIGIN),

@@ -60,17 +60,17 @@ impl Head {
 
     /// Adds a header and returns its index.
     fn add(&mut self, name: &str, value: &str) -> usize {
-        let place = self
+        let index = self
             .headers
             .iter()
             .position(|(known, _)| known.eq_ignore_ascii_case(name));
-        match place {
-            Some(place) => self.headers[place].1.extend([",", value]),
+        match index {
+            Some(index) => self.headers[index].1.extend([",", value]),
             None => self
                 .headers
                 .push((name.to_ascii_lowercase(), value.to_owned())),
         }
-        place.unwrap_or(self.headers.len() - 1)
+        index.unwrap_or(self.headers.len() - 1)
     }
 
     /// Returns the value of a header. The name is case-insensitive.

@@ -6,8 +6,8 @@ use rand::{Rng, RngCore};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The maximum reconnect backoff for a configured peer and for any other host.
-const LONGEST_PEER_PAUSE: Nanos = 30 * SECOND;
-const LONGEST_HOST_PAUSE: Nanos = 300 * SECOND;
+const MAX_PEER_BACKOFF: Nanos = 30 * SECOND;
+const MAX_HOST_BACKOFF: Nanos = 300 * SECOND;
 
 /// The scope within which an address is routable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,11 +30,11 @@ impl Scope {
     }
 }
 
-/// Returns whether a servent may connect to an address supplied by the peer at `told_by`. The address must be no more
+/// Returns whether a servent may connect to an address supplied by the peer at `source`. The address must be no more
 /// private than the peer's own, so that an untrusted peer cannot direct connections to loopback or the local network.
-pub fn may_call(told_by: Ipv4Addr, address: SocketAddrV4) -> bool {
-    let told_by = Scope::of(told_by).unwrap_or(Scope::World);
-    address.port() != 0 && Scope::of(*address.ip()).is_some_and(|scope| scope >= told_by)
+pub fn may_call(source: Ipv4Addr, address: SocketAddrV4) -> bool {
+    let source = Scope::of(source).unwrap_or(Scope::World);
+    address.port() != 0 && Scope::of(*address.ip()).is_some_and(|scope| scope >= source)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ struct Host {
     failures: u8,
     /// Whether this is a configured peer, which is never evicted.
     is_peer: bool,
-    call_at: Nanos,
+    dial_at: Nanos,
 }
 
 /// A bounded host cache. A failing host is backed off rather than removed, because every host fails during a network
@@ -51,15 +51,15 @@ struct Host {
 #[derive(Debug)]
 pub(crate) struct Hosts {
     hosts: Vec<Host>,
-    room: usize,
+    capacity: usize,
     mutant: Option<Mutant>,
 }
 
 impl Hosts {
-    pub fn new(room: usize, mutant: Option<Mutant>) -> Hosts {
+    pub fn new(capacity: usize, mutant: Option<Mutant>) -> Hosts {
         Hosts {
             hosts: Vec::new(),
-            room,
+            capacity,
             mutant,
         }
     }
@@ -92,7 +92,7 @@ impl Hosts {
                 address,
                 failures: 0,
                 is_peer: true,
-                call_at: 0,
+                dial_at: 0,
             });
         }
     }
@@ -110,18 +110,18 @@ impl Hosts {
             address,
             failures: 0,
             is_peer: false,
-            call_at: 0,
+            dial_at: 0,
         };
-        if self.hosts.len() < self.room {
+        if self.hosts.len() < self.capacity {
             self.hosts.push(host);
             return true;
         }
-        let drawn = [(); 2].map(|()| rng.random_range(0..self.hosts.len()));
-        let learned = drawn
+        let candidates = [(); 2].map(|()| rng.random_range(0..self.hosts.len()));
+        let learned = candidates
             .into_iter()
-            .filter(|place| !self.hosts[*place].is_peer);
-        let worse = learned.max_by_key(|place| self.hosts[*place].failures);
-        worse.map(|place| self.hosts[place] = host).is_some()
+            .filter(|index| !self.hosts[*index].is_peer);
+        let worse = learned.max_by_key(|index| self.hosts[*index].failures);
+        worse.map(|index| self.hosts[index] = host).is_some()
     }
 
     /// Records a failed connection attempt or a closed link. The backoff doubles with each consecutive failure.
@@ -132,17 +132,17 @@ impl Hosts {
         let Some(host) = self.find(address) else {
             return;
         };
-        let pause = match host.is_peer {
+        let backoff = match host.is_peer {
             true => (SECOND / 2) << host.failures.min(10),
             false => (10 * SECOND) << host.failures.min(10),
         };
-        let pause = pause.min(if host.is_peer {
-            LONGEST_PEER_PAUSE
+        let backoff = backoff.min(if host.is_peer {
+            MAX_PEER_BACKOFF
         } else {
-            LONGEST_HOST_PAUSE
+            MAX_HOST_BACKOFF
         });
         host.failures = host.failures.saturating_add(1);
-        host.call_at = now + rng.random_range(pause / 2..=pause);
+        host.dial_at = now + rng.random_range(backoff / 2..=backoff);
     }
 
     /// Resets the host's failure count after a link to it has been stable for a while.
@@ -170,10 +170,10 @@ impl Hosts {
             .chain(all().filter(|host| !host.is_peer));
         let mut earliest = Nanos::MAX;
         for host in ordered.filter(|host| is_free(host.address, host.is_peer)) {
-            if host.call_at <= now {
+            if host.dial_at <= now {
                 return Ok(host.address);
             }
-            earliest = earliest.min(host.call_at);
+            earliest = earliest.min(host.dial_at);
         }
         Err(earliest)
     }

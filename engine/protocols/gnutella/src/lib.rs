@@ -11,6 +11,29 @@
 //! - It closes a link that violates the protocol, and reports the reason.
 //!
 //! Files are transferred over HTTP, outside this crate. The crate's `README.md` lists the limits and extensions.
+//!
+//! # Examples
+//!
+//! An ultrapeer completes the handshake with a leaf. A real driver would carry the bytes over TCP.
+//!
+//! ```
+//! use holdfast_gnutella::{Config, Event, Outbox, Role, Servent, Turn};
+//! use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+//! use std::sync::Arc;
+//!
+//! let mut rng = ChaCha8Rng::seed_from_u64(1);
+//! let mut out = Outbox::default();
+//! let mut turn = Turn { now: 0, rng: &mut rng, out: &mut out };
+//! let mut ultrapeer = Servent::new(Arc::new(Config::default()), "192.0.2.1:6346".parse()?, &mut turn);
+//!
+//! let link = ultrapeer.accepted(&mut turn, "198.51.100.1:50000".parse()?).expect("a slot is free");
+//! ultrapeer.received(&mut turn, link, b"GNUTELLA CONNECT/0.6\r\nX-Ultrapeer: False\r\n\r\n");
+//! assert!(turn.out.bytes.starts_with(b"GNUTELLA/0.6 200 OK"));
+//!
+//! ultrapeer.received(&mut turn, link, b"GNUTELLA/0.6 200 OK\r\n\r\n");
+//! assert!(matches!(turn.out.events[..], [Event::Opened { role: Role::Leaf, .. }]));
+//! # Ok::<(), std::net::AddrParseError>(())
+//! ```
 
 mod budget;
 mod config;

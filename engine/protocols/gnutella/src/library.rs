@@ -102,14 +102,14 @@ impl Library {
 
     /// Returns the index of a file with this hash.
     pub fn find(&self, sha1: Sha1) -> Option<u32> {
-        let place = self
+        let position = self
             .by_sha1
             .binary_search_by_key(&sha1, |index| self.files[*index as usize].sha1);
-        place.ok().map(|place| self.by_sha1[place])
+        position.ok().map(|position| self.by_sha1[position])
     }
 
-    /// Returns the indexes of at most `most` files that match a query.
-    pub fn search(&self, keywords: &Keywords, most: usize) -> Vec<u32> {
+    /// Returns the indexes of at most `limit` files that match a query.
+    pub fn search(&self, keywords: &Keywords, limit: usize) -> Vec<u32> {
         if let Some(sha1) = keywords.sha1() {
             return Vec::from_iter(self.find(sha1));
         }
@@ -141,7 +141,7 @@ impl Library {
                     .all(|[one, other]| has(one, *index) || has(other, *index))
             })
             .filter(|index| keywords.matches(&self.files[*index as usize].name, None))
-            .take(most)
+            .take(limit)
             .collect()
     }
 

@@ -15,7 +15,7 @@ const MAX_ROUTED: usize = 16;
 ///
 /// The hash uses the low byte of each UTF-16 code unit of the lower-cased word, as other servents do.
 pub fn hash(word: &str) -> u32 {
-    let mix = |folded, (place, byte): (usize, u8)| folded ^ u32::from(byte) << (place % 4 * 8);
+    let mix = |folded, (position, byte): (usize, u8)| folded ^ u32::from(byte) << (position % 4 * 8);
     let folded: u32 = match word.is_ascii() {
         true => word
             .bytes()
@@ -241,9 +241,9 @@ impl Keywords {
             return self.sha1 == sha1;
         }
         let name = Folded::of_name(name);
-        self.words().all(|asked| {
+        self.words().all(|keyword| {
             name.words()
-                .any(|word| word == asked || stem(word) == Some(asked))
+                .any(|word| word == keyword || stem(word) == Some(keyword))
         })
     }
 

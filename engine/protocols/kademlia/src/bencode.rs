@@ -308,10 +308,10 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn enter(&mut self, wanted: Container, name: &'static str) -> Result<(), Error> {
+    fn enter(&mut self, expected: Container, name: &'static str) -> Result<(), Error> {
         let start = self.at;
         match self.token()? {
-            Token::Open(container) if container == wanted => Ok(()),
+            Token::Open(container) if container == expected => Ok(()),
             _ => Err(error(start, ErrorKind::WrongType(name))),
         }
     }

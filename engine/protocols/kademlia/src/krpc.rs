@@ -127,7 +127,7 @@ impl<'a> Message<'a> {
         let Envelope {
             transaction, kind, ..
         } = envelope;
-        let refused = |problem| match kind {
+        let reject = |problem| match kind {
             b"q" => Malformed::answerable(problem, transaction),
             _ => Malformed::silent(problem),
         };
@@ -137,7 +137,7 @@ impl<'a> Message<'a> {
             b"e" => ErrorReply::read(&envelope).map(Body::Error),
             _ => Err(Problem::UnknownKind),
         };
-        let body = body.map_err(refused)?;
+        let body = body.map_err(reject)?;
         Ok(Message {
             transaction,
             version: envelope.version,

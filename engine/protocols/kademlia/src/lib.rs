@@ -8,6 +8,41 @@
 //! peers, which [`bloom`] counts across nodes (BEP 33), and items ([`item`], BEP 44), some of which point to torrents
 //! ([`magnet`], BEP 46). A node's storage is in [`peers`] and [`items`], protected by a rate [`limiter`] and by write
 //! [`token`]s. [`secure_id`] binds node ids to addresses (BEP 42).
+//!
+//! # Examples
+//!
+//! A [`Node`] bootstraps from another one. A real driver would carry the datagrams over UDP.
+//!
+//! ```
+//! use holdfast_kademlia::{Config, Id, Node, Outbox, Sibling};
+//! use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+//! use std::{net::SocketAddrV4, sync::Arc};
+//!
+//! let mut rng = ChaCha8Rng::seed_from_u64(1);
+//! let config = Arc::new(Config::default());
+//! let now = 0;
+//!
+//! let seed_address: SocketAddrV4 = "192.0.2.1:6881".parse()?;
+//! let node_address: SocketAddrV4 = "198.51.100.1:6881".parse()?;
+//! let mut seed = Node::<SocketAddrV4>::new(Id::random(&mut rng), config.clone(), now, &mut rng);
+//! let mut node = Node::<SocketAddrV4>::new(Id::random(&mut rng), config, now, &mut rng);
+//!
+//! let mut queries = Outbox::new();
+//! node.join(now, &[seed_address], &mut rng, &mut queries);
+//!
+//! let mut responses = Outbox::new();
+//! for (_, datagram) in queries.datagrams() {
+//!     seed.receive(now, node_address, datagram, Sibling::None, &mut rng, &mut responses);
+//! }
+//!
+//! queries.clear();
+//! for (_, datagram) in responses.datagrams() {
+//!     node.receive(now, seed_address, datagram, Sibling::None, &mut rng, &mut queries);
+//! }
+//!
+//! assert!(node.table().contacts().any(|contact| contact.id == seed.id()));
+//! # Ok::<(), std::net::AddrParseError>(())
+//! ```
 
 pub mod bencode;
 pub mod bloom;

@@ -157,8 +157,8 @@ impl Limiter {
         let source = Source::of(ip);
         let found =
             |sources: &[(Source, Seen)]| sources.binary_search_by_key(&source, |seen| seen.0);
-        if let Ok(place) = found(&self.sources) {
-            let seen = &mut self.sources[place].1;
+        if let Ok(index) = found(&self.sources) {
+            let seen = &mut self.sources[index].1;
             let Some(mut bucket) = seen.bucket(now) else {
                 return false;
             };
@@ -169,7 +169,7 @@ impl Limiter {
             };
             return is_admitted;
         }
-        if !self.has_place(now, limits.sources) {
+        if !self.has_capacity(now, limits.sources) {
             let rate = limits.others_per_second;
             return self.others.take(now, 1, rate, rate);
         }
@@ -181,8 +181,8 @@ impl Limiter {
             let more = (self.sources.len() / 2).max(GROWS_BY);
             self.sources.reserve_exact(more);
         }
-        let place = found(&self.sources).unwrap_or_else(|place| place);
-        self.sources.insert(place, (source, Seen::admitted(bucket)));
+        let index = found(&self.sources).unwrap_or_else(|index| index);
+        self.sources.insert(index, (source, Seen::admitted(bucket)));
         is_admitted
     }
 
@@ -206,7 +206,7 @@ impl Limiter {
 
     /// Returns whether another source can be tracked, evicting idle ones first if a sweep is due. Sweeps are amortized:
     /// the next runs when the table has doubled or, if it is full, after an interval.
-    fn has_place(&mut self, now: Nanos, limit: usize) -> bool {
+    fn has_capacity(&mut self, now: Nanos, limit: usize) -> bool {
         let is_full = self.sources.len() >= limit;
         let is_due = match is_full {
             true => now >= self.sweep_at,

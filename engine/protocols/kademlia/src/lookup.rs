@@ -22,10 +22,10 @@ use holdfast_planted::planted;
 /// closer fake contacts to displace the honest ones.
 const KEPT: usize = 16;
 /// The number of routing table contacts that seed a path, in multiples of k.
-pub(crate) const BEGUN_WITH: usize = 4;
+pub(crate) const SEED_CONTACTS: usize = 4;
 /// Up to one silent node per this many responders is attributed to packet loss. Beyond that, silent nodes are presumed
 /// dead.
-const UNLUCKY: usize = 3;
+const RESPONDERS_PER_LOSS: usize = 3;
 /// The maximum size of a token stored inline. Longer tokens are boxed.
 const SHORT_TOKEN: usize = 22;
 
@@ -64,13 +64,13 @@ pub(crate) enum State {
     /// Not yet queried.
     Fresh,
     /// Queried, and within the soft timeout.
-    Asked,
+    InFlight,
     /// Queried, and past the soft timeout.
     Slow,
     /// Queried, and so overdue that the lookup no longer waits for it.
     Late,
     /// Responded.
-    Answered,
+    Responded,
     /// No response is expected.
     Failed,
 }
@@ -90,7 +90,7 @@ pub(crate) struct Candidate<A> {
     /// The step that last queried this node.
     pub step: Option<u16>,
     /// Whether the query was retried.
-    pub is_asked_again: bool,
+    pub is_retried: bool,
     /// The step whose response returned this node.
     pub named_by: Option<u16>,
     /// Whether the node reported this id itself, in response to a query for another id at its address.
@@ -101,7 +101,7 @@ pub(crate) struct Candidate<A> {
 impl<A> Candidate<A> {
     /// Returns whether the node responded without a token, so that nothing can be stored on it.
     fn takes_nothing(&self) -> bool {
-        self.state == State::Answered && self.token.bytes().is_none()
+        self.state == State::Responded && self.token.bytes().is_none()
     }
 }
 
@@ -141,11 +141,11 @@ pub(crate) struct Lookup<A> {
     /// The highest sequence number reported for a mutable item.
     pub version: Option<i64>,
     /// Whether an item has been reported.
-    pub is_told: bool,
+    pub has_reported_item: bool,
     /// Whether the lookup has found its value and can stop.
     pub is_satisfied: bool,
     /// The peers reported so far.
-    pub told: Vec<std::net::SocketAddr>,
+    pub reported_peers: Vec<std::net::SocketAddr>,
     /// For a mutable put, the versions that nodes already hold.
     pub versions: Vec<Version<A>>,
     /// One shortlist per path, closest first.
@@ -168,9 +168,9 @@ impl<A: Endpoint> Lookup<A> {
             steps: Vec::new(),
             is_cut_short: false,
             version: None,
-            is_told: false,
+            has_reported_item: false,
             is_satisfied: false,
-            told: Vec::new(),
+            reported_peers: Vec::new(),
             versions: Vec::new(),
             paths: vec![Vec::new(); paths.max(1)],
         }
@@ -183,20 +183,20 @@ impl<A: Endpoint> Lookup<A> {
             + candidates * size_of::<Candidate<A>>()
             + self.steps.capacity() * size_of::<Step<A>>()
             + self.rejections.capacity() * size_of::<(i64, u32)>()
-            + self.told.capacity() * size_of::<std::net::SocketAddr>()
+            + self.reported_peers.capacity() * size_of::<std::net::SocketAddr>()
             + self.versions.capacity() * size_of::<Version<A>>()
     }
 
     /// Distributes the initial contacts round-robin across the paths, closest first.
-    pub fn begin_with(&mut self, contacts: &[Contact<A>], config: &Config) {
+    pub fn seed_paths(&mut self, contacts: &[Contact<A>], config: &Config) {
         let paths = self.paths.len();
-        for (place, contact) in contacts.iter().enumerate() {
-            self.offer(place % paths, *contact, None, config);
+        for (index, contact) in contacts.iter().enumerate() {
+            self.offer(index % paths, *contact, None, config);
         }
     }
 
     /// Adds a path that starts with these contacts, and removes them from the other paths.
-    pub fn begin_apart(&mut self, contacts: &[Contact<A>], config: &Config) {
+    pub fn add_disjoint_path(&mut self, contacts: &[Contact<A>], config: &Config) {
         for path in &mut self.paths {
             path.retain(|known| !contacts.contains(&known.contact));
         }
@@ -212,12 +212,12 @@ impl<A: Endpoint> Lookup<A> {
     pub fn is_known(&self, contact: &Contact<A>) -> bool {
         self.paths.iter().flatten().any(|known| {
             let is_there = known.contact.address == contact.address;
-            known.contact.id == contact.id || (is_there && known.state == State::Answered)
+            known.contact.id == contact.id || (is_there && known.state == State::Responded)
         })
     }
 
     /// Returns whether this address has already been queried.
-    fn is_asked(&self, address: A) -> bool {
+    fn is_queried(&self, address: A) -> bool {
         let mut all = self.paths.iter().flatten();
         all.any(|known| known.contact.address == address && known.state != State::Fresh)
     }
@@ -225,17 +225,17 @@ impl<A: Endpoint> Lookup<A> {
     /// Adds `contact`, which responded from the address at which `meant` was queried. This is accepted once per
     /// address, so a node that keeps changing its id is not queried forever.
     pub fn shown(&mut self, meant: &Contact<A>, contact: Contact<A>, config: &Config) {
-        let Some((path, place)) = self.find(meant) else {
+        let Some((path, index)) = self.find(meant) else {
             return;
         };
         let mut all = self.paths.iter().flatten();
         if all.any(|known| known.has_shown && known.contact.address == contact.address) {
             return;
         }
-        let named_by = self.paths[path][place].named_by;
+        let named_by = self.paths[path][index].named_by;
         self.offer(path, contact, named_by, config);
-        if let Some((path, place)) = self.find(&contact) {
-            let candidate = &mut self.paths[path][place];
+        if let Some((path, index)) = self.find(&contact) {
+            let candidate = &mut self.paths[path][index];
             candidate.has_shown = true;
             if candidate.step.is_none() {
                 // The contact may have been advertised earlier and skipped because its address had already been
@@ -265,15 +265,15 @@ impl<A: Endpoint> Lookup<A> {
             return;
         }
         let list = &mut self.paths[path];
-        let place = list.partition_point(|known| known.distance < distance);
+        let index = list.partition_point(|known| known.distance < distance);
         list.insert(
-            place,
+            index,
             Candidate {
                 contact,
                 distance,
                 state: State::Fresh,
                 step: None,
-                is_asked_again: false,
+                is_retried: false,
                 named_by,
                 has_shown: false,
                 token: Token::None,
@@ -295,8 +295,8 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns a candidate's path and its index in that shortlist.
     pub fn find(&self, contact: &Contact<A>) -> Option<(usize, usize)> {
         self.paths.iter().enumerate().find_map(|(path, list)| {
-            let place = list.iter().position(|known| known.contact == *contact)?;
-            Some((path, place))
+            let index = list.iter().position(|known| known.contact == *contact)?;
+            Some((path, index))
         })
     }
 
@@ -315,10 +315,10 @@ impl<A: Endpoint> Lookup<A> {
                 |c: &&Candidate<A>| !(c.state.is_overdue() || stores && c.takes_nothing());
             // Only in-flight queries to the closest nodes count towards alpha. Queries sent before closer nodes were
             // learned may use at most one extra slot.
-            let is_asked = |c: &&Candidate<A>| c.state == State::Asked;
+            let is_in_flight = |c: &&Candidate<A>| c.state == State::InFlight;
             let alive = list.iter().filter(holds_up).take(config.k);
-            let closest = alive.filter(is_asked).count();
-            if closest >= config.alpha || list.iter().filter(is_asked).count() > config.alpha {
+            let closest = alive.filter(is_in_flight).count();
+            if closest >= config.alpha || list.iter().filter(is_in_flight).count() > config.alpha {
                 continue;
             }
             // Pick an unqueried node among the k closest that may still respond.
@@ -328,15 +328,15 @@ impl<A: Endpoint> Lookup<A> {
                 counted <= config.k && candidate.state == State::Fresh
             });
             let again = || {
-                let mut closest = list[..Self::asked_twice(list, config)].iter();
-                closest.position(|c| c.state == State::Late && !c.is_asked_again)
+                let mut closest = list[..Self::retry_limit(list, config)].iter();
+                closest.position(|c| c.state == State::Late && !c.is_retried)
             };
             let Some(next) = next.or_else(again) else {
                 continue;
             };
             let candidate = &self.paths[path][next];
             let is_named = candidate.state == State::Fresh && !candidate.has_shown;
-            if is_named && self.is_asked(candidate.contact.address) {
+            if is_named && self.is_queried(candidate.contact.address) {
                 // Query each address once, however many ids are advertised for it.
                 self.paths[path][next].state = State::Failed;
                 return self.next(now, config);
@@ -347,8 +347,8 @@ impl<A: Endpoint> Lookup<A> {
             }
             let step = self.steps.len() as u16;
             let candidate = &mut self.paths[path][next];
-            candidate.is_asked_again = candidate.state == State::Late;
-            candidate.state = State::Asked;
+            candidate.is_retried = candidate.state == State::Late;
+            candidate.state = State::InFlight;
             candidate.step = Some(step);
             self.steps.push(Step {
                 contact: candidate.contact,
@@ -372,17 +372,17 @@ impl<A: Endpoint> Lookup<A> {
     fn is_path_done(&self, path: usize, config: &Config) -> bool {
         let stores = self.stores();
         let list = &self.paths[path];
-        let is_asked_twice = Self::asked_twice(list, config);
-        let mut have_answered = 0;
-        for (place, candidate) in list.iter().enumerate() {
+        let retry_count = Self::retry_limit(list, config);
+        let mut responded = 0;
+        for (index, candidate) in list.iter().enumerate() {
             match candidate.state {
-                State::Answered if stores && candidate.takes_nothing() => {}
-                State::Answered => have_answered += 1,
+                State::Responded if stores && candidate.takes_nothing() => {}
+                State::Responded => responded += 1,
                 State::Failed => {}
-                State::Late if candidate.is_asked_again || place >= is_asked_twice => {}
+                State::Late if candidate.is_retried || index >= retry_count => {}
                 _ => return false,
             }
-            if have_answered == config.k {
+            if responded == config.k {
                 break;
             }
         }
@@ -391,21 +391,21 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Returns how many of the closest candidates are retried when late: those closer than every responder, or none if
     /// so many are silent that packet loss is an unlikely cause.
-    fn asked_twice(list: &[Candidate<A>], config: &Config) -> usize {
+    fn retry_limit(list: &[Candidate<A>], config: &Config) -> usize {
         let count = |is: fn(&State) -> bool| list.iter().filter(|c| is(&c.state)).count();
         let silent = count(|state| matches!(state, State::Late | State::Failed));
-        let heard = count(|state| *state == State::Answered);
-        if heard > 0 && silent * UNLUCKY > heard {
+        let responded = count(|state| *state == State::Responded);
+        if responded > 0 && silent * RESPONDERS_PER_LOSS > responded {
             return 0;
         }
-        let nearest = list.iter().position(|c| c.state == State::Answered);
+        let nearest = list.iter().position(|c| c.state == State::Responded);
         nearest.unwrap_or(config.k.min(list.len()))
     }
 
     /// Records the response to the query sent at `sent`, and returns that query's step.
-    pub fn answered(&mut self, path: usize, place: usize, sent: Nanos, now: Nanos) -> Option<u16> {
-        let candidate = &mut self.paths[path][place];
-        candidate.state = State::Answered;
+    pub fn answered(&mut self, path: usize, index: usize, sent: Nanos, now: Nanos) -> Option<u16> {
+        let candidate = &mut self.paths[path][index];
+        candidate.state = State::Responded;
         self.replies += 1;
         let asked_after = sent - self.began;
         let is_of =
@@ -422,23 +422,23 @@ impl<A: Endpoint> Lookup<A> {
     }
 
     /// Marks the node queried at `sent` as slow, late or failed. Slow and late apply only to its most recent query.
-    pub fn worsen(&mut self, path: usize, place: usize, sent: Nanos, state: State) {
-        let candidate = &mut self.paths[path][place];
+    pub fn worsen(&mut self, path: usize, index: usize, sent: Nanos, state: State) {
+        let candidate = &mut self.paths[path][index];
         let Some(step) = candidate.step else { return };
         let is_last = self.steps[usize::from(step)].asked_after == sent - self.began;
-        if candidate.state != State::Answered && (is_last || state == State::Failed) {
+        if candidate.state != State::Responded && (is_last || state == State::Failed) {
             candidate.state = state;
         }
     }
 
     /// Returns whether the search phase is complete.
-    pub fn has_found(&self, config: &Config) -> bool {
+    pub fn is_search_done(&self, config: &Config) -> bool {
         if self.is_satisfied {
             return true;
         }
         if self.is_cut_short {
-            let asked = |c: &Candidate<A>| c.state == State::Asked;
-            return !self.paths.iter().flatten().any(asked);
+            let is_in_flight = |c: &Candidate<A>| c.state == State::InFlight;
+            return !self.paths.iter().flatten().any(is_in_flight);
         }
         let mut paths = 0..self.paths.len();
         let is_done = paths.all(|path| self.is_path_done(path, config));
@@ -452,14 +452,14 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Returns the k closest nodes that responded.
     pub fn closest(&self, config: &Config) -> Vec<&Candidate<A>> {
-        let mut answered = self.answered_by_distance();
+        let mut answered = self.responders_by_distance();
         answered.truncate(config.k);
         answered
     }
 
-    fn answered_by_distance(&self) -> Vec<&Candidate<A>> {
+    fn responders_by_distance(&self) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Answered).collect();
+        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Responded).collect();
         answered.sort_unstable_by_key(|candidate| candidate.distance);
         answered
     }
@@ -510,7 +510,7 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns the first k nodes that responded.
     fn first(&self, config: &Config) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Answered).collect();
+        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Responded).collect();
         let after = |step: u16| self.steps[usize::from(step)].answered_after;
         answered.sort_by_key(|candidate| candidate.step.and_then(after));
         answered.truncate(config.k);
@@ -518,7 +518,7 @@ impl<A: Endpoint> Lookup<A> {
     }
 
     /// Counts a store request that was rejected with this error code.
-    pub fn refused(&mut self, number: i64) {
+    pub fn record_rejection(&mut self, number: i64) {
         match self.rejections.iter_mut().find(|(known, _)| *known == number) {
             Some((_, count)) => *count += 1,
             None => self.rejections.push((number, 1)),
@@ -529,7 +529,7 @@ impl<A: Endpoint> Lookup<A> {
     pub fn finished(&self, now: Nanos, config: &Config) -> Finished<A> {
         let closest = self.closest(config);
         let nearest = closest.first().and_then(|closest| closest.step);
-        let (hops, path) = self.way_to(nearest);
+        let (hops, path) = self.referral_chain(nearest);
         let nearest = nearest.and_then(|step| self.steps[usize::from(step)].answered_after);
         Finished {
             lookup: self.id,
@@ -551,7 +551,7 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns the closest nodes that issued a token, with their tokens. Skips nodes whose ids do not match their
     /// addresses (BEP 42), unless they are the majority of responders.
     pub fn holders(&self, config: &Config) -> Vec<(Contact<A>, Token)> {
-        let most = if planted!(config.mutant, StoredAtOne) {
+        let limit = if planted!(config.mutant, StoredAtOne) {
             1
         } else {
             config.k
@@ -559,7 +559,7 @@ impl<A: Endpoint> Lookup<A> {
         let closest = if planted!(config.mutant, StoredAtFirst) {
             self.first(config)
         } else {
-            self.answered_by_distance()
+            self.responders_by_distance()
         };
         let is_own =
             |c: &&Candidate<A>| secure_id::is_valid(c.contact.id, c.contact.address.ip_address());
@@ -567,12 +567,12 @@ impl<A: Endpoint> Lookup<A> {
         let closest = closest
             .into_iter()
             .filter(|c| c.token.bytes().is_some() && (!heeds_ids || is_own(c)))
-            .take(most);
+            .take(limit);
         closest.map(|c| (c.contact, c.token.clone())).collect()
     }
 
     /// Returns the hop count and the total round-trip time of the referral chain that led to a step.
-    pub fn way_to(&self, step: Option<u16>) -> (u32, Nanos) {
+    pub fn referral_chain(&self, step: Option<u16>) -> (u32, Nanos) {
         let (mut hops, mut took) = (0, 0);
         let mut at = step;
         while let Some(step) = at {
@@ -628,11 +628,11 @@ impl<A: Endpoint> Lookup<A> {
             Request::GetPeers { .. } | Request::Announce { .. } => {
                 let mut peers = Vec::new();
                 for peer in reply.peers.iter() {
-                    if self.told.len() >= MAX_PEERS {
+                    if self.reported_peers.len() >= MAX_PEERS {
                         break;
                     }
-                    if let Err(place) = self.told.binary_search(&peer) {
-                        self.told.insert(place, peer);
+                    if let Err(index) = self.reported_peers.binary_search(&peer) {
+                        self.reported_peers.insert(index, peer);
                         peers.push(peer);
                     }
                 }
@@ -654,10 +654,10 @@ impl<A: Endpoint> Lookup<A> {
                 };
                 let sequence = version.map(|(sequence, _)| sequence);
                 let is_older = self.version > sequence && !planted!(planted, LastItemTold);
-                if self.is_told && (is_older || self.version == sequence) {
+                if self.has_reported_item && (is_older || self.version == sequence) {
                     return;
                 }
-                self.is_told = true;
+                self.has_reported_item = true;
                 self.version = sequence;
                 // For an immutable item, the first copy is sufficient.
                 self.is_satisfied = !is_mutable && version.is_none();

@@ -21,7 +21,7 @@ use crate::{
     proven::Proven,
     request::Request,
     rpc::{Overdue, Purpose, Rpc, Rpcs},
-    server::{Asked, Sibling},
+    server::{QueryContext, Sibling},
     sightings::Sightings,
     table::{Health, Heard, Table},
     token::Tokens,
@@ -54,9 +54,9 @@ pub enum Refused {
 
 /// The reason why a lookup was started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Why {
+pub(crate) enum LookupReason {
     /// Requested by the caller.
-    Asked,
+    Requested,
     /// A self-lookup, which announces the node to its closest neighbours.
     Join,
     /// A bucket refresh.
@@ -83,13 +83,13 @@ pub struct Node<A> {
     sightings: Sightings,
     /// The local listen port, if known.
     port: Option<NonZeroU16>,
-    lookups: Vec<(Why, Lookup<A>)>,
+    lookups: Vec<(LookupReason, Lookup<A>)>,
     next_lookup: u64,
     seeds: Vec<A>,
     /// The next bucket to fill after joining, if any.
     joining: Option<u32>,
     rejoin_at: Nanos,
-    rejoin_pause: Nanos,
+    rejoin_backoff: Nanos,
     /// The time of the next self-lookup.
     own_at: Nanos,
     /// Whether the node has just joined and its second self-lookup is still pending.
@@ -118,8 +118,8 @@ impl<A: Endpoint> Node<A> {
             seeds: Vec::new(),
             joining: None,
             rejoin_at: Nanos::MAX,
-            rejoin_pause: maintenance::REJOIN.0,
-            own_at: now + maintenance::OWN_LOOKUP,
+            rejoin_backoff: maintenance::REJOIN.0,
+            own_at: now + maintenance::SELF_LOOKUP_INTERVAL,
             is_new: false,
         }
     }
@@ -143,7 +143,7 @@ impl<A: Endpoint> Node<A> {
         for contact in contacts {
             self.adopt(answered, contact);
         }
-        self.look_up_own(now, rng, out);
+        self.start_self_lookup(now, rng, out);
     }
 
     /// Returns the routing table.
@@ -221,18 +221,18 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) -> Result<LookupId, Refused> {
-        let asked = self.lookups.iter().filter(|(why, _)| *why == Why::Asked);
-        if asked.count() >= self.config.lookups {
+        let requested = self.lookups.iter().filter(|(reason, _)| *reason == LookupReason::Requested);
+        if requested.count() >= self.config.lookups {
             return Err(Refused::Busy);
         }
         let target = request.target().map_err(Refused::Invalid)?;
-        Ok(self.begin(now, Why::Asked, (target, request), named, rng, out))
+        Ok(self.begin(now, LookupReason::Requested, (target, request), named, rng, out))
     }
 
     pub(crate) fn begin(
         &mut self,
         now: Nanos,
-        why: Why,
+        reason: LookupReason,
         (target, request): (Id, Request),
         named: &[Contact<A>],
         rng: &mut dyn RngCore,
@@ -241,15 +241,15 @@ impl<A: Endpoint> Node<A> {
         let id = LookupId(self.next_lookup);
         self.next_lookup += 1;
         let config = self.config.clone();
-        let paths = match why {
-            Why::Asked => config.paths.clamp(1, crate::config::MAX_PATHS),
-            Why::Join | Why::Refresh => 1,
+        let paths = match reason {
+            LookupReason::Requested => config.paths.clamp(1, crate::config::MAX_PATHS),
+            LookupReason::Join | LookupReason::Refresh => 1,
         };
         let mut lookup = Lookup::new(id, target, request, now, paths);
         let mut contacts = std::mem::take(&mut out.contacts);
         contacts.clear();
         // Take more contacts than are queried at once: if many are dead, responses may return the same dead ones.
-        let count = config.k * crate::lookup::BEGUN_WITH * paths;
+        let count = config.k * crate::lookup::SEED_CONTACTS * paths;
         self.table
             .closest(target, count, false, &config, &mut contacts);
         if contacts.is_empty() {
@@ -257,20 +257,20 @@ impl<A: Endpoint> Node<A> {
             self.table
                 .closest(target, count, true, &config, &mut contacts);
         }
-        lookup.begin_with(&contacts, &config);
+        lookup.seed_paths(&contacts, &config);
         let named = named.iter().filter(|contact| contact.id != self.id);
         let named: Vec<_> = named.copied().take(count).collect();
-        lookup.begin_with(&named, &config);
+        lookup.seed_paths(&named, &config);
         out.contacts = contacts;
-        if why == Why::Refresh && target == self.id {
-            lookup.begin_apart(&self.some_distant(rng), &config);
+        if reason == LookupReason::Refresh && target == self.id {
+            lookup.add_disjoint_path(&self.some_distant(rng), &config);
         }
         if self.lookups.len() == self.lookups.capacity() {
             // Grow slowly: most nodes run one lookup at a time, and a lookup is large.
             let more = (self.lookups.len() / 2).max(1);
             self.lookups.reserve_exact(more);
         }
-        self.lookups.push((why, lookup));
+        self.lookups.push((reason, lookup));
         self.advance(now, id, rng, out);
         id
     }
@@ -326,11 +326,11 @@ impl<A: Endpoint> Node<A> {
             if self.table.is_sparse(self.config.k) && !gives_up {
                 self.rejoin(now, rng, out);
             } else if was_new {
-                self.look_for(now, self.id, Why::Refresh, rng, out);
+                self.start_maintenance_lookup(now, self.id, LookupReason::Refresh, rng, out);
             }
         }
         if now >= self.own_at {
-            self.look_around(now, rng, out);
+            self.run_periodic_self_lookup(now, rng, out);
         }
         if now >= self.table.stale_at() {
             self.refresh(now, rng, out);
@@ -357,12 +357,12 @@ impl<A: Endpoint> Node<A> {
             Ok(message) => match &message.body {
                 Body::Query(query) => {
                     if self.admits(now, from) {
-                        let asked = Asked {
+                        let context = QueryContext {
                             now,
                             from,
                             transaction: message.transaction,
                         };
-                        self.answer(&asked, query, sibling, rng, out);
+                        self.handle_query(&context, query, sibling, rng, out);
                         self.meet(now, from, query, rng, out);
                     }
                 }
@@ -370,10 +370,10 @@ impl<A: Endpoint> Node<A> {
                 Body::Error(error) => self.error(now, from, &message, *error, rng, out),
             },
             Err(malformed) => {
-                if let Some(answer) = malformed.answer()
+                if let Some(response) = malformed.answer()
                     && self.admits(now, from)
                 {
-                    self.send(now, from, answer, out);
+                    self.send(now, from, response, out);
                 }
             }
         }
@@ -406,7 +406,7 @@ impl<A: Endpoint> Node<A> {
         }
         let is_wanted = self.table.has_room_for(query.id, &self.config);
         let is_new = !self.proven.has(now, from);
-        if (is_wanted || is_new) && self.rpcs.len() < MAX_PROBES && !self.rpcs.asks(from) {
+        if (is_wanted || is_new) && self.rpcs.len() < MAX_PROBES && !self.rpcs.has_query_to(from) {
             self.ping(now, contact, rng, out);
         }
     }
@@ -419,11 +419,11 @@ impl<A: Endpoint> Node<A> {
         out: &mut Outbox<A>,
     ) {
         let to = (contact.address, Some(contact.id));
-        self.ask(now, to, Purpose::Ping, Call::Ping, rng, out);
+        self.send_query(now, to, Purpose::Ping, Call::Ping, rng, out);
     }
 
     /// Sends a query. Returns false if the limit on in-flight queries has been reached.
-    fn ask(
+    fn send_query(
         &mut self,
         now: Nanos,
         (to, id): (A, Option<Id>),
@@ -510,8 +510,8 @@ impl<A: Endpoint> Node<A> {
             id: reply.id,
             address: from,
         };
-        let is_who = rpc.id.is_none_or(|id| id == reply.id);
-        if !is_who && !planted!(mutant, IdNotCompared) {
+        let is_expected_node = rpc.id.is_none_or(|id| id == reply.id);
+        if !is_expected_node && !planted!(mutant, IdNotCompared) {
             // A different node responded, so the expected one is not at this address.
             if let (Purpose::Step(lookup), Some(id)) = (rpc.purpose, rpc.id)
                 && reply.id != self.id
@@ -529,8 +529,8 @@ impl<A: Endpoint> Node<A> {
         self.heard(now, contact, Some(took), rng, out);
         match rpc.purpose {
             Purpose::Ping => {}
-            Purpose::Seed => self.look_up_own(now, rng, out),
-            Purpose::Step(lookup) => self.step_answered(now, lookup, &rpc, reply, rng, out),
+            Purpose::Seed => self.start_self_lookup(now, rng, out),
+            Purpose::Step(lookup) => self.on_step_reply(now, lookup, &rpc, reply, rng, out),
             Purpose::Store(lookup) => self.store_ended(now, lookup, None, rng, out),
         }
     }
@@ -575,8 +575,8 @@ impl<A: Endpoint> Node<A> {
         let was_deserted = self.table.is_deserted();
         let heard = self.table.heard(now, contact, took, &config);
         if was_deserted || heard == Heard::Entered {
-            self.rejoin_pause = maintenance::REJOIN.0;
-            self.become_known(now);
+            self.rejoin_backoff = maintenance::REJOIN.0;
+            self.schedule_rejoin(now);
         }
         if let Heard::Spare(Some(silent)) = heard {
             self.ping(now, silent, rng, out);
@@ -612,14 +612,14 @@ impl<A: Endpoint> Node<A> {
                 id,
                 address: rpc.to,
             };
-            if let Some(spare) = self.table.failed(&contact) {
-                self.ping(now, spare, rng, out);
+            if let Some(replacement) = self.table.failed(&contact) {
+                self.ping(now, replacement, rng, out);
             }
         }
         match rpc.purpose {
             Purpose::Step(lookup) => {
                 // Do not mark the node as failed while a retry is in flight.
-                if !self.rpcs.asks_again(&rpc) {
+                if !self.rpcs.has_retry(&rpc) {
                     self.mark(lookup, &rpc, State::Failed);
                 }
                 self.advance(now, lookup, rng, out);
@@ -627,7 +627,7 @@ impl<A: Endpoint> Node<A> {
             Purpose::Store(lookup) => self.store_ended(now, lookup, Some(0), rng, out),
             Purpose::Ping | Purpose::Seed => {}
         }
-        self.become_known(now);
+        self.schedule_rejoin(now);
     }
 
     /// Returns whether a lookup needs the item itself, not only the nodes to store it on.
@@ -651,8 +651,8 @@ impl<A: Endpoint> Node<A> {
         let Some(lookup) = self.lookup(id) else {
             return;
         };
-        if let Some((path, place)) = lookup.find(&contact) {
-            lookup.worsen(path, place, rpc.sent, state);
+        if let Some((path, index)) = lookup.find(&contact) {
+            lookup.worsen(path, index, rpc.sent, state);
         }
     }
 
@@ -666,7 +666,7 @@ impl<A: Endpoint> Node<A> {
             self.rpcs.len() <= crate::rpc::MAX_UNDER_WAY,
             "too many in-flight queries"
         );
-        let own = self.lookups.iter().filter(|(why, _)| *why != Why::Asked);
+        let own = self.lookups.iter().filter(|(reason, _)| *reason != LookupReason::Requested);
         // Allow one more for the join lookup.
         assert!(
             own.count() <= MAX_REFRESHES + 1,
@@ -693,7 +693,7 @@ impl<A: Endpoint> Node<A> {
             + self.limiter.heap_bytes()
             + self.items.heap_bytes()
             + self.peers.heap_bytes()
-            + self.lookups.capacity() * size_of::<(Why, Lookup<A>)>()
+            + self.lookups.capacity() * size_of::<(LookupReason, Lookup<A>)>()
             + lookups
             + self.seeds.capacity() * size_of::<A>()
     }

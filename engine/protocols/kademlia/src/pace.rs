@@ -28,7 +28,7 @@ impl Default for Pace {
 }
 
 /// The rate multiplier for nodes that run the same client and version, which have higher limits.
-const OF_OUR_KIND: u32 = 10;
+const SAME_CLIENT_FACTOR: u32 = 10;
 /// The maximum number of such nodes tracked.
 const MAX_KNOWN: usize = 1_024;
 /// The number of tracked destinations above which idle ones are evicted.
@@ -38,7 +38,7 @@ const SWEEP_ABOVE: usize = 64;
 #[derive(Clone, Debug)]
 pub(crate) struct Pacer<A> {
     /// The time at which each destination's token bucket is full again (see [`crate::limiter`]).
-    asked: BTreeMap<A, Nanos>,
+    buckets: BTreeMap<A, Nanos>,
     sweep_above: usize,
     /// The nodes that run the same client and version.
     same_client: BTreeSet<A>,
@@ -60,7 +60,7 @@ pub(crate) struct Waiting<A> {
 impl<A> Default for Pacer<A> {
     fn default() -> Self {
         Pacer {
-            asked: BTreeMap::new(),
+            buckets: BTreeMap::new(),
             sweep_above: SWEEP_ABOVE,
             same_client: BTreeSet::new(),
             waiting: BTreeMap::new(),
@@ -72,12 +72,12 @@ impl<A> Default for Pacer<A> {
 impl<A: Endpoint> Pacer<A> {
     /// Counts a query to `to` and returns how long to delay it.
     pub fn delay(&mut self, now: Nanos, to: A, pace: Pace) -> Nanos {
-        if self.asked.len() >= self.sweep_above {
-            self.asked.retain(|_, full_at| *full_at > now);
-            self.sweep_above = SWEEP_ABOVE.max(2 * self.asked.len());
+        if self.buckets.len() >= self.sweep_above {
+            self.buckets.retain(|_, full_at| *full_at > now);
+            self.sweep_above = SWEEP_ABOVE.max(2 * self.buckets.len());
         }
         let span = self.span(to, pace);
-        let full_at = self.asked.entry(to).or_default();
+        let full_at = self.buckets.entry(to).or_default();
         *full_at = now.max(*full_at) + span;
         // The burst window has the same duration at both rates.
         let burst = SECOND / u64::from(pace.per_second.max(1)) * u64::from(pace.burst.max(1));
@@ -87,7 +87,7 @@ impl<A: Endpoint> Pacer<A> {
     /// Returns the time that the bucket of `to` needs to refill one token.
     fn span(&self, to: A, pace: Pace) -> Nanos {
         let factor = if self.same_client.contains(&to) {
-            OF_OUR_KIND
+            SAME_CLIENT_FACTOR
         } else {
             1
         };
@@ -114,16 +114,16 @@ impl<A: Endpoint> Pacer<A> {
         let all = self
             .waiting
             .extract_if(.., |_, query| query.lookup == Some(lookup));
-        let gone: Vec<(A, u32)> = all
+        let cancelled: Vec<(A, u32)> = all
             .map(|(_, query)| (query.to, query.transaction))
             .collect();
-        for (to, _) in &gone {
+        for (to, _) in &cancelled {
             let span = self.span(*to, pace);
-            if let Some(full_at) = self.asked.get_mut(to) {
+            if let Some(full_at) = self.buckets.get_mut(to) {
                 *full_at = full_at.saturating_sub(span);
             }
         }
-        gone.into_iter()
+        cancelled.into_iter()
             .map(|(_, transaction)| transaction)
             .collect()
     }
@@ -143,7 +143,7 @@ impl<A: Endpoint> Pacer<A> {
     pub fn heap_bytes(&self) -> usize {
         let waiting = self.waiting.values().map(|query| query.datagram.len());
         let each = size_of::<((Nanos, u64), Waiting<A>)>();
-        self.asked.len() * size_of::<(A, Nanos)>()
+        self.buckets.len() * size_of::<(A, Nanos)>()
             + self.same_client.len() * size_of::<A>()
             + self.waiting.len() * each
             + waiting.sum::<usize>()
@@ -196,8 +196,8 @@ mod tests {
                 pacer.hold(SECOND + delay, query);
             }
         }
-        let gone = (0..100).map(|n| pacer.forget(LookupId(n), pace).len());
-        assert_eq!((gone.sum::<usize>(), pacer.due()), (97, None));
+        let cancelled = (0..100).map(|n| pacer.forget(LookupId(n), pace).len());
+        assert_eq!((cancelled.sum::<usize>(), pacer.due()), (97, None));
         assert_eq!(pacer.delay(SECOND, address(1), pace), SECOND / 5);
     }
 
@@ -225,6 +225,6 @@ mod tests {
             let now = u64::from(n) * SECOND;
             pacer.delay(now, address(n), Pace::default());
         }
-        assert!(pacer.asked.len() <= SWEEP_ABOVE);
+        assert!(pacer.buckets.len() <= SWEEP_ABOVE);
     }
 }

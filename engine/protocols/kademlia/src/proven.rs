@@ -41,25 +41,25 @@ impl<A: Endpoint> Proven<A> {
         }
     }
 
-    pub fn add(&mut self, now: Nanos, address: A, most: usize) {
+    pub fn add(&mut self, now: Nanos, address: A, limit: usize) {
         self.turn(now);
-        let Err(place) = self.current.binary_search(&address) else {
+        let Err(index) = self.current.binary_search(&address) else {
             return;
         };
-        if let Ok(place) = self.before.binary_search(&address) {
-            self.before.remove(place);
+        if let Ok(index) = self.before.binary_search(&address) {
+            self.before.remove(index);
         }
         if self.current.len() == self.current.capacity() {
             self.current.reserve_exact(GROWS_BY);
         }
-        self.current.insert(place, address);
-        if self.current.len() + self.before.len() > most {
+        self.current.insert(index, address);
+        if self.current.len() + self.before.len() > limit {
             // Entries within a period have no age order, so pick a pseudo-random victim based on the new address.
             match self.before.is_empty() {
-                false => drop(self.before.remove(place % self.before.len())),
-                true => drop(self.current.remove(match place {
+                false => drop(self.before.remove(index % self.before.len())),
+                true => drop(self.current.remove(match index {
                     0 => self.current.len() - 1,
-                    _ => place - 1,
+                    _ => index - 1,
                 })),
             }
         }

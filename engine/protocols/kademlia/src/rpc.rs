@@ -97,12 +97,12 @@ impl<A: Endpoint> Rpcs<A> {
     }
 
     /// Returns whether any query to an address is in flight.
-    pub fn asks(&self, address: A) -> bool {
+    pub fn has_query_to(&self, address: A) -> bool {
         self.rpcs.iter().any(|rpc| rpc.to == address)
     }
 
     /// Returns whether a retry of the finished query `over` is in flight: one with the same address, id and purpose.
-    pub fn asks_again(&self, over: &Rpc<A>) -> bool {
+    pub fn has_retry(&self, over: &Rpc<A>) -> bool {
         let same = |rpc: &Rpc<A>| (rpc.to, rpc.id, rpc.purpose) == (over.to, over.id, over.purpose);
         self.rpcs.iter().any(same)
     }
@@ -147,11 +147,11 @@ impl<A: Endpoint> Rpcs<A> {
     ) -> Option<Rpc<A>> {
         let transaction = u32::from_be_bytes(transaction.try_into().ok()?);
         let is_from = |rpc: &Rpc<A>| rpc.to == from || planted!(mutant, ReplyFromAnywhere);
-        let place = self
+        let index = self
             .rpcs
             .iter()
             .position(|rpc| rpc.transaction == transaction && is_from(rpc))?;
-        Some(self.rpcs.swap_remove(place))
+        Some(self.rpcs.swap_remove(index))
     }
 
     /// Removes a query that was never sent.
@@ -167,12 +167,12 @@ impl<A: Endpoint> Rpcs<A> {
     /// Returns the next query whose deadline has passed, with its new timeout stage.
     pub fn overdue(&mut self, now: Nanos) -> Option<(Rpc<A>, Overdue)> {
         // Process queries in deadline order, independent of storage order.
-        let places = 0..self.rpcs.len();
-        let place = places.min_by_key(|place| {
-            let rpc = &self.rpcs[*place];
+        let indexes = 0..self.rpcs.len();
+        let index = indexes.min_by_key(|index| {
+            let rpc = &self.rpcs[*index];
             (rpc.due, rpc.transaction)
         })?;
-        let rpc = &mut self.rpcs[place];
+        let rpc = &mut self.rpcs[index];
         if rpc.due > now {
             return None;
         }
@@ -182,7 +182,7 @@ impl<A: Endpoint> Rpcs<A> {
                 let last = (rpc.soft_timeout * LATE).clamp(LATE_BOUNDS.0, LATE_BOUNDS.1);
                 (Overdue::Late, last.max(rpc.soft_timeout * GRACE + 1))
             }
-            Some(_) => return Some((self.rpcs.swap_remove(place), Overdue::Lost)),
+            Some(_) => return Some((self.rpcs.swap_remove(index), Overdue::Lost)),
         };
         rpc.overdue = Some(overdue);
         rpc.due = rpc.sent + rpc.delay + after;

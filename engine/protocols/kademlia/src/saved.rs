@@ -142,11 +142,11 @@ mod tests {
                 "{length} bytes of it"
             );
         }
-        for place in 0..whole.len() {
+        for index in 0..whole.len() {
             for bit in 0..8 {
                 let mut other = whole.clone();
-                other[place] ^= 1 << bit;
-                assert!(Saved::decode(&other).is_err(), "byte {place}, bit {bit}");
+                other[index] ^= 1 << bit;
+                assert!(Saved::decode(&other).is_err(), "byte {index}, bit {bit}");
             }
         }
         let long = vec![0; SAVED_LIMIT_BYTES + 1];

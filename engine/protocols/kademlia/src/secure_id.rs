@@ -14,14 +14,14 @@ const MASK_V4: u32 = 0x030f_3fff;
 /// The bits of the upper half of an IPv6 address that are hashed.
 const MASK_V6: u64 = 0x0103_070f_1f3f_7fff;
 /// The mask of the random bits in an id's last byte.
-const CHANCE: u8 = 0b111;
+const RANDOM_MASK: u8 = 0b111;
 /// The mask of the leading id bits that the address determines.
 const PREFIX: u32 = 0xffff_f800;
 
 /// Generates a valid id for a node at `ip`.
 pub fn generate(ip: IpAddr, rng: &mut impl Rng) -> Id {
     let mut bytes = *Id::random(rng).as_bytes();
-    let prefix = prefix(ip, bytes[19] & CHANCE) & PREFIX;
+    let prefix = prefix(ip, bytes[19] & RANDOM_MASK) & PREFIX;
     let [high, middle, low, _] = prefix.to_be_bytes();
     bytes[0] = high;
     bytes[1] = middle;
@@ -41,7 +41,7 @@ pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> b
             // Apply the mask in the wrong byte order.
             let masked = u32::from(v4) & MASK_V4.swap_bytes();
             let last = id.as_bytes()[Id::LEN - 1];
-            let seeded = masked | u32::from(last & CHANCE) << 29;
+            let seeded = masked | u32::from(last & RANDOM_MASK) << 29;
             let [high, middle, low, ..] = *id.as_bytes();
             let first = u32::from_be_bytes([high, middle, low, 0]);
             (first ^ crc32c::crc32c(&seeded.to_be_bytes())) & PREFIX == 0
@@ -54,7 +54,7 @@ pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> b
 pub fn matches(id: Id, ip: IpAddr) -> bool {
     let [high, middle, low, .., last] = *id.as_bytes();
     let first = u32::from_be_bytes([high, middle, low, 0]);
-    (first ^ prefix(ip, last & CHANCE)) & PREFIX == 0
+    (first ^ prefix(ip, last & RANDOM_MASK)) & PREFIX == 0
 }
 
 /// Returns whether an address is local, and therefore exempt from id verification (BEP 42, "Enforcement").
@@ -69,21 +69,21 @@ pub fn is_exempt(ip: IpAddr) -> bool {
 }
 
 /// Returns the checksum that an id's prefix must match, given its three random bits.
-fn prefix(ip: IpAddr, chance: u8) -> u32 {
+fn prefix(ip: IpAddr, random_bits: u8) -> u32 {
     match canonical(ip) {
-        IpAddr::V4(ip) => prefix_v4(ip, chance),
-        IpAddr::V6(ip) => prefix_v6(ip, chance),
+        IpAddr::V4(ip) => prefix_v4(ip, random_bits),
+        IpAddr::V6(ip) => prefix_v6(ip, random_bits),
     }
 }
 
-fn prefix_v4(ip: Ipv4Addr, chance: u8) -> u32 {
-    let masked = (u32::from(ip) & MASK_V4) | u32::from(chance) << 29;
+fn prefix_v4(ip: Ipv4Addr, random_bits: u8) -> u32 {
+    let masked = (u32::from(ip) & MASK_V4) | u32::from(random_bits) << 29;
     crc32c::crc32c(&masked.to_be_bytes())
 }
 
-fn prefix_v6(ip: Ipv6Addr, chance: u8) -> u32 {
+fn prefix_v6(ip: Ipv6Addr, random_bits: u8) -> u32 {
     let high = (u128::from(ip) >> 64) as u64;
-    let masked = (high & MASK_V6) | u64::from(chance) << 61;
+    let masked = (high & MASK_V6) | u64::from(random_bits) << 61;
     crc32c::crc32c(&masked.to_be_bytes())
 }
 

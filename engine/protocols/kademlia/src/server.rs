@@ -20,7 +20,7 @@ use rand::RngCore;
 use std::net::{SocketAddrV4, SocketAddrV6};
 
 /// The maximum number of peers selected for one response. Those that do not fit are dropped.
-const MAX_PEERS_TOLD: usize = 128;
+const MAX_REPLY_PEERS: usize = 128;
 
 /// The node's instance in the other address family, if it is dual-stack (BEP 32).
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ pub enum Sibling<'a> {
 
 /// The context of an incoming query.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked<'a, A> {
+pub(crate) struct QueryContext<'a, A> {
     pub now: Nanos,
     pub from: A,
     pub transaction: &'a [u8],
@@ -63,19 +63,19 @@ impl<A: Endpoint> Node<A> {
             &message.body,
             crate::krpc::Body::Reply(reply) if reply.item.value.is_some()
         );
-        let most = match has_item {
+        let limit = match has_item {
             true => ITEM_REPLY_LIMIT_BYTES,
             false => REPLY_LIMIT_BYTES,
         };
-        let most = if planted!(self.config.mutant, ReplyOverlong) {
+        let limit = if planted!(self.config.mutant, ReplyOverlong) {
             DATAGRAM_LIMIT_BYTES
         } else {
-            most
+            limit
         };
         let start = out.bytes.len();
         out.send(to, |bytes| {
             // A response that does not fit is dropped, since responses are best-effort.
-            let _ = fit(message, most, bytes);
+            let _ = fit(message, limit, bytes);
         });
         let length = out.bytes.len() - start;
         if !self.limiter.admit_answer(now, length, &self.config.rates) {
@@ -83,21 +83,21 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    fn refuse(&mut self, asked: &Asked<'_, A>, code: ErrorCode, out: &mut Outbox<A>) {
-        let answer = Message::error(asked.transaction, ErrorReply::from(code));
-        self.send(asked.now, asked.from, answer, out);
+    fn send_error(&mut self, context: &QueryContext<'_, A>, code: ErrorCode, out: &mut Outbox<A>) {
+        let response = Message::error(context.transaction, ErrorReply::from(code));
+        self.send(context.now, context.from, response, out);
     }
 
     /// Handles a query.
-    pub(crate) fn answer(
+    pub(crate) fn handle_query(
         &mut self,
-        asked: &Asked<'_, A>,
+        context: &QueryContext<'_, A>,
         query: &Query<'_>,
         sibling: Sibling<'_>,
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
-        let (now, from, ip) = (asked.now, asked.from, asked.from.ip_address());
+        let (now, from, ip) = (context.now, context.from, context.from.ip_address());
         let mut rng = rng;
         let config = self.config.clone();
         let planted = Mutant::store(config.mutant);
@@ -110,8 +110,8 @@ impl<A: Endpoint> Node<A> {
                 info_hash, want, ..
             } => (info_hash, want),
             Call::Ping => {
-                let answer = Message::reply(asked.transaction, Reply::new(self.id));
-                return self.send(now, from, answer, out);
+                let response = Message::reply(context.transaction, Reply::new(self.id));
+                return self.send(now, from, response, out);
             }
             Call::AnnouncePeer {
                 info_hash,
@@ -136,7 +136,7 @@ impl<A: Endpoint> Node<A> {
                         planted,
                     ),
                 };
-                return self.stored(asked, stored, out);
+                return self.stored(context, stored, out);
             }
             Call::Put(put) => {
                 let target = target_of(&put);
@@ -147,7 +147,7 @@ impl<A: Endpoint> Node<A> {
                         .put(now, self.id, &put, ip, &config.items, planted)
                         .map(|_| ()),
                 };
-                return self.stored(asked, stored, out);
+                return self.stored(context, stored, out);
             }
         };
         let mut contacts = std::mem::take(&mut out.contacts);
@@ -181,12 +181,12 @@ impl<A: Endpoint> Node<A> {
                         peers: peers.as_bytes(),
                     });
                 } else {
-                    let most = MAX_PEERS_TOLD;
+                    let limit = MAX_REPLY_PEERS;
                     self.peers
-                        .peers(now, target, no_seeds, most, &mut rng, &mut peers);
+                        .peers(now, target, no_seeds, limit, &mut rng, &mut peers);
                     A::put_peers(&mut reply, &peers);
                 }
-                self.tell(asked, reply, out);
+                self.send_reply(context, reply, out);
             }
             Call::Get { sequence, .. } => {
                 token = self.tokens.issue(now, ip, target);
@@ -194,38 +194,38 @@ impl<A: Endpoint> Node<A> {
                 // Move the store out of the node while the response borrows from it.
                 let items = std::mem::take(&mut self.items);
                 reply.item = items.get(now, target, sequence).unwrap_or_default();
-                self.tell(asked, reply, out);
+                self.send_reply(context, reply, out);
                 self.items = items;
             }
             Call::SampleInfohashes { .. } => {
                 let mut store = std::mem::take(&mut self.peers);
-                let most = if planted!(config.mutant, ReplyOverlong) {
+                let limit = if planted!(config.mutant, ReplyOverlong) {
                     SAMPLE_LIMIT * 3
                 } else {
                     SAMPLE_LIMIT
                 };
-                reply.samples = Some(store.sample(now, most, &mut rng, &config.peers));
-                self.tell(asked, reply, out);
+                reply.samples = Some(store.sample(now, limit, &mut rng, &config.peers));
+                self.send_reply(context, reply, out);
                 self.peers = store;
             }
-            _ => self.tell(asked, reply, out),
+            _ => self.send_reply(context, reply, out),
         }
         out.contacts = contacts;
     }
 
-    fn tell(&mut self, asked: &Asked<'_, A>, reply: Reply<'_>, out: &mut Outbox<A>) {
-        let answer = Message::reply(asked.transaction, reply);
-        self.send(asked.now, asked.from, answer, out);
+    fn send_reply(&mut self, context: &QueryContext<'_, A>, reply: Reply<'_>, out: &mut Outbox<A>) {
+        let response = Message::reply(context.transaction, reply);
+        self.send(context.now, context.from, response, out);
     }
 
-    fn stored(&mut self, asked: &Asked<'_, A>, stored: Result<(), ErrorCode>, out: &mut Outbox<A>) {
+    fn stored(&mut self, context: &QueryContext<'_, A>, stored: Result<(), ErrorCode>, out: &mut Outbox<A>) {
         match stored {
             Ok(()) => {
                 // A valid token verifies the sender's address.
-                self.proven.add(asked.now, asked.from, self.config.proven);
-                self.tell(asked, Reply::new(self.id), out);
+                self.proven.add(context.now, context.from, self.config.proven);
+                self.send_reply(context, Reply::new(self.id), out);
             }
-            Err(code) => self.refuse(asked, code, out),
+            Err(code) => self.send_error(context, code, out),
         }
     }
 }

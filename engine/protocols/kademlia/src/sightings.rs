@@ -26,8 +26,8 @@ impl Sightings {
         }
         self.votes.push((source, seen));
         let agree = self.votes.iter().filter(|(_, other)| *other == seen);
-        let is_news = agree.count() >= MAJORITY && self.known != Some(seen);
-        is_news.then(|| {
+        let is_new = agree.count() >= MAJORITY && self.known != Some(seen);
+        is_new.then(|| {
             self.known = Some(seen);
             seen
         })

@@ -112,8 +112,8 @@ mod tests {
             let victim = shares.victim(own, source, candidate);
             all.push((source, candidate));
             let count = |of: Source| all.iter().filter(|(source, _)| *source == of).count();
-            let most = all.iter().map(|(source, _)| count(*source)).max();
-            let greedy = all.iter().filter(|(source, _)| Some(count(*source)) == most);
+            let max_count = all.iter().map(|(source, _)| count(*source)).max();
+            let greedy = all.iter().filter(|(source, _)| Some(count(*source)) == max_count);
             let expected = greedy.map(|(_, id)| *id).max_by_key(|id| own.distance(*id));
             prop_assert_eq!(victim.or(Some(candidate)), expected);
             all.pop();

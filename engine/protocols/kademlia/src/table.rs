@@ -227,13 +227,13 @@ impl<A: Endpoint> Table<A> {
         let range = self.range(self.bucket_of(id));
         let start = range.start;
         let found = self.entries[range].iter().position(|e| e.contact.id == id);
-        found.map(|place| start + place)
+        found.map(|index| start + index)
     }
 
     /// Returns the round-trip estimate for a contact.
     pub fn round_trips(&self, contact: &Contact<A>) -> RoundTrips {
         self.position(contact.id)
-            .map(|place| &self.entries[place])
+            .map(|index| &self.entries[index])
             .filter(|entry| entry.contact.address == contact.address)
             .map_or(RoundTrips::default(), |entry| entry.trips)
     }
@@ -244,8 +244,8 @@ impl<A: Endpoint> Table<A> {
         if id == self.own {
             return false;
         }
-        if let Some(place) = self.position(id) {
-            return self.entries[place].is_bad();
+        if let Some(index) = self.position(id) {
+            return self.entries[index].is_bad();
         }
         let bucket = self.bucket_of(id);
         let range = self.range(bucket);
@@ -265,8 +265,8 @@ impl<A: Endpoint> Table<A> {
         if contact.id == self.own {
             return Heard::KeptOut;
         }
-        if let Some(place) = self.position(contact.id) {
-            let entry = &mut self.entries[place];
+        if let Some(index) = self.position(contact.id) {
+            let entry = &mut self.entries[index];
             if entry.contact.address == contact.address {
                 entry.answered = Tick::of(now);
                 entry.failures = 0;
@@ -282,15 +282,15 @@ impl<A: Endpoint> Table<A> {
             if !entry.is_bad() {
                 return Heard::KeptOut;
             }
-            self.remove(place);
+            self.remove(index);
         }
         // An address hosts only one node, so remove any previous contact at this address.
-        if let Some(place) = self
+        if let Some(index) = self
             .entries
             .iter()
             .position(|entry| entry.contact.address == contact.address)
         {
-            self.remove(place);
+            self.remove(index);
         }
         let ip = contact.address.into().ip();
         if config.secure_ids && !secure_id::is_valid_planted(contact.id, ip, config.mutant) {
@@ -332,17 +332,17 @@ impl<A: Endpoint> Table<A> {
                 self.split();
                 continue;
             }
-            let bad = range.clone().find(|place| self.entries[*place].is_bad());
+            let bad = range.clone().find(|index| self.entries[*index].is_bad());
             let replaced = match bad {
                 None if planted!(config.mutant, LiveReplaced) => Some(range.start),
                 bad => bad,
             };
-            if let Some(place) = replaced {
-                self.remove(place);
+            if let Some(index) = replaced {
+                self.remove(index);
                 self.insert(bucket, entry);
                 return Heard::Entered;
             }
-            self.keep_spare(contact, config);
+            self.add_replacement(contact, config);
             // Pick the least recently seen contact, if it is questionable.
             let entries = self.entries[range].iter_mut();
             let silent = entries.min_by_key(|entry| entry.answered);
@@ -358,7 +358,7 @@ impl<A: Endpoint> Table<A> {
     fn insert(&mut self, bucket: usize, entry: Entry<A>) {
         let end = usize::from(self.buckets[bucket].end);
         self.replacements
-            .retain(|spare| spare.id != entry.contact.id && spare.address != entry.contact.address);
+            .retain(|replacement| replacement.id != entry.contact.id && replacement.address != entry.contact.address);
         if self.entries.len() == self.entries.capacity() {
             // Grow in small steps: a table's size is stable, so doubling would waste memory.
             self.entries.reserve_exact(GROWS_BY);
@@ -370,9 +370,9 @@ impl<A: Endpoint> Table<A> {
         self.buckets[bucket].touched = entry.answered.max(self.buckets[bucket].touched);
     }
 
-    fn remove(&mut self, place: usize) {
-        let bucket = self.bucket_of(self.entries[place].contact.id);
-        self.entries.remove(place);
+    fn remove(&mut self, index: usize) {
+        let bucket = self.bucket_of(self.entries[index].contact.id);
+        self.entries.remove(index);
         for bucket in &mut self.buckets[bucket..] {
             bucket.end -= 1;
         }
@@ -407,9 +407,9 @@ impl<A: Endpoint> Table<A> {
         let entries = self.entries[self.range(bucket)].iter();
         let mut count = entries.filter(of_network).count();
         if planted!(config.mutant, UnverifiedCounted) {
-            let of_network = |spare: &&Contact<A>| {
-                network_of(spare.address.into()) == Some(network)
-                    && self.bucket_of(spare.id) == bucket
+            let of_network = |replacement: &&Contact<A>| {
+                network_of(replacement.address.into()) == Some(network)
+                    && self.bucket_of(replacement.id) == bucket
             };
             count += self.replacements.iter().filter(of_network).count();
         }
@@ -420,17 +420,17 @@ impl<A: Endpoint> Table<A> {
     /// [`Mutant::UnverifiedCounted`].
     pub(crate) fn keep_unverified(&mut self, contact: Contact<A>, config: &Config) {
         if contact.id != self.own && self.position(contact.id).is_none() {
-            self.keep_spare(contact, config);
+            self.add_replacement(contact, config);
         }
     }
 
     /// Adds a contact to the replacement cache, which keeps the newest contacts of each bucket.
-    fn keep_spare(&mut self, contact: Contact<A>, config: &Config) {
+    fn add_replacement(&mut self, contact: Contact<A>, config: &Config) {
         self.replacements
-            .retain(|spare| spare.id != contact.id && spare.address != contact.address);
+            .retain(|replacement| replacement.id != contact.id && replacement.address != contact.address);
         let bucket = self.bucket_of(contact.id);
-        let is_here = |spare: &Contact<A>| self.bucket_of(spare.id) == bucket;
-        let here = self.replacements.iter().filter(|spare| is_here(spare)).count();
+        let is_here = |replacement: &Contact<A>| self.bucket_of(replacement.id) == bucket;
+        let here = self.replacements.iter().filter(|replacement| is_here(replacement)).count();
         let oldest = match here >= config.k {
             true => self.replacements.iter().position(is_here),
             false => (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0),
@@ -444,9 +444,9 @@ impl<A: Endpoint> Table<A> {
     /// Records a failed query to a contact. May return a replacement candidate, which takes the slot once it responds
     /// again.
     pub fn failed(&mut self, contact: &Contact<A>) -> Option<Contact<A>> {
-        self.replacements.retain(|spare| spare != contact);
-        let place = self.position(contact.id)?;
-        let entry = &mut self.entries[place];
+        self.replacements.retain(|replacement| replacement != contact);
+        let index = self.position(contact.id)?;
+        let entry = &mut self.entries[index];
         if entry.contact.address != contact.address {
             return None;
         }
@@ -459,7 +459,7 @@ impl<A: Endpoint> Table<A> {
         let last = self
             .replacements
             .iter()
-            .rposition(|spare| self.bucket_of(spare.id) == bucket)?;
+            .rposition(|replacement| self.bucket_of(replacement.id) == bucket)?;
         Some(self.replacements.remove(last))
     }
 
@@ -514,7 +514,7 @@ impl<A: Endpoint> Table<A> {
     /// Returns the time at which the next bucket becomes stale.
     pub fn stale_at(&self) -> Nanos {
         let touched = self.buckets.iter().map(|bucket| bucket.touched).min();
-        let touched = touched.expect("there is a bucket");
+        let touched = touched.expect("a table has at least one bucket");
         // A tick rounds the time down by up to its own length.
         (u64::from(touched.0) << Tick::BITS) + REFRESH_AFTER
     }
@@ -571,8 +571,8 @@ impl<A: Endpoint> Table<A> {
             self.entries.len(),
             "buckets do not cover all entries"
         );
-        for (place, entry) in self.entries.iter().enumerate() {
-            let twin = self.entries[..place].iter().any(|other| {
+        for (index, entry) in self.entries.iter().enumerate() {
+            let twin = self.entries[..index].iter().any(|other| {
                 other.contact.id == entry.contact.id
                     || other.contact.address == entry.contact.address
             });

@@ -45,12 +45,12 @@ pub fn patch(old: Option<&Table>, new: &Table, width: Width) -> Vec<Vec<u8>> {
             .for_each(|(byte, old)| *byte ^= old);
     }
     let nibbles = |(flips, after): (&u8, &u8)| {
-        let difference = |place: u8| match (flips >> place & 1, after >> place & 1) {
+        let difference = |position: u8| match (flips >> position & 1, after >> position & 1) {
             (0, _) => 0,
             (_, 0) => 0x1,
             _ => 0xf,
         };
-        [6, 4, 2, 0].map(|place| difference(place + 1) << 4 | difference(place))
+        [6, 4, 2, 0].map(|position| difference(position + 1) << 4 | difference(position))
     };
     let plain = match width {
         Width::Flips => flips,
@@ -225,13 +225,13 @@ fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8, mutant: Option
         _ => {}
     };
     let swapped = u32::from(planted!(mutant, NibblesSwapped));
-    for (place, byte) in (0..).zip(plain).filter(|(_, byte)| **byte != 0) {
+    for (position, byte) in (0..).zip(plain).filter(|(_, byte)| **byte != 0) {
         let byte = *byte as i8;
         if has_nibbles {
-            add(2 * place + swapped, byte >> 4);
-            add(2 * place + 1 - swapped, byte << 4 >> 4);
+            add(2 * position + swapped, byte >> 4);
+            add(2 * position + 1 - swapped, byte << 4 >> 4);
         } else {
-            add(place, byte);
+            add(position, byte);
         }
     }
 }

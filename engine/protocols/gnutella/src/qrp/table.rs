@@ -56,9 +56,9 @@ fn slots_of(bitmap: &[u8]) -> impl Iterator<Item = u32> {
         .zip((0..).step_by(64))
         .flat_map(|(mut word, first)| {
             std::iter::from_fn(move || {
-                let place = (word != 0).then(|| word.leading_zeros())?;
-                word ^= 1 << (63 - place);
-                Some(first + place)
+                let position = (word != 0).then(|| word.leading_zeros())?;
+                word ^= 1 << (63 - position);
+                Some(first + position)
             })
         })
 }
@@ -169,7 +169,7 @@ impl Table {
             Slots::Dense(bitmap) => (&[], 0, bitmap),
         };
         let whole =
-            move |(place, slot): (usize, &u16)| u32::from(place >= low) << 16 | u32::from(*slot);
+            move |(position, slot): (usize, &u16)| u32::from(position >= low) << 16 | u32::from(*slot);
         sparse.iter().enumerate().map(whole).chain(slots_of(dense))
     }
 

@@ -3,7 +3,7 @@
 //! The *reach* of a search is its theoretical horizon: the number of ultrapeers that its copies would visit if none
 //! overlapped.
 
-use super::{Servent, USUAL_RESULTS, link::Link, queries::Asked, tally::Tally, vendor::Progress};
+use super::{Servent, USUAL_RESULTS, link::Link, queries::QueryContext, result_counter::ResultCounter, vendor::Progress};
 use crate::{
     Ending, Guid, Keywords, LinkId, Mutant, Nanos, Role, SECOND, Turn,
     wire::{Header, MAX_LIFE},
@@ -29,13 +29,13 @@ pub(super) const WIDE_REACH: u64 = 1_000;
 const COVERINGS: u64 = 10;
 /// The minimum reach of a search for a rare file. The oldest ultrapeers are connected mostly to each other, so they
 /// underestimate the network size the most.
-const LEAST_REACH: u64 = 3_900;
+const MIN_REACH: u64 = 3_900;
 /// The round-trip allowance per hop: the margin added to the slowest link's round-trip time, and the maximum.
 /// Third-party servents delay messages by up to a second to fill packets, so they get the maximum.
 const HOP_MARGIN: Nanos = SECOND / 4;
-const LONGEST_HOP: Nanos = 6 * SECOND / 5;
+const MAX_HOP_TIME: Nanos = 6 * SECOND / 5;
 /// The maximum interval between two steps.
-pub(super) const LONGEST_STEP: Nanos = LONGEST_HOP * 5;
+pub(super) const MAX_STEP_INTERVAL: Nanos = MAX_HOP_TIME * 5;
 
 /// A dynamic query running on an ultrapeer.
 #[derive(Debug)]
@@ -46,9 +46,9 @@ pub(super) struct Dynamic {
     pub keywords: Keywords,
     /// The requesting leaf, or `None` for the ultrapeer's own search.
     pub requester: Option<LinkId>,
-    pub tally: Tally,
+    pub counter: ResultCounter,
     /// The neighbours that were sent a copy, each with the copy's TTL.
-    asked: Vec<(LinkId, u8)>,
+    queried: Vec<(LinkId, u8)>,
     has_probed: bool,
     reach: u64,
     /// The reach and the result count before the last step.
@@ -66,15 +66,15 @@ fn reach_of(degree: u64, ttl: u8) -> u64 {
 
 impl Dynamic {
     fn ttl_of(&self, link: LinkId) -> u8 {
-        self.asked
+        self.queried
             .iter()
-            .rfind(|(asked, _)| *asked == link)
+            .rfind(|(queried, _)| *queried == link)
             .map_or(0, |(_, ttl)| *ttl)
     }
 
     /// Returns the reach that the next step should add.
     fn more_reach(&self) -> u64 {
-        let (found, wanted) = (self.tally.counted as u64, self.tally.wanted as u64);
+        let (found, wanted) = (self.counter.counted as u64, self.counter.wanted as u64);
         match (wanted.saturating_sub(found) * self.reach).checked_div(found) {
             // Copies overlap, so the estimate is too low.
             Some(estimate) => {
@@ -88,7 +88,7 @@ impl Dynamic {
     /// If so, the network is larger than estimated.
     fn is_yielding(&self) -> bool {
         let (reach, counted) = self.before;
-        let new = (self.tally.counted - counted) as u64;
+        let new = (self.counter.counted - counted) as u64;
         new > 0 && 3 * new * reach >= counted as u64 * (self.reach - reach)
     }
 }
@@ -128,35 +128,35 @@ impl Servent {
     pub(super) fn spread(
         &mut self,
         turn: &mut Turn<'_>,
-        asked: &Asked<'_>,
+        context: &QueryContext<'_>,
         wanted: Option<u8>,
         own: usize,
         hops: u8,
     ) {
         let header = Header {
-            hops: asked.from.is_some().into(),
-            ..asked.header
+            hops: context.from.is_some().into(),
+            ..context.header
         };
         let mut query = Dynamic {
             header,
-            payload: asked.payload.to_vec(),
-            keywords: asked.keywords.clone(),
-            requester: asked.from,
-            tally: Tally::new(wanted.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
-            asked: Vec::new(),
+            payload: context.payload.to_vec(),
+            keywords: context.keywords.clone(),
+            requester: context.from,
+            counter: ResultCounter::new(wanted.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
+            queried: Vec::new(),
             has_probed: false,
             reach: 1,
             before: (0, 0),
             step_at: turn.now + self.hop_time() * Nanos::from(hops),
             deadline: turn.now + self.config.search_time,
         };
-        query.tally.add(*self.address.ip(), own);
+        query.counter.add(*self.address.ip(), own);
         if !self.config.strategy.is_dynamic() {
             let ttl = self.deepest_ttl().min(MAX_LIFE - header.hops);
-            self.relay(turn, Header { ttl, ..header }, asked);
-            (query.reach, query.step_at) = (WIDE_REACH, turn.now + LONGEST_STEP);
+            self.relay(turn, Header { ttl, ..header }, context);
+            (query.reach, query.step_at) = (WIDE_REACH, turn.now + MAX_STEP_INTERVAL);
         }
-        self.tell(turn, &query, Progress::Running);
+        self.report_progress(turn, &query, Progress::Running);
         self.timers.search_by(query.step_at);
         self.dynamic.push(query);
     }
@@ -170,13 +170,13 @@ impl Servent {
             if link.peer.has_extensions {
                 link.round_trip + HOP_MARGIN
             } else {
-                LONGEST_HOP
+                MAX_HOP_TIME
             }
         });
-        times.max().unwrap_or(0).min(LONGEST_HOP)
+        times.max().unwrap_or(0).min(MAX_HOP_TIME)
     }
 
-    fn tell(&mut self, turn: &mut Turn<'_>, query: &Dynamic, progress: Progress) {
+    fn report_progress(&mut self, turn: &mut Turn<'_>, query: &Dynamic, progress: Progress) {
         if let Some(leaf) = query.requester {
             self.report(turn, leaf, query.header.id, progress);
         }
@@ -190,7 +190,7 @@ impl Servent {
                     self.end_dynamic(turn, &query, ending);
                     continue;
                 }
-                self.tell(turn, &query, Progress::Running);
+                self.report_progress(turn, &query, Progress::Running);
             }
             self.timers.search_by(query.step_at);
             self.dynamic.push(query);
@@ -199,24 +199,24 @@ impl Servent {
 
     /// Ends a search immediately if it has enough results, so that the requester need not wait for the next step.
     pub(super) fn check_dynamic(&mut self, turn: &mut Turn<'_>, id: Guid) {
-        let place = self
+        let index = self
             .dynamic
             .iter()
             .position(|query| query.header.id == id && self.is_satisfied(query));
-        if let Some(query) = place.map(|place| self.dynamic.remove(place)) {
+        if let Some(query) = index.map(|index| self.dynamic.remove(index)) {
             self.end_dynamic(turn, &query, Ending::Enough);
         }
     }
 
     fn is_satisfied(&self, query: &Dynamic) -> bool {
-        query.tally.is_enough()
+        query.counter.is_enough()
             && self.config.strategy.is_dynamic()
             && !planted!(self.config.mutant, SearchNeverStops)
     }
 
     fn end_dynamic(&mut self, turn: &mut Turn<'_>, query: &Dynamic, ending: Ending) {
         let is_final = ending == Ending::Enough || query.reach >= WIDE_REACH;
-        self.tell(
+        self.report_progress(
             turn,
             query,
             if is_final {
@@ -240,13 +240,13 @@ impl Servent {
         }
         let goal = query.reach + query.more_reach();
         let goal = match self.network_size() {
-            Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(LEAST_REACH)),
+            Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(MIN_REACH)),
             _ => goal,
         };
         if !self.config.strategy.is_dynamic() || goal <= query.reach {
             return Some(Ending::Exhausted);
         }
-        query.before = (query.reach, query.tally.counted);
+        query.before = (query.reach, query.counter.counted);
         let mut copies = if std::mem::replace(&mut query.has_probed, true) {
             Vec::new()
         } else {
@@ -269,16 +269,16 @@ impl Servent {
                 &query.payload,
             );
         }
-        query.asked.extend(copies);
+        query.queried.extend(copies);
         // The last hop leads to the leaves.
-        query.step_at = turn.now + (self.hop_time() * (Nanos::from(deepest) + 1)).min(LONGEST_STEP);
+        query.step_at = turn.now + (self.hop_time() * (Nanos::from(deepest) + 1)).min(MAX_STEP_INTERVAL);
         None
     }
 
     /// Chooses a few neighbours whose QRP tables match the keywords. This probe satisfies most popular queries.
     fn probe(&self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Vec<(LinkId, u8)> {
-        let may_answer = |link: &&Link| {
-            !self.config.strategy.is_routed() || link.may_answer(&query.keywords) != Some(false)
+        let may_match = |link: &&Link| {
+            !self.config.strategy.is_routed() || link.may_match(&query.keywords) != Some(false)
         };
         let all = || {
             self.links
@@ -286,7 +286,7 @@ impl Servent {
                 .filter(|link| link.peer.takes_probes)
         };
         let mut chosen: Vec<(LinkId, u8)> =
-            all().filter(may_answer).map(|link| (link.id, 1)).collect();
+            all().filter(may_match).map(|link| (link.id, 1)).collect();
         // Neighbours whose tables do not match count towards the reach in the same proportion.
         query.reach += (all().count() * PROBED / chosen.len().max(PROBED)) as u64;
         chosen.shuffle(turn.rng);

@@ -1,7 +1,7 @@
 //! The handshake: peer admission and capability negotiation.
 
 use super::{
-    Fault, Servent,
+    CloseReason, Servent,
     link::{Peer, Stage},
 };
 use crate::{
@@ -19,7 +19,7 @@ use std::{fmt::Write, net::SocketAddrV4};
 const CONNECT: &str = "GNUTELLA CONNECT/";
 const OK: &str = "GNUTELLA/0.6 200 OK\r\n";
 /// The maximum number of incoming handshakes in progress.
-const MAX_CALLERS: usize = 128;
+const MAX_INCOMING_HANDSHAKES: usize = 128;
 /// The maximum number of links per public IP address.
 const MAX_LINKS_OF_ADDRESS: usize = 8;
 /// The maximum number of hosts advertised in a handshake, and accepted from one.
@@ -67,14 +67,14 @@ fn peer_of(head: &Head, config: &Config) -> Peer {
 
 /// Returns the listen address of an incoming peer. Only the advertised port is trusted, unless the peer is on loopback.
 fn listen_address(head: &Head, remote: SocketAddrV4) -> Option<SocketAddrV4> {
-    let told = ["Listen-IP", "Node", "X-My-Address"]
+    let advertised = ["Listen-IP", "Node", "X-My-Address"]
         .iter()
         .find_map(|name| head.addresses(name).next())?;
-    let is_local = remote.ip().is_loopback() && told.ip().is_loopback();
+    let is_local = remote.ip().is_loopback() && advertised.ip().is_loopback();
     Some(if is_local {
-        told
+        advertised
     } else {
-        SocketAddrV4::new(*remote.ip(), told.port())
+        SocketAddrV4::new(*remote.ip(), advertised.port())
     })
 }
 
@@ -93,11 +93,11 @@ impl Servent {
             .count();
         let is_crowd =
             of_address >= MAX_LINKS_OF_ADDRESS && Scope::of(*remote.ip()) == Some(Scope::World);
-        if callers >= MAX_CALLERS || is_crowd || self.is_banned(turn.now, *remote.ip()) {
+        if callers >= MAX_INCOMING_HANDSHAKES || is_crowd || self.is_banned(turn.now, *remote.ip()) {
             return None;
         }
         self.timers
-            .look_by(turn.now + super::maintenance::HANDSHAKE_TIME);
+            .maintain_by(turn.now + super::maintenance::HANDSHAKE_TIMEOUT);
         self.links.add(turn.now, remote, Stage::Called)
     }
 
@@ -112,7 +112,7 @@ impl Servent {
         };
         (link.stage, link.round_trip) = (Stage::Greeted, turn.now);
         let greeting = format!("{CONNECT}0.6\r\n{}\r\n", self.headers(turn, id));
-        self.say(turn, id, &greeting);
+        self.send_handshake(turn, id, &greeting);
     }
 
     pub(super) fn read_handshake(&mut self, turn: &mut Turn<'_>, id: LinkId, bytes: &[u8]) {
@@ -133,21 +133,21 @@ impl Servent {
                 .zip(expected.as_bytes())
                 .any(|(byte, expected)| byte != expected)
             {
-                return self.refuse(turn, id, Fault(400, "not a Gnutella handshake".to_owned()));
+                return self.reject_handshake(turn, id, CloseReason(400, "not a Gnutella handshake".to_owned()));
             }
             let (head, length) = match Head::parse(rest) {
                 Ok(Some(parsed)) => parsed,
                 Ok(None) => return link.head = rest.to_vec(),
-                Err(error) => return self.refuse(turn, id, Fault(400, error.to_string())),
+                Err(error) => return self.reject_handshake(turn, id, CloseReason(400, error.to_string())),
             };
             rest = &rest[length..];
-            if let Err(fault) = self.on_head(turn, id, &head) {
-                self.refuse(turn, id, fault);
+            if let Err(reason) = self.on_head(turn, id, &head) {
+                self.reject_handshake(turn, id, reason);
             }
         }
     }
 
-    fn on_head(&mut self, turn: &mut Turn<'_>, id: LinkId, head: &Head) -> Result<(), Fault> {
+    fn on_head(&mut self, turn: &mut Turn<'_>, id: LinkId, head: &Head) -> Result<(), CloseReason> {
         let Some((stage, remote)) = self.links.get(id).map(|link| (link.stage, link.remote)) else {
             return Ok(());
         };
@@ -164,11 +164,11 @@ impl Servent {
             return self.on_greeting(turn, id, head);
         }
         if head.status() != Some(200) {
-            let said = head.line.split_once(' ').map_or("", |(_, said)| said);
+            let status = head.line.split_once(' ').map_or("", |(_, status)| status);
             self.close(
                 turn,
                 id,
-                &format!("the peer rejected the handshake: {}", printable(said)),
+                &format!("the peer rejected the handshake: {}", printable(status)),
             );
             return Ok(());
         }
@@ -177,46 +177,46 @@ impl Servent {
             Some(_) if self.config.compresses && head.lists("Content-Encoding", "deflate") => {
                 Reader::inflating()
             }
-            Some(_) => return Err(Fault(406, "an encoding that was not offered".to_owned())),
+            Some(_) => return Err(CloseReason(406, "an encoding that was not offered".to_owned())),
         };
         if stage == Stage::Greeted {
-            self.meet(turn, id, head)?;
+            self.admit_peer(turn, id, head)?;
             let confirmation = format!("{OK}{}\r\n", self.agree_on_compression(id, head));
-            self.say(turn, id, &confirmation);
+            self.send_handshake(turn, id, &confirmation);
         }
         self.open(turn, id, reader, head);
         Ok(())
     }
 
-    fn on_greeting(&mut self, turn: &mut Turn<'_>, id: LinkId, head: &Head) -> Result<(), Fault> {
+    fn on_greeting(&mut self, turn: &mut Turn<'_>, id: LinkId, head: &Head) -> Result<(), CloseReason> {
         let version = head.line[CONNECT.len()..].trim().split_once('.');
         let version = version.and_then(|(major, minor)| {
             Some((major.parse::<u8>().ok()?, minor.parse::<u8>().ok()?))
         });
         if version.is_none_or(|version| version < (0, 6)) {
-            return Err(Fault(505, "version 0.6 is needed".to_owned()));
+            return Err(CloseReason(505, "version 0.6 is needed".to_owned()));
         }
         if self.config.role == Role::Leaf {
-            return Err(Fault(
+            return Err(CloseReason(
                 503,
                 "this node is a leaf, and takes no calls".to_owned(),
             ));
         }
-        self.meet(turn, id, head)?;
-        let answer = format!(
+        self.admit_peer(turn, id, head)?;
+        let response = format!(
             "{OK}{}{}\r\n",
             self.headers(turn, id),
             self.agree_on_compression(id, head)
         );
-        self.say(turn, id, &answer);
+        self.send_handshake(turn, id, &response);
         if let Some(link) = self.links.get_mut(id) {
-            (link.stage, link.round_trip) = (Stage::Answered, turn.now);
+            (link.stage, link.round_trip) = (Stage::Responded, turn.now);
         }
         Ok(())
     }
 
     /// Records the peer's identity and decides whether to admit it.
-    fn meet(&mut self, turn: &Turn<'_>, id: LinkId, head: &Head) -> Result<(), Fault> {
+    fn admit_peer(&mut self, turn: &Turn<'_>, id: LinkId, head: &Head) -> Result<(), CloseReason> {
         let peer = peer_of(head, &self.config);
         let Some(link) = self.links.get_mut(id) else {
             return Ok(());
@@ -224,14 +224,14 @@ impl Servent {
         link.listen = link.listen.or_else(|| listen_address(head, link.remote));
         let (role, peer_id, listen, ip) = (peer.role, peer.id, link.listen, *link.remote.ip());
         link.peer = peer;
-        let rejection = |text: &str| Err(Fault(503, text.to_owned()));
+        let rejection = |text: &str| Err(CloseReason(503, text.to_owned()));
         if peer_id == Some(self.id) {
             return rejection("this node has called itself");
         }
         // If two servents connect to each other simultaneously, the connection from the lower id wins.
         let yields = peer_id.is_some_and(|peer| peer < self.id);
         let is_twin = |other: &super::link::Link| match other.stage {
-            Stage::Open | Stage::Answered if peer_id.is_some() => {
+            Stage::Open | Stage::Responded if peer_id.is_some() => {
                 other.peer.id == peer_id && *other.remote.ip() == ip
             }
             _ => listen.is_some() && other.listen == listen && !yields,
@@ -243,10 +243,10 @@ impl Servent {
         {
             return rejection("the two nodes are connected already");
         }
-        let has_place = |other: &&super::link::Link| {
-            other.peer.role == role && matches!(other.stage, Stage::Open | Stage::Answered)
+        let holds_slot = |other: &&super::link::Link| {
+            other.peer.role == role && matches!(other.stage, Stage::Open | Stage::Responded)
         };
-        let taken = self.links.all().filter(has_place).count();
+        let taken = self.links.all().filter(holds_slot).count();
         match (self.config.role, role) {
             (Role::Leaf, Role::Leaf) => rejection("both nodes are leaves"),
             (Role::Leaf, Role::Ultrapeer) if taken >= self.config.uplinks => {
@@ -295,7 +295,7 @@ impl Servent {
             return;
         };
         // The initiator may switch to the leaf role after reading our response.
-        if link.stage == Stage::Answered
+        if link.stage == Stage::Responded
             && link.peer.role == Role::Ultrapeer
             && last.lists("X-Ultrapeer", "false")
         {
@@ -321,8 +321,8 @@ impl Servent {
         }
         self.send_table(turn, id);
         self.list_vendor_messages(turn, id);
-        let may_call_on = role == Role::Ultrapeer && self.is_hungry();
-        self.timers.look_by(
+        let may_call_on = role == Role::Ultrapeer && self.needs_ultrapeers();
+        self.timers.maintain_by(
             turn.now
                 + if may_call_on {
                     0
@@ -347,7 +347,7 @@ impl Servent {
         self.dismiss(
             turn,
             dropped.unwrap_or(id),
-            Fault(201, "another node needs the place".to_owned()),
+            CloseReason(201, "another node needs the place".to_owned()),
         );
     }
 
@@ -403,7 +403,7 @@ impl Servent {
     }
 
     /// Aborts a handshake, and sends the reason if the peer is waiting for our response.
-    fn refuse(&mut self, turn: &mut Turn<'_>, id: LinkId, Fault(code, text): Fault) {
+    fn reject_handshake(&mut self, turn: &mut Turn<'_>, id: LinkId, CloseReason(code, text): CloseReason) {
         if self
             .links
             .get(id)
@@ -415,7 +415,7 @@ impl Servent {
             } else {
                 String::new()
             };
-            self.say(
+            self.send_handshake(
                 turn,
                 id,
                 &format!("GNUTELLA/0.6 {code} {text}\r\n{hosts}\r\n"),
@@ -424,7 +424,7 @@ impl Servent {
         self.close(turn, id, &text);
     }
 
-    fn say(&mut self, turn: &mut Turn<'_>, id: LinkId, text: &str) {
+    fn send_handshake(&mut self, turn: &mut Turn<'_>, id: LinkId, text: &str) {
         if let Some(link) = self.links.get_mut(id) {
             link.sent += turn
                 .out

@@ -64,7 +64,7 @@ impl Servent {
                     .matches(&wire::text(file.name), file.extensions.sha1())
             };
             let results = hit.files.iter().filter(matches).count();
-            if !query.tally.add(named, results) {
+            if !query.counter.add(named, results) {
                 return Err(Dropped::Unroutable);
             }
         }
@@ -87,9 +87,9 @@ impl Servent {
                         .is_some_and(|link| may_call(*link.remote.ip(), hit.address)) =>
             {
                 let address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, hit.address.port());
-                self.pass_on(turn, back, header, &QueryHit { address, ..hit }.to_bytes())?;
+                self.forward(turn, back, header, &QueryHit { address, ..hit }.to_bytes())?;
             }
-            Some(back) => self.pass_on(turn, back, header, payload)?,
+            Some(back) => self.forward(turn, back, header, payload)?,
             None => self.take_hit(turn, header, &hit, sender),
         }
         if ttl == Route::ORIGIN {
@@ -99,7 +99,7 @@ impl Servent {
     }
 
     /// Forwards a hit or a push by one hop. The last hop to a leaf is allowed even if the TTL has expired.
-    fn pass_on(
+    fn forward(
         &mut self,
         turn: &mut Turn<'_>,
         to: LinkId,
@@ -181,6 +181,6 @@ impl Servent {
             .get(key)
             .copied()
             .filter(|to| *to != from && self.config.role == Role::Ultrapeer);
-        self.pass_on(turn, to.ok_or(Dropped::Unroutable)?, header, payload)
+        self.forward(turn, to.ok_or(Dropped::Unroutable)?, header, payload)
     }
 }

@@ -57,7 +57,7 @@ impl Servent {
     pub(super) fn on_neighbour_changed(&mut self, turn: &Turn<'_>, link: LinkId) {
         self.horizon.lists.retain(|list| list.of != link);
         (self.horizon.has_changed, self.horizon.estimate) = (true, None);
-        self.timers.look_by(self.horizon.send_at.max(turn.now));
+        self.timers.maintain_by(self.horizon.send_at.max(turn.now));
     }
 
     pub(super) fn on_neighbour_list(&mut self, from: LinkId, data: &[u8]) {
@@ -85,7 +85,7 @@ impl Servent {
             return;
         }
         if turn.now < self.horizon.send_at {
-            return self.timers.look_by(self.horizon.send_at);
+            return self.timers.maintain_by(self.horizon.send_at);
         }
         (self.horizon.has_changed, self.horizon.send_at) =
             (false, turn.now + self.config.table_period);

@@ -20,7 +20,7 @@ pub(super) enum Stage {
     /// The peer connected and we are waiting for its handshake request.
     Called,
     /// We sent the response and are waiting for the confirmation.
-    Answered,
+    Responded,
     Open,
 }
 
@@ -95,7 +95,7 @@ pub(super) struct Budgets {
     pub pings: Bucket,
     pub pushes: Bucket,
     /// The allowance for messages that a well-behaved peer would not send.
-    pub faults: Bucket,
+    pub violations: Bucket,
 }
 
 impl Link {
@@ -105,7 +105,7 @@ impl Link {
 
     /// Returns whether the peer's QRP table matches a query, or `None` if there is no table.
     #[inline]
-    pub fn may_answer(&self, keywords: &Keywords) -> Option<bool> {
+    pub fn may_match(&self, keywords: &Keywords) -> Option<bool> {
         let table = self.table.table()?;
         Some(match self.peer.has_extensions {
             true => keywords.are_all_in(|hash| table.has(hash)),

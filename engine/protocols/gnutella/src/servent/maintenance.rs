@@ -1,7 +1,7 @@
 //! Link maintenance: connects to hosts and closes unresponsive links.
 
 use super::{
-    Fault, Servent,
+    CloseReason, Servent,
     link::{Link, Stage},
     pings::Reach,
 };
@@ -11,13 +11,13 @@ use rand::{Rng, seq::IndexedRandom};
 use std::net::SocketAddrV4;
 
 /// The timeout for connecting and completing the handshake.
-pub(super) const HANDSHAKE_TIME: Nanos = 10 * SECOND;
+pub(super) const HANDSHAKE_TIMEOUT: Nanos = 10 * SECOND;
 /// The maximum number of concurrent connection attempts.
-const MAX_CALLS: usize = 4;
+const MAX_DIALS: usize = 4;
 /// The interval between host discovery pings while no host is available to dial.
-const HUNGRY_PING_PERIOD: Nanos = 30 * SECOND;
+const DISCOVERY_PING_INTERVAL: Nanos = 30 * SECOND;
 /// The link uptime after which the host's failure count is reset.
-const PROOF_TIME: Nanos = 30 * SECOND;
+const STABLE_UPTIME: Nanos = 30 * SECOND;
 
 /// A servent's timer deadlines.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Timers {
     pub maintenance: Nanos,
     pub searches: Nanos,
     mix: Nanos,
-    hungry_ping: Nanos,
+    discovery_ping: Nanos,
 }
 
 impl Timers {
@@ -35,12 +35,12 @@ impl Timers {
             maintenance: mix,
             searches: Nanos::MAX,
             mix,
-            hungry_ping: 0,
+            discovery_ping: 0,
         }
     }
 
     /// Schedules link maintenance for no later than `at`.
-    pub fn look_by(&mut self, at: Nanos) {
+    pub fn maintain_by(&mut self, at: Nanos) {
         self.maintenance = self.maintenance.min(at);
     }
 
@@ -51,11 +51,11 @@ impl Timers {
 }
 
 impl Servent {
-    pub(super) fn is_hungry(&self) -> bool {
+    pub(super) fn needs_ultrapeers(&self) -> bool {
         self.links.ultrapeers.len() < self.config.wanted_ultrapeers()
     }
 
-    pub(super) fn keep_up(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn run_maintenance(&mut self, turn: &mut Turn<'_>) {
         self.timers.maintenance = Nanos::MAX;
         self.watch_links(turn);
         self.publish_table(turn);
@@ -63,13 +63,13 @@ impl Servent {
         if self.timers.mix <= turn.now {
             let period = self.config.mix_period;
             self.timers.mix = turn.now + turn.rng.random_range(period / 2..=period + period / 2);
-            self.ask_for_hosts(turn);
+            self.discover_hosts(turn);
             if self.config.role == Role::Ultrapeer {
-                self.call_one(turn, Callee::Any);
+                self.dial_one(turn, Callee::Any);
             }
         }
-        self.timers.look_by(self.timers.mix);
-        self.call_hosts(turn);
+        self.timers.maintain_by(self.timers.mix);
+        self.dial_hosts(turn);
     }
 
     /// Pings idle links and closes those that do not respond.
@@ -84,7 +84,7 @@ impl Servent {
                 Stage::Open if link.probed < ping_at => (ping_at, &mut silent),
                 Stage::Open if keeps_dead => continue,
                 Stage::Open => (link.probed + keepalive / 2, &mut dead),
-                _ => (link.since + HANDSHAKE_TIME, &mut dead),
+                _ => (link.since + HANDSHAKE_TIMEOUT, &mut dead),
             };
             match at <= now {
                 true => list.push((link.id, link.stage)),
@@ -101,40 +101,40 @@ impl Servent {
                 Stage::Calling => "no answer to the call",
                 _ => "the handshake took too long",
             };
-            self.dismiss(turn, id, Fault(405, text.to_owned()));
+            self.dismiss(turn, id, CloseReason(405, text.to_owned()));
         }
         // An ultrapeer has many links, so their checks are batched.
-        self.timers.look_by(next.max(now + keepalive / 16));
+        self.timers.maintain_by(next.max(now + keepalive / 16));
     }
 
-    fn call_hosts(&mut self, turn: &mut Turn<'_>) {
+    fn dial_hosts(&mut self, turn: &mut Turn<'_>) {
         let is_call = |link: &&Link| matches!(link.stage, Stage::Calling | Stage::Greeted);
-        let most = match self.config.role {
+        let limit = match self.config.role {
             Role::Leaf => self.config.uplinks,
             Role::Ultrapeer => self.config.ultrapeers,
         };
-        for calls in self.links.all().filter(is_call).count()..MAX_CALLS {
+        for calls in self.links.all().filter(is_call).count()..MAX_DIALS {
             let callee = match self.links.ultrapeers.len() + calls {
                 count if count < self.config.wanted_ultrapeers() => Callee::Any,
-                count if count < most => Callee::Configured,
+                count if count < limit => Callee::Configured,
                 _ => return,
             };
-            if self.call_one(turn, callee) {
+            if self.dial_one(turn, callee) {
                 continue;
             }
             if callee == Callee::Any && self.config.discovers && !self.links.ultrapeers.is_empty() {
-                if self.timers.hungry_ping <= turn.now {
-                    self.timers.hungry_ping = turn.now + HUNGRY_PING_PERIOD;
-                    self.ask_for_hosts(turn);
+                if self.timers.discovery_ping <= turn.now {
+                    self.timers.discovery_ping = turn.now + DISCOVERY_PING_INTERVAL;
+                    self.discover_hosts(turn);
                 }
-                self.timers.look_by(self.timers.hungry_ping);
+                self.timers.maintain_by(self.timers.discovery_ping);
             }
             return;
         }
     }
 
     /// Dials a host that is not yet connected. Returns false if none is due.
-    fn call_one(&mut self, turn: &mut Turn<'_>, callee: Callee) -> bool {
+    fn dial_one(&mut self, turn: &mut Turn<'_>, callee: Callee) -> bool {
         let now = turn.now;
         let linked: Vec<SocketAddrV4> = self.links.all().filter_map(|link| link.listen).collect();
         let is_free = |address: SocketAddrV4, is_configured| {
@@ -148,17 +148,17 @@ impl Servent {
                 turn.out
                     .actions
                     .extend(link.map(|link| Action::Connect { link, to }));
-                self.timers.look_by(now + HANDSHAKE_TIME);
+                self.timers.maintain_by(now + HANDSHAKE_TIMEOUT);
                 link.is_some()
             }
             Err(at) => {
-                self.timers.look_by(at);
+                self.timers.maintain_by(at);
                 false
             }
         }
     }
 
-    fn ask_for_hosts(&mut self, turn: &mut Turn<'_>) {
+    fn discover_hosts(&mut self, turn: &mut Turn<'_>) {
         if let Some(id) = self
             .links
             .ultrapeers
@@ -175,12 +175,12 @@ impl Servent {
         if link.is_incoming && !was_ultrapeer {
             return;
         }
-        if was_ultrapeer && link.heard >= link.since + PROOF_TIME {
+        if was_ultrapeer && link.heard >= link.since + STABLE_UPTIME {
             self.hosts.proved(link.address());
         }
         self.hosts.failed(link.address(), turn.now, turn.rng);
         // The delay prevents a busy loop when connection attempts fail immediately.
-        self.timers.look_by(turn.now + SECOND / 10);
+        self.timers.maintain_by(turn.now + SECOND / 10);
     }
 }
 

@@ -9,7 +9,7 @@ mod pings;
 mod queries;
 mod search;
 mod tables;
-mod tally;
+mod result_counter;
 mod maintenance;
 mod vendor;
 
@@ -36,7 +36,7 @@ use std::{
 const QUERY_ROUTE_TIME: Nanos = 150 * SECOND;
 const PUSH_ROUTE_TIME: Nanos = 600 * SECOND;
 /// The rate of dropped messages attributable to a peer above which its link is closed.
-const FAULTS: Rate = Rate {
+const VIOLATIONS: Rate = Rate {
     every: SECOND,
     burst: 200,
 };
@@ -45,15 +45,15 @@ const BAN_TIME: Nanos = 600 * SECOND;
 const MAX_BANS: usize = 256;
 
 /// The reason for closing a link: the code and text of the Bye message.
-struct Fault(u16, String);
+struct CloseReason(u16, String);
 
-impl Fault {
+impl CloseReason {
     const FLOODING: u16 = 429;
 }
 
-impl From<WireError> for Fault {
-    fn from(error: WireError) -> Fault {
-        Fault(400, error.to_string())
+impl From<WireError> for CloseReason {
+    fn from(error: WireError) -> CloseReason {
+        CloseReason(400, error.to_string())
     }
 }
 
@@ -93,7 +93,7 @@ impl Servent {
         } else {
             QUERY_ROUTE_TIME
         };
-        let room = match config.role {
+        let host_capacity = match config.role {
             Role::Leaf => 32,
             Role::Ultrapeer => 256,
         };
@@ -102,7 +102,7 @@ impl Servent {
             address,
             library: Arc::default(),
             links: Links::default(),
-            hosts: Hosts::new(room, config.mutant),
+            hosts: Hosts::new(host_capacity, config.mutant),
             bans: VecDeque::new(),
             routes: Routes::new(secret, route_time),
             push_routes: Routes::new(secret, PUSH_ROUTE_TIME),
@@ -157,7 +157,7 @@ impl Servent {
     /// Adds a configured peer. It is dialed before other hosts and retried indefinitely.
     pub fn add_peer(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
         self.hosts.add_peer(address);
-        self.timers.look_by(turn.now);
+        self.timers.maintain_by(turn.now);
     }
 
     /// Stops dialing an address. An existing link stays open.
@@ -177,7 +177,7 @@ impl Servent {
             self.dismiss(
                 turn,
                 id,
-                Fault(200, "the operator has removed this peer".to_owned()),
+                CloseReason(200, "the operator has removed this peer".to_owned()),
             );
         }
     }
@@ -186,8 +186,8 @@ impl Servent {
     pub fn add_host(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
         let is_new =
             self.config.discovers && address != self.address && self.hosts.add(address, turn.rng);
-        if is_new && self.is_hungry() {
-            self.timers.look_by(turn.now);
+        if is_new && self.needs_ultrapeers() {
+            self.timers.maintain_by(turn.now);
         }
     }
 
@@ -251,13 +251,13 @@ impl Servent {
         });
         self.after_link(turn, &link);
         if was_open && link.peer.role == Role::Leaf {
-            self.on_leaf_gone(turn);
+            self.on_leaf_closed(turn);
             self.dynamic.retain(|query| query.requester != Some(id));
         }
         if was_open && [self.config.role, link.peer.role] == [Role::Ultrapeer; 2] {
             self.on_neighbour_changed(turn, id);
         }
-        self.on_uplink_gone(turn, id);
+        self.on_uplink_closed(turn, id);
     }
 
     /// Sends Bye on all links and closes them. The servent makes no further outgoing connections.
@@ -267,7 +267,7 @@ impl Servent {
         config.discovers = false;
         self.searches = search::Searches::default();
         for id in self.links.all().map(|link| link.id).collect::<Vec<_>>() {
-            self.dismiss(turn, id, Fault(200, "shutting down".to_owned()));
+            self.dismiss(turn, id, CloseReason(200, "shutting down".to_owned()));
         }
     }
 
@@ -285,7 +285,7 @@ impl Servent {
             self.advance_searches(turn);
         }
         if self.timers.maintenance <= turn.now {
-            self.keep_up(turn);
+            self.run_maintenance(turn);
         }
     }
 
@@ -293,19 +293,19 @@ impl Servent {
         let Some(link) = self.links.get_mut(id) else {
             return;
         };
-        let (mut reader, mut fault) = (std::mem::take(&mut link.reader), None);
+        let (mut reader, mut reason) = (std::mem::take(&mut link.reader), None);
         let read = reader.read(bytes, |header, payload| {
-            fault = self.on_message(turn, id, header, payload).err();
-            match fault.is_none() && self.links.get(id).is_some() {
+            reason = self.on_message(turn, id, header, payload).err();
+            match reason.is_none() && self.links.get(id).is_some() {
                 true => ControlFlow::Continue(()),
                 false => ControlFlow::Break(()),
             }
         });
         match (
-            fault.or(read.err().map(Fault::from)),
+            reason.or(read.err().map(CloseReason::from)),
             self.links.get_mut(id),
         ) {
-            (Some(fault), _) => self.dismiss(turn, id, fault),
+            (Some(reason), _) => self.dismiss(turn, id, reason),
             (None, Some(link)) => link.reader = reader,
             (None, None) => {}
         }
@@ -318,7 +318,7 @@ impl Servent {
         from: LinkId,
         header: Header,
         payload: &[u8],
-    ) -> Result<(), Fault> {
+    ) -> Result<(), CloseReason> {
         self.links.counts.received += 1;
         self.charge(turn, from, HEADER_BYTES + payload.len())?;
         let handled = match header.kind {
@@ -354,14 +354,14 @@ impl Servent {
         // An ultrapeer is not penalized for messages that it only relays.
         match self.links.get_mut(from) {
             Some(link) if header.hops == 0 || link.peer.role == Role::Leaf => {
-                let is_forgiven = link.budgets.faults.take(turn.now, FAULTS, 1);
-                let fault = || {
-                    Fault(
-                        Fault::FLOODING,
+                let is_forgiven = link.budgets.violations.take(turn.now, VIOLATIONS, 1);
+                let reason = || {
+                    CloseReason(
+                        CloseReason::FLOODING,
                         "too many messages that had to be dropped".to_owned(),
                     )
                 };
-                is_forgiven.then_some(()).ok_or_else(fault)
+                is_forgiven.then_some(()).ok_or_else(reason)
             }
             _ => Ok(()),
         }
@@ -369,7 +369,7 @@ impl Servent {
 
     /// Charges bytes to a link's input rate limit. Only complete messages reset the idle timer.
     #[inline]
-    fn charge(&mut self, turn: &Turn<'_>, from: LinkId, bytes: usize) -> Result<(), Fault> {
+    fn charge(&mut self, turn: &Turn<'_>, from: LinkId, bytes: usize) -> Result<(), CloseReason> {
         let Some(link) = self.links.get_mut(from) else {
             return Ok(());
         };
@@ -380,7 +380,7 @@ impl Servent {
             .take(turn.now, self.config.input, bytes as u64)
         {
             true => Ok(()),
-            false => Err(Fault(Fault::FLOODING, "too much traffic".to_owned())),
+            false => Err(CloseReason(CloseReason::FLOODING, "too much traffic".to_owned())),
         }
     }
 
@@ -390,7 +390,7 @@ impl Servent {
     }
 
     /// Closes a link, sending Bye first if the handshake has completed.
-    fn dismiss(&mut self, turn: &mut Turn<'_>, id: LinkId, Fault(code, text): Fault) {
+    fn dismiss(&mut self, turn: &mut Turn<'_>, id: LinkId, CloseReason(code, text): CloseReason) {
         let Some(link) = self.links.get(id) else {
             return;
         };
@@ -409,7 +409,7 @@ impl Servent {
             );
         }
         // Loopback is never banned, because all local servents share the address.
-        if code == Fault::FLOODING && Scope::of(ip) != Some(Scope::Machine) {
+        if code == CloseReason::FLOODING && Scope::of(ip) != Some(Scope::Machine) {
             self.bans.truncate(MAX_BANS - 1);
             self.bans.push_front((ip, turn.now + BAN_TIME));
         }

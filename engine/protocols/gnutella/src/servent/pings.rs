@@ -22,7 +22,7 @@ const PINGS: Rate = Rate {
 const CACHED: usize = 32;
 const CACHE_TIME: Nanos = 120 * SECOND;
 /// The shared size reported for an ultrapeer whose files are unknown.
-const LEAST_KILOBYTES: u32 = 8;
+const MIN_KILOBYTES: u32 = 8;
 
 /// The scope of a ping.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub(super) struct PongCache(VecDeque<Cached>);
 
 /// Rounds a shared size to a power of two, which marks a pong as an ultrapeer's.
 fn marked(kilobytes: u32) -> u32 {
-    1 << kilobytes.max(LEAST_KILOBYTES).ilog2()
+    1 << kilobytes.max(MIN_KILOBYTES).ilog2()
 }
 
 impl Servent {
@@ -148,7 +148,7 @@ impl Servent {
             let neighbour = |address| Cached {
                 address,
                 files: 0,
-                kilobytes: LEAST_KILOBYTES,
+                kilobytes: MIN_KILOBYTES,
                 hops: 1,
                 at: turn.now,
             };

@@ -10,9 +10,9 @@ use holdfast_planted::planted;
 /// The TTL at or above which a query is dropped rather than clamped.
 const ABSURD_TTL: u8 = 16;
 /// The maximum number of files returned for a query that specifies no limit.
-pub(super) const USUAL_ANSWER: u8 = 64;
+pub(super) const DEFAULT_RESPONSE_FILES: u8 = 64;
 /// The maximum number of files per hit.
-const FILES_A_HIT: usize = 32;
+const FILES_PER_HIT: usize = 32;
 /// The search text of an index query, which requests all files of a neighbour.
 const INDEX_QUERY: &[u8] = b"    ";
 /// The speed advertised in hits, in kilobits per second. It is not measured.
@@ -35,7 +35,7 @@ impl Route {
 }
 
 /// A query that is being handled.
-pub(super) struct Asked<'a> {
+pub(super) struct QueryContext<'a> {
     pub header: Header,
     pub payload: &'a [u8],
     pub keywords: &'a Keywords,
@@ -85,28 +85,28 @@ impl Servent {
         let Some(keywords) = Keywords::new(&wire::text(query.text), query.extensions.sha1()) else {
             return Ok(());
         };
-        let asked = Asked {
+        let context = QueryContext {
             header,
             payload,
             keywords: &keywords,
             from: Some(from),
         };
-        let (mut own, mut has_asked_leaves) = (0, false);
+        let (mut own, mut has_queried_leaves) = (0, false);
         if is_new || planted!(self.config.mutant, ProbeAnsweredAgain) {
-            own = self.answer(turn, from, &query, &asked);
-            has_asked_leaves = self.ask_leaves(turn, header.onward(1), &asked);
+            own = self.respond(turn, from, &query, &context);
+            has_queried_leaves = self.forward_to_leaves(turn, header.onward(1), &context);
         }
         match (self.config.role, role) {
             (Role::Leaf, _) => {}
             (Role::Ultrapeer, Role::Leaf) => {
-                self.spread(turn, &asked, query.wanted(), own, has_asked_leaves.into())
+                self.spread(turn, &context, query.wanted(), own, has_queried_leaves.into())
             }
             (Role::Ultrapeer, Role::Ultrapeer) => {
                 let spent = u8::from(!planted!(self.config.mutant, TtlKept));
                 self.relay(
                     turn,
                     header.onward(header.ttl.saturating_sub(spent)),
-                    &asked,
+                    &context,
                 );
             }
         }
@@ -176,30 +176,30 @@ impl Servent {
     }
 
     /// Responds with the matching local files and returns their number.
-    fn answer(
+    fn respond(
         &mut self,
         turn: &mut Turn<'_>,
         to: LinkId,
         query: &Query<'_>,
-        asked: &Asked<'_>,
+        context: &QueryContext<'_>,
     ) -> usize {
         // Two firewalled servents cannot exchange a file.
         if (self.config.is_firewalled && query.is_firewalled())
-            || !self.tables.may_answer_itself(asked.keywords)
+            || !self.tables.may_match_own(context.keywords)
         {
             return 0;
         }
         let found = self.library.search(
-            asked.keywords,
-            query.wanted().unwrap_or(USUAL_ANSWER).into(),
+            context.keywords,
+            query.wanted().unwrap_or(DEFAULT_RESPONSE_FILES).into(),
         );
         self.links.counts.answered += u64::from(!found.is_empty());
-        self.send_hits(turn, to, asked.header.id, &found);
+        self.send_hits(turn, to, context.header.id, &found);
         found.len()
     }
 
     fn send_hits(&mut self, turn: &mut Turn<'_>, to: LinkId, id: Guid, indexes: &[u32]) {
-        for indexes in indexes.chunks(FILES_A_HIT) {
+        for indexes in indexes.chunks(FILES_PER_HIT) {
             let files = || {
                 indexes
                     .iter()
@@ -242,53 +242,53 @@ impl Servent {
     }
 
     /// Forwards a query to the leaves that may have a match. Returns whether it was sent to any.
-    pub(super) fn ask_leaves(
+    pub(super) fn forward_to_leaves(
         &mut self,
         turn: &mut Turn<'_>,
         header: Header,
-        asked: &Asked<'_>,
+        context: &QueryContext<'_>,
     ) -> bool {
         let is_routed = self.config.strategy.is_routed();
-        if self.links.leaves.is_empty() || (is_routed && !self.tables.may_answer(asked.keywords)) {
+        if self.links.leaves.is_empty() || (is_routed && !self.tables.may_match(context.keywords)) {
             return false;
         }
-        self.links.touch_tables(Role::Leaf, asked.keywords);
-        let mut has_asked = false;
-        for place in 0..self.links.leaves.len() {
-            let to = self.links.leaves[place];
-            let may_answer = || {
+        self.links.touch_tables(Role::Leaf, context.keywords);
+        let mut has_forwarded = false;
+        for index in 0..self.links.leaves.len() {
+            let to = self.links.leaves[index];
+            let may_match = || {
                 self.links
                     .get(to)
-                    .is_some_and(|leaf| leaf.may_answer(asked.keywords) == Some(true))
+                    .is_some_and(|leaf| leaf.may_match(context.keywords) == Some(true))
             };
-            if Some(to) != asked.from && (!is_routed || may_answer()) {
-                has_asked |= self.send(turn, to, header, asked.payload);
+            if Some(to) != context.from && (!is_routed || may_match()) {
+                has_forwarded |= self.send(turn, to, header, context.payload);
             }
         }
-        has_asked
+        has_forwarded
     }
 
     /// Forwards a query to all other ultrapeers. On the last hop, it goes only to those whose QRP table matches.
-    pub(super) fn relay(&mut self, turn: &mut Turn<'_>, header: Header, asked: &Asked<'_>) {
+    pub(super) fn relay(&mut self, turn: &mut Turn<'_>, header: Header, context: &QueryContext<'_>) {
         if header.ttl == 0 {
             return;
         }
         let is_filtered = header.ttl == 1 && self.config.strategy.is_routed();
         if is_filtered {
-            self.links.touch_tables(Role::Ultrapeer, asked.keywords);
+            self.links.touch_tables(Role::Ultrapeer, context.keywords);
         }
-        let from = asked
+        let from = context
             .from
             .filter(|_| !planted!(self.config.mutant, ForwardedBack));
-        for place in 0..self.links.ultrapeers.len() {
-            let to = self.links.ultrapeers[place];
+        for index in 0..self.links.ultrapeers.len() {
+            let to = self.links.ultrapeers[index];
             let has_none = || {
                 self.links
                     .get(to)
-                    .is_some_and(|link| link.may_answer(asked.keywords) == Some(false))
+                    .is_some_and(|link| link.may_match(context.keywords) == Some(false))
             };
             if Some(to) != from && !(is_filtered && has_none()) {
-                self.send(turn, to, header, asked.payload);
+                self.send(turn, to, header, context.payload);
             }
         }
     }

@@ -5,10 +5,10 @@
 
 use super::{
     Servent,
-    dynamic::LONGEST_STEP,
+    dynamic::MAX_STEP_INTERVAL,
     hits::MAX_RESULTS,
-    queries::{Asked, Route},
-    tally::Tally,
+    queries::{QueryContext, Route},
+    result_counter::ResultCounter,
     vendor::{Progress, STOP},
 };
 use crate::{
@@ -30,7 +30,7 @@ pub const USUAL_RESULTS: u8 = 50;
 /// The TTL of a leaf's query. Only ultrapeers without dynamic querying use it.
 const LEAF_TTL: u8 = 3;
 /// The timeout for an ultrapeer's next progress report.
-const SILENCE: Nanos = LONGEST_STEP + 2 * SECOND;
+const PROGRESS_TIMEOUT: Nanos = MAX_STEP_INTERVAL + 2 * SECOND;
 
 /// The criteria of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,11 +87,11 @@ struct Search {
     queries: Vec<Guid>,
     payload: Vec<u8>,
     keywords: Keywords,
-    tally: Tally,
+    counter: ResultCounter,
     /// The servent id and file index of each result so far.
     seen: BTreeSet<(Guid, u32)>,
     /// The ultrapeers that a leaf has queried, and those of them that are still searching.
-    asked: Vec<LinkId>,
+    queried: Vec<LinkId>,
     working: Vec<LinkId>,
     /// The number of ultrapeers that have completed the search.
     finished: u8,
@@ -102,12 +102,12 @@ struct Search {
 #[derive(Debug, Default)]
 pub(super) struct Searches {
     running: Vec<Search>,
-    begun: u64,
+    started: u64,
     budget: Bucket,
 }
 
 impl Searches {
-    fn place(&self, query: Guid) -> Option<usize> {
+    fn index_of(&self, query: Guid) -> Option<usize> {
         self.running
             .iter()
             .position(|search| search.queries.contains(&query))
@@ -115,8 +115,8 @@ impl Searches {
 
     /// Returns the number of results that count towards a running search's target.
     pub fn counted(&self, query: Guid) -> Option<u16> {
-        self.place(query)
-            .map(|place| self.running[place].tally.counted as u16)
+        self.index_of(query)
+            .map(|index| self.running[index].counter.counted as u16)
     }
 }
 
@@ -169,47 +169,47 @@ impl Servent {
             },
             extensions: Extensions(urn.as_bytes()),
         };
-        self.searches.begun += 1;
-        let id = SearchId(self.searches.begun);
+        self.searches.started += 1;
+        let id = SearchId(self.searches.started);
         let deadline = turn.now + self.config.search_time;
         self.searches.running.push(Search {
             id,
             queries: Vec::new(),
             payload: query.to_bytes(),
             keywords,
-            tally: Tally::new(results.into(), self.config.mutant),
+            counter: ResultCounter::new(results.into(), self.config.mutant),
             seen: BTreeSet::new(),
-            asked: Vec::new(),
+            queried: Vec::new(),
             working: Vec::new(),
             finished: 0,
             silent_at: Nanos::MAX,
             deadline,
         });
         self.timers.search_by(deadline);
-        let place = self.searches.running.len() - 1;
+        let index = self.searches.running.len() - 1;
         match self.config.role {
-            Role::Leaf => self.ask_next(turn, place),
-            Role::Ultrapeer => self.ask_network(turn, place, results),
+            Role::Leaf => self.query_next(turn, index),
+            Role::Ultrapeer => self.query_network(turn, index, results),
         }
         Ok(id)
     }
 
     /// Cancels a search. No further events are emitted for it.
     pub fn cancel(&mut self, turn: &mut Turn<'_>, id: SearchId) {
-        if let Some(place) = self
+        if let Some(index) = self
             .searches
             .running
             .iter()
             .position(|search| search.id == id)
         {
-            self.stop_search(turn, place);
+            self.stop_search(turn, index);
         }
     }
 
     /// Creates a new query for a search and returns its header. A reused id would be dropped as a duplicate.
-    fn new_query(&mut self, turn: &mut Turn<'_>, place: usize) -> Header {
+    fn new_query(&mut self, turn: &mut Turn<'_>, index: usize) -> Header {
         let id = Guid::random(turn.rng);
-        self.searches.running[place].queries.push(id);
+        self.searches.running[index].queries.push(id);
         self.routes.put(
             turn.now,
             id,
@@ -222,30 +222,30 @@ impl Servent {
         Header::direct(id, kind::QUERY)
     }
 
-    fn ask_network(&mut self, turn: &mut Turn<'_>, place: usize, results: u8) {
-        let header = self.new_query(turn, place);
-        let search = &self.searches.running[place];
+    fn query_network(&mut self, turn: &mut Turn<'_>, index: usize, results: u8) {
+        let header = self.new_query(turn, index);
+        let search = &self.searches.running[index];
         let (payload, keywords) = (search.payload.clone(), search.keywords.clone());
-        let asked = Asked {
+        let context = QueryContext {
             header,
             payload: &payload,
             keywords: &keywords,
             from: None,
         };
-        let has_asked_leaves = self.ask_leaves(turn, header, &asked);
-        self.spread(turn, &asked, Some(results), 0, has_asked_leaves.into());
+        let has_queried_leaves = self.forward_to_leaves(turn, header, &context);
+        self.spread(turn, &context, Some(results), 0, has_queried_leaves.into());
     }
 
     /// Sends a leaf's search to ultrapeers that have not received it yet, or ends it if there are none.
-    fn ask_next(&mut self, turn: &mut Turn<'_>, place: usize) {
-        let search = &self.searches.running[place];
-        let unasked = || {
+    fn query_next(&mut self, turn: &mut Turn<'_>, index: usize) {
+        let search = &self.searches.running[index];
+        let unqueried = || {
             self.links
                 .of(Role::Ultrapeer)
-                .filter(|link| !search.asked.contains(&link.id))
+                .filter(|link| !search.queried.contains(&link.id))
         };
-        let extended_peers = unasked().filter(|link| link.peer.has_extensions).choose(turn.rng);
-        let chosen = unasked().filter(|link| extended_peers.is_none_or(|extended_peers| extended_peers.id == link.id));
+        let extended_peers = unqueried().filter(|link| link.peer.has_extensions).choose(turn.rng);
+        let chosen = unqueried().filter(|link| extended_peers.is_none_or(|extended_peers| extended_peers.id == link.id));
         let chosen: Vec<(LinkId, u8)> = chosen
             .map(|link| (link.id, link.peer.max_ttl.min(LEAF_TTL)))
             .collect();
@@ -255,13 +255,13 @@ impl Servent {
             } else {
                 Ending::Unserved
             };
-            return self.end_at(turn, place, ending);
+            return self.end_at(turn, index, ending);
         }
-        let silent_at = extended_peers.map_or(Nanos::MAX, |_| turn.now + SILENCE);
-        let header = self.new_query(turn, place);
-        let search = &mut self.searches.running[place];
+        let silent_at = extended_peers.map_or(Nanos::MAX, |_| turn.now + PROGRESS_TIMEOUT);
+        let header = self.new_query(turn, index);
+        let search = &mut self.searches.running[index];
         search.working = chosen.iter().map(|(link, _)| *link).collect();
-        search.asked.extend(&search.working);
+        search.queried.extend(&search.working);
         search.silent_at = silent_at;
         for (to, ttl) in chosen {
             self.links.send(
@@ -282,35 +282,35 @@ impl Servent {
         query: Guid,
         progress: Progress,
     ) {
-        let Some(place) = self.searches.place(query) else {
+        let Some(index) = self.searches.index_of(query) else {
             return;
         };
-        let search = &mut self.searches.running[place];
+        let search = &mut self.searches.running[index];
         if search.working != [from] {
             return;
         }
         if progress == Progress::Running {
-            return search.silent_at = turn.now + SILENCE;
+            return search.silent_at = turn.now + PROGRESS_TIMEOUT;
         }
         search.working.clear();
         search.finished += u8::from(progress != Progress::Refused);
         match progress {
-            _ if search.tally.is_enough() => self.end_at(turn, place, Ending::Enough),
+            _ if search.counter.is_enough() => self.end_at(turn, index, Ending::Enough),
             // An ultrapeer that returns no results may not have searched at all, so try a second one.
             Progress::Done if !search.seen.is_empty() || search.finished > 1 => {
-                self.end_at(turn, place, Ending::Exhausted)
+                self.end_at(turn, index, Ending::Exhausted)
             }
-            _ => self.ask_next(turn, place),
+            _ => self.query_next(turn, index),
         }
     }
 
-    pub(super) fn on_uplink_gone(&mut self, turn: &mut Turn<'_>, link: LinkId) {
-        for place in (0..self.searches.running.len()).rev() {
-            let search = &mut self.searches.running[place];
+    pub(super) fn on_uplink_closed(&mut self, turn: &mut Turn<'_>, link: LinkId) {
+        for index in (0..self.searches.running.len()).rev() {
+            let search = &mut self.searches.running[index];
             let was_last = search.working == [link];
             search.working.retain(|working| *working != link);
             if was_last {
-                self.ask_next(turn, place);
+                self.query_next(turn, index);
             }
         }
     }
@@ -323,10 +323,10 @@ impl Servent {
         hit: &QueryHit<'_>,
         sender: Ipv4Addr,
     ) {
-        let Some(place) = self.searches.place(header.id) else {
+        let Some(index) = self.searches.index_of(header.id) else {
             return;
         };
-        let search = &mut self.searches.running[place];
+        let search = &mut self.searches.running[index];
         let source = Source {
             address: hit.address,
             servent: hit.servent,
@@ -339,7 +339,7 @@ impl Servent {
                 search.seen.len() < MAX_RESULTS.into() && search.keywords.matches(&name, sha1);
             if is_wanted
                 && search.seen.insert((hit.servent, file.index))
-                && search.tally.add(*hit.address.ip(), 1)
+                && search.counter.add(*hit.address.ip(), 1)
             {
                 let name = name.replace(char::is_control, " ");
                 let file = Found {
@@ -356,19 +356,19 @@ impl Servent {
             }
         }
         // An ultrapeer that reports progress signals completion itself.
-        if search.tally.is_enough() && !search.working.is_empty() && search.silent_at == Nanos::MAX
+        if search.counter.is_enough() && !search.working.is_empty() && search.silent_at == Nanos::MAX
         {
-            self.end_at(turn, place, Ending::Enough);
+            self.end_at(turn, index, Ending::Enough);
         }
     }
 
     pub(super) fn advance_searches(&mut self, turn: &mut Turn<'_>) {
-        for place in (0..self.searches.running.len()).rev() {
-            let search = &self.searches.running[place];
+        for index in (0..self.searches.running.len()).rev() {
+            let search = &self.searches.running[index];
             if search.deadline <= turn.now {
-                self.end_at(turn, place, Ending::TimedOut);
+                self.end_at(turn, index, Ending::TimedOut);
             } else if search.silent_at <= turn.now {
-                self.ask_next(turn, place);
+                self.query_next(turn, index);
             }
         }
         let times = self
@@ -380,21 +380,21 @@ impl Servent {
     }
 
     pub(super) fn end_search(&mut self, turn: &mut Turn<'_>, query: Guid, ending: Ending) {
-        if let Some(place) = self.searches.place(query) {
-            self.end_at(turn, place, ending);
+        if let Some(index) = self.searches.index_of(query) {
+            self.end_at(turn, index, ending);
         }
     }
 
-    fn end_at(&mut self, turn: &mut Turn<'_>, place: usize, ending: Ending) {
+    fn end_at(&mut self, turn: &mut Turn<'_>, index: usize, ending: Ending) {
         turn.out.events.push(Event::Ended {
-            search: self.searches.running[place].id,
+            search: self.searches.running[index].id,
             ending,
         });
-        self.stop_search(turn, place);
+        self.stop_search(turn, index);
     }
 
-    fn stop_search(&mut self, turn: &mut Turn<'_>, place: usize) {
-        let search = self.searches.running.remove(place);
+    fn stop_search(&mut self, turn: &mut Turn<'_>, index: usize) {
+        let search = self.searches.running.remove(index);
         if let Some(query) = search.queries.last() {
             self.dynamic.retain(|dynamic| dynamic.header.id != *query);
             search

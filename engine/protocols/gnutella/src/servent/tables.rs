@@ -1,6 +1,6 @@
 //! The QRP tables that a servent sends and merges.
 
-use super::{Fault, Servent};
+use super::{CloseReason, Servent};
 use crate::{
     Config, Guid, Keywords, LinkId, Mutant, Nanos, Role, Turn,
     qrp::{self, MAX_BITS, Table, Width},
@@ -10,7 +10,7 @@ use holdfast_planted::planted;
 use std::sync::Arc;
 
 /// The minimum number of slots per keyword in a leaf's table, up to the maximum table size.
-const SLOTS_A_WORD: usize = 8;
+const SLOTS_PER_WORD: usize = 8;
 /// The maximum fill ratio of a leaf's table. A fuller table would attract all queries, which is typical of spammers.
 const MAX_FILL: f64 = 0.9;
 
@@ -59,7 +59,7 @@ impl Tables {
 
     /// Returns false if none of an ultrapeer's own files can match. This avoids an index lookup.
     #[inline]
-    pub fn may_answer_itself(&self, keywords: &Keywords) -> bool {
+    pub fn may_match_own(&self, keywords: &Keywords) -> bool {
         self.merged
             .as_ref()
             .is_none_or(|merged| keywords.are_all_in(|hash| merged.own.has(hash)))
@@ -68,7 +68,7 @@ impl Tables {
     /// Returns false if neither the ultrapeer nor any of its leaves can match. This avoids a lookup in each leaf's
     /// table.
     #[inline]
-    pub fn may_answer(&self, keywords: &Keywords) -> bool {
+    pub fn may_match(&self, keywords: &Keywords) -> bool {
         self.merged
             .as_ref()
             .is_none_or(|merged| match merged.has_plain_leaves {
@@ -82,7 +82,7 @@ impl Servent {
     fn leaf_table(&self) -> Table {
         let hashes = self.library.hashes();
         // If the table were smaller than the ultrapeer's, each keyword would set several slots there.
-        let bits = (hashes.len() * SLOTS_A_WORD).next_power_of_two().ilog2() as u8;
+        let bits = (hashes.len() * SLOTS_PER_WORD).next_power_of_two().ilog2() as u8;
         Table::new(bits.clamp(self.config.table_bits, MAX_BITS), hashes)
     }
 
@@ -138,20 +138,20 @@ impl Servent {
         turn: &mut Turn<'_>,
         from: LinkId,
         payload: &[u8],
-    ) -> Result<(), Fault> {
+    ) -> Result<(), CloseReason> {
         let (Some(link), Some(merged)) = (self.links.get_mut(from), &mut self.tables.merged) else {
             return Ok(());
         };
         let patched = link
             .table
             .take(payload, self.config.mutant)
-            .map_err(|error| Fault(413, error.to_string()))?;
+            .map_err(|error| CloseReason(413, error.to_string()))?;
         let (Some(bytes), Some(table)) = (patched, link.table.table()) else {
             return Ok(());
         };
         if link.peer.role == Role::Leaf {
             if table.fill() > MAX_FILL {
-                return Err(Fault(413, "a QRP table that is almost full".to_owned()));
+                return Err(CloseReason(413, "a QRP table that is almost full".to_owned()));
             }
             merged.current = merged.current.clone().with([table]);
             merged.has_plain_leaves |= !link.peer.has_extensions;
@@ -163,14 +163,14 @@ impl Servent {
         self.charge(turn, from, bytes / 2)
     }
 
-    pub(super) fn on_leaf_gone(&mut self, turn: &Turn<'_>) {
+    pub(super) fn on_leaf_closed(&mut self, turn: &Turn<'_>) {
         self.note_change(turn);
     }
 
     fn note_change(&mut self, turn: &Turn<'_>) {
         if let Some(merged) = &mut self.tables.merged {
             merged.has_changed = true;
-            self.timers.look_by(merged.publish_at.max(turn.now));
+            self.timers.maintain_by(merged.publish_at.max(turn.now));
         }
     }
 
@@ -185,7 +185,7 @@ impl Servent {
             return;
         };
         if turn.now < merged.publish_at {
-            return self.timers.look_by(merged.publish_at);
+            return self.timers.maintain_by(merged.publish_at);
         }
         let leaves = || self.links.of(Role::Leaf);
         merged.current = merged

@@ -104,7 +104,7 @@ impl Servent {
                 self.dynamic.retain(|query| {
                     query.header.id != header.id
                         || query.requester != Some(from)
-                        || results < query.tally.wanted
+                        || results < query.counter.wanted
                 });
             }
             (Role::Ultrapeer, NEIGHBOURS, _) => self.on_neighbour_list(from, data),

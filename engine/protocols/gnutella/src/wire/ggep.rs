@@ -98,13 +98,13 @@ fn next<'a>(rest: &mut Cursor<'a>) -> Option<Extension<'a>> {
 /// Panics if a name is empty or longer than 15 bytes, or if data is longer than [`MAX_DATA_BYTES`].
 pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
     to.extend((!extensions.is_empty()).then_some(MAGIC));
-    for (place, (name, data)) in extensions.iter().enumerate() {
+    for (index, (name, data)) in extensions.iter().enumerate() {
         assert!((1..=15).contains(&name.len()) && data.len() <= MAX_DATA_BYTES);
         let (cobs, data) = match data.contains(&0) {
             true => (COBS, Cow::Owned(stuff(data))),
             false => (0, Cow::Borrowed(*data)),
         };
-        let last = if place + 1 == extensions.len() {
+        let last = if index + 1 == extensions.len() {
             LAST
         } else {
             0

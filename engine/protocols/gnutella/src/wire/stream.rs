@@ -5,7 +5,7 @@ use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, 
 use std::ops::ControlFlow;
 
 /// The number of bytes inflated at a time. A reader buffers at most one message and one such chunk.
-const PIECE_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 16 << 10;
 
 /// Splits a byte stream into messages.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl Reader {
         mut each: impl FnMut(Header, &[u8]) -> ControlFlow<()>,
     ) -> Result<(), WireError> {
         if self.inflater.is_none() && self.pending.is_empty() {
-            let Some(used) = hand_out(bytes, &mut each)? else {
+            let Some(used) = dispatch(bytes, &mut each)? else {
                 return Ok(());
             };
             self.pending.extend_from_slice(&bytes[used..]);
@@ -43,7 +43,7 @@ impl Reader {
         }
         loop {
             let has_more = self.fill(&mut bytes)?;
-            let Some(used) = hand_out(&self.pending, &mut each)? else {
+            let Some(used) = dispatch(&self.pending, &mut each)? else {
                 return Ok(());
             };
             self.pending.drain(..used);
@@ -61,8 +61,8 @@ impl Reader {
     /// Moves one chunk of `bytes` into the pending buffer. Returns whether more data may be available.
     fn fill(&mut self, bytes: &mut &[u8]) -> Result<bool, WireError> {
         let Some(inflater) = &mut self.inflater else {
-            let (piece, rest) = bytes.split_at(bytes.len().min(PIECE_BYTES));
-            self.pending.extend_from_slice(piece);
+            let (chunk, rest) = bytes.split_at(bytes.len().min(CHUNK_BYTES));
+            self.pending.extend_from_slice(chunk);
             *bytes = rest;
             return Ok(!rest.is_empty());
         };
@@ -71,8 +71,8 @@ impl Reader {
             inflater.total_in(),
             inflater.total_out(),
         );
-        let room = (bytes.len() * 8).clamp(1_024, PIECE_BYTES);
-        self.pending.resize(start + room, 0);
+        let capacity = (bytes.len() * 8).clamp(1_024, CHUNK_BYTES);
+        self.pending.resize(start + capacity, 0);
         let status = inflater.decompress(bytes, &mut self.pending[start..], FlushDecompress::None);
         status.map_err(|_| WireError::Deflate)?;
         let (taken, given) = (
@@ -83,14 +83,14 @@ impl Reader {
         *bytes = &bytes[taken..];
         match (taken + given, bytes.is_empty()) {
             (0, false) => Err(WireError::Deflate),
-            _ => Ok(!bytes.is_empty() || given == room),
+            _ => Ok(!bytes.is_empty() || given == capacity),
         }
     }
 }
 
 /// Calls `each` for the complete messages in `bytes` and returns their total length, or `None` after a break.
 #[inline]
-fn hand_out(
+fn dispatch(
     bytes: &[u8],
     each: &mut impl FnMut(Header, &[u8]) -> ControlFlow<()>,
 ) -> Result<Option<usize>, WireError> {
@@ -116,17 +116,17 @@ impl Deflater {
     pub fn write(&mut self, mut bytes: &[u8], flush: FlushCompress, to: &mut Vec<u8>) {
         loop {
             // Limit the output space, since some backends first zero all spare capacity.
-            let (start, room) = (to.len(), bytes.len().min(4 << 10) + 256);
-            to.resize(start + room, 0);
+            let (start, capacity) = (to.len(), bytes.len().min(4 << 10) + 256);
+            to.resize(start + capacity, 0);
             let (taken, given) = (self.0.total_in(), self.0.total_out());
             let status = self
                 .0
                 .compress(bytes, &mut to[start..], flush)
-                .expect("a stream that is open takes any bytes");
+                .expect("compressing to an open stream cannot fail");
             let given = (self.0.total_out() - given) as usize;
             to.truncate(start + given);
             bytes = &bytes[(self.0.total_in() - taken) as usize..];
-            let is_flushed = flush != FlushCompress::Finish && bytes.is_empty() && given < room;
+            let is_flushed = flush != FlushCompress::Finish && bytes.is_empty() && given < capacity;
             if is_flushed || status == Status::StreamEnd {
                 return;
             }

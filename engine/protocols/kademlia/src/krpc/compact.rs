@@ -471,7 +471,7 @@ impl<'a> From<&'a [SocketAddrV6]> for Peers<'a> {
 }
 
 /// Implements equality by contents, so that received and outgoing lists can be compared.
-macro_rules! by_what_it_holds {
+macro_rules! eq_by_contents {
     ($($head:tt)*) => {
         impl $($head)* {
             fn eq(&self, other: &Self) -> bool {
@@ -481,9 +481,9 @@ macro_rules! by_what_it_holds {
     };
 }
 
-by_what_it_holds!(<A: Endpoint> PartialEq for Contacts<'_, A>);
-by_what_it_holds!(PartialEq for Ids<'_>);
-by_what_it_holds!(PartialEq for Peers<'_>);
+eq_by_contents!(<A: Endpoint> PartialEq for Contacts<'_, A>);
+eq_by_contents!(PartialEq for Ids<'_>);
+eq_by_contents!(PartialEq for Peers<'_>);
 
 impl<A: Endpoint> Eq for Contacts<'_, A> {}
 impl Eq for Ids<'_> {}

@@ -1,6 +1,6 @@
 //! Routing table maintenance: joining the network, and filling and refreshing buckets.
 
-use super::{Node, Why};
+use super::{Node, LookupReason};
 use crate::{
     Id,
     config::{MINUTE, Mutant, Nanos, SECOND},
@@ -17,10 +17,10 @@ use rand::RngCore;
 /// second self-lookup regardless.
 pub(super) const REJOIN: (Nanos, Nanos) = (5 * SECOND, 5 * MINUTE);
 /// The maximum backoff for a node with no contacts, for example because its bootstrap nodes start later.
-const ALONE: Nanos = 15 * SECOND;
+const MAX_ISOLATED_BACKOFF: Nanos = 15 * SECOND;
 /// The interval between self-lookups, shortened by a random jitter of at most a tenth. Self-lookups announce a node
 /// that joined while its neighbours were unreachable (libtorrent uses ten minutes).
-pub(super) const OWN_LOOKUP: Nanos = 15 * MINUTE;
+pub(super) const SELF_LOOKUP_INTERVAL: Nanos = 15 * MINUTE;
 /// The number of bad contacts pinged with each self-lookup. Otherwise the two sides of a network partition would never
 /// reconnect.
 const REVIVALS: usize = 4;
@@ -32,50 +32,50 @@ impl<A: Endpoint> Node<A> {
     /// Bootstraps from the bootstrap addresses and any existing contacts.
     pub(super) fn rejoin(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         let longest = match self.table.is_empty() {
-            true => ALONE,
+            true => MAX_ISOLATED_BACKOFF,
             false => REJOIN.1,
         };
-        self.rejoin_at = now + self.rejoin_pause.min(longest);
-        self.rejoin_pause = (self.rejoin_pause * 2).min(REJOIN.1);
+        self.rejoin_at = now + self.rejoin_backoff.min(longest);
+        self.rejoin_backoff = (self.rejoin_backoff * 2).min(REJOIN.1);
         for seed in self.seeds.clone() {
-            if !self.rpcs.asks(seed) {
+            if !self.rpcs.has_query_to(seed) {
                 let call = Call::FindNode {
                     target: self.id,
                     want: None,
                 };
-                self.ask(now, (seed, None), Purpose::Seed, call, rng, out);
+                self.send_query(now, (seed, None), Purpose::Seed, call, rng, out);
             }
         }
         if !self.table.is_empty() {
-            self.look_up_own(now, rng, out);
+            self.start_self_lookup(now, rng, out);
         }
     }
 
-    pub(super) fn look_up_own(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
-        if self.lookups.iter().any(|(why, _)| *why == Why::Join) {
+    pub(super) fn start_self_lookup(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+        if self.lookups.iter().any(|(reason, _)| *reason == LookupReason::Join) {
             return;
         }
-        self.look_for(now, self.id, Why::Join, rng, out);
+        self.start_maintenance_lookup(now, self.id, LookupReason::Join, rng, out);
     }
 
     /// Runs the periodic self-lookup, and pings a few bad contacts in case they have recovered.
-    pub(super) fn look_around(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub(super) fn run_periodic_self_lookup(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
         // Add jitter, so that nodes started together do not stay synchronized.
-        let early = u64::from(rng.next_u32()) % (OWN_LOOKUP / 10);
-        self.own_at = now + OWN_LOOKUP - early;
+        let early = u64::from(rng.next_u32()) % (SELF_LOOKUP_INTERVAL / 10);
+        self.own_at = now + SELF_LOOKUP_INTERVAL - early;
         if planted!(self.config.mutant, NoSecondBootstrap) && self.table.is_deserted() {
             return;
         }
         let bad: Vec<Contact<A>> = self.table.bad().collect();
         let first = rng.next_u32() as usize;
-        for place in 0..bad.len().min(REVIVALS) {
-            let contact = bad[first.wrapping_add(place) % bad.len()];
-            if !self.rpcs.asks(contact.address) {
+        for index in 0..bad.len().min(REVIVALS) {
+            let contact = bad[first.wrapping_add(index) % bad.len()];
+            if !self.rpcs.has_query_to(contact.address) {
                 self.ping(now, contact, rng, out);
             }
         }
         if !self.table.is_empty() {
-            self.look_for(now, self.id, Why::Refresh, rng, out);
+            self.start_maintenance_lookup(now, self.id, LookupReason::Refresh, rng, out);
         }
     }
 
@@ -88,15 +88,15 @@ impl<A: Endpoint> Node<A> {
         let mut distant = contacts.split_off(config.k.min(contacts.len()));
         let count = config.alpha.min(distant.len());
         let picked = (0..count).map(|_| {
-            let place = rng.next_u32() as usize % distant.len();
-            distant.swap_remove(place)
+            let index = rng.next_u32() as usize % distant.len();
+            distant.swap_remove(index)
         });
         picked.collect()
     }
 
     /// Returns whether the limit on concurrent refresh lookups has been reached.
     pub(super) fn is_refreshing_enough(&self) -> bool {
-        let refreshes = self.lookups.iter().filter(|(why, _)| *why == Why::Refresh);
+        let refreshes = self.lookups.iter().filter(|(reason, _)| *reason == LookupReason::Refresh);
         refreshes.count() >= MAX_REFRESHES
     }
 
@@ -107,9 +107,9 @@ impl<A: Endpoint> Node<A> {
             && let Some(depth) = self.table.take_stale(now, &config)
         {
             let target = self.target_in(depth, rng);
-            self.look_for(now, target, Why::Refresh, rng, out);
+            self.start_maintenance_lookup(now, target, LookupReason::Refresh, rng, out);
         }
-        self.become_known(now);
+        self.schedule_rejoin(now);
     }
 
     pub(super) fn target_in(&self, depth: u32, rng: &mut dyn RngCore) -> Id {
@@ -121,9 +121,9 @@ impl<A: Endpoint> Node<A> {
     }
 
     /// Schedules another bootstrap if the node has too few live contacts.
-    pub(super) fn become_known(&mut self, now: Nanos) {
+    pub(super) fn schedule_rejoin(&mut self, now: Nanos) {
         if self.rejoin_at == Nanos::MAX && self.table.is_sparse(self.config.k) {
-            self.rejoin_at = now + self.rejoin_pause;
+            self.rejoin_at = now + self.rejoin_backoff;
         }
     }
 
@@ -136,23 +136,23 @@ impl<A: Endpoint> Node<A> {
         }
         self.joining = Some(depth + 1);
         let target = self.target_in(depth, rng);
-        self.look_for(now, target, Why::Refresh, rng, out);
+        self.start_maintenance_lookup(now, target, LookupReason::Refresh, rng, out);
     }
 
     /// Starts a maintenance lookup. At the refresh limit it does nothing, and the next refresh starts when a running
     /// one ends.
-    pub(super) fn look_for(
+    pub(super) fn start_maintenance_lookup(
         &mut self,
         now: Nanos,
         target: Id,
-        why: Why,
+        reason: LookupReason,
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) {
-        if why == Why::Refresh && self.is_refreshing_enough() {
+        if reason == LookupReason::Refresh && self.is_refreshing_enough() {
             return;
         }
         let request = Request::FindNode { target };
-        self.begin(now, why, (target, request), &[], rng, out);
+        self.begin(now, reason, (target, request), &[], rng, out);
     }
 }

@@ -1,6 +1,6 @@
 //! Drives lookups: sends queries, handles responses, sends store requests and completes the lookup.
 
-use super::{Node, Why};
+use super::{Node, LookupReason};
 use crate::{
     config::{Mutant, Nanos},
     krpc::{Contact, Endpoint, Reply},
@@ -15,7 +15,7 @@ use rand::RngCore;
 const MAX_NAMED: usize = 32;
 
 impl<A: Endpoint> Node<A> {
-    pub(super) fn step_answered(
+    pub(super) fn on_step_reply(
         &mut self,
         now: Nanos,
         id: LookupId,
@@ -33,15 +33,15 @@ impl<A: Endpoint> Node<A> {
             id: rpc.id.unwrap_or(reply.id),
             address: rpc.to,
         };
-        let Some((path, place)) = lookup.find(&contact) else {
+        let Some((path, index)) = lookup.find(&contact) else {
             return;
         };
-        if lookup.paths[path][place].state == State::Answered {
+        if lookup.paths[path][index].state == State::Responded {
             // Both the original query and its retry got a response.
             return;
         }
-        let step = lookup.answered(path, place, rpc.sent, now);
-        lookup.paths[path][place].token = Token::of(reply.token);
+        let step = lookup.answered(path, index, rpc.sent, now);
+        lookup.paths[path][index].token = Token::of(reply.token);
         lookup.note_version(contact.address, &reply.item);
         let named = A::contacts(reply);
         let mut unverified = Vec::new();
@@ -84,17 +84,17 @@ impl<A: Endpoint> Node<A> {
             let target = lookup.target;
             let to = (contact.address, Some(contact.id));
             let call = request.step_call(target);
-            if !self.ask(now, to, Purpose::Step(id), call, rng, out)
+            if !self.send_query(now, to, Purpose::Step(id), call, rng, out)
                 && let Some(lookup) = self.lookup(id)
-                && let Some((path, place)) = lookup.find(&contact)
+                && let Some((path, index)) = lookup.find(&contact)
             {
-                lookup.worsen(path, place, now, State::Failed);
+                lookup.worsen(path, index, now, State::Failed);
             }
         }
         let Some(lookup) = self.lookup(id) else {
             return;
         };
-        if lookup.stage == Stage::Finding && lookup.has_found(&config) {
+        if lookup.stage == Stage::Finding && lookup.is_search_done(&config) {
             lookup.found_after = now - lookup.began;
             lookup.stage = Stage::Storing;
             let (request, target) = (lookup.request.clone(), lookup.target);
@@ -110,7 +110,7 @@ impl<A: Endpoint> Node<A> {
                     continue;
                 };
                 let to = (contact.address, Some(contact.id));
-                if self.ask(now, to, Purpose::Store(id), call, rng, out)
+                if self.send_query(now, to, Purpose::Store(id), call, rng, out)
                     && let Some(lookup) = self.lookup(id)
                 {
                     lookup.awaited += 1;
@@ -139,29 +139,29 @@ impl<A: Endpoint> Node<A> {
         lookup.awaited = lookup.awaited.saturating_sub(1);
         match rejection {
             None => lookup.stored += 1,
-            Some(number) => lookup.refused(number),
+            Some(number) => lookup.record_rejection(number),
         }
         self.advance(now, id, rng, out);
     }
 
     fn end(&mut self, now: Nanos, id: LookupId, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
-        let place = self.lookups.iter().position(|(_, lookup)| lookup.id == id);
-        let Some(place) = place else { return };
-        let (why, lookup) = self.lookups.swap_remove(place);
+        let index = self.lookups.iter().position(|(_, lookup)| lookup.id == id);
+        let Some(index) = index else { return };
+        let (reason, lookup) = self.lookups.swap_remove(index);
         self.forget_waiting(id);
         if self.lookups.is_empty() {
             self.lookups = Vec::new();
         }
-        match why {
-            Why::Asked => {
+        match reason {
+            LookupReason::Requested => {
                 let finished = lookup.finished(now, &self.config);
                 out.events.push(Event::Finished(Box::new(finished)));
             }
-            Why::Join => {
+            LookupReason::Join => {
                 self.joining = Some(0);
                 self.fill_next(now, rng, out);
             }
-            Why::Refresh => self.fill_next(now, rng, out),
+            LookupReason::Refresh => self.fill_next(now, rng, out),
         }
     }
 }

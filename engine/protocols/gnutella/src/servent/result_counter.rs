@@ -1,17 +1,17 @@
 //! Result counting, which determines when a search is satisfied.
 
-use super::queries::USUAL_ANSWER;
+use super::queries::DEFAULT_RESPONSE_FILES;
 use crate::{Mutant, hosts::Scope};
 use holdfast_planted::planted;
 use std::net::Ipv4Addr;
 
 /// The minimum number of hosts needed to satisfy a search, so that one spammer cannot end it.
-const LEAST_HOSTS: usize = 5;
+const MIN_HOSTS: usize = 5;
 /// The maximum number of distinct hosts tracked.
 const MAX_HOSTS: usize = 512;
 
 #[derive(Debug)]
-pub(super) struct Tally {
+pub(super) struct ResultCounter {
     pub wanted: usize,
     /// The number of results that count towards the target.
     pub counted: usize,
@@ -21,14 +21,14 @@ pub(super) struct Tally {
     share: usize,
 }
 
-impl Tally {
-    pub fn new(wanted: usize, mutant: Option<Mutant>) -> Tally {
+impl ResultCounter {
+    pub fn new(wanted: usize, mutant: Option<Mutant>) -> ResultCounter {
         let share = if planted!(mutant, SpamCounted) {
             usize::MAX
         } else {
-            wanted.div_ceil(LEAST_HOSTS)
+            wanted.div_ceil(MIN_HOSTS)
         };
-        Tally {
+        ResultCounter {
             wanted,
             counted: 0,
             hosts: Vec::new(),
@@ -56,10 +56,10 @@ impl Tally {
             }
             self.hosts.push((host, 0));
         }
-        let place = known.unwrap_or(self.hosts.len() - 1);
-        let before = self.hosts[place].1;
-        self.hosts[place].1 += results;
+        let index = known.unwrap_or(self.hosts.len() - 1);
+        let before = self.hosts[index].1;
+        self.hosts[index].1 += results;
         self.counted += (before + results).min(self.share) - before.min(self.share);
-        !is_public || before < self.wanted.max(USUAL_ANSWER.into())
+        !is_public || before < self.wanted.max(DEFAULT_RESPONSE_FILES.into())
     }
 }

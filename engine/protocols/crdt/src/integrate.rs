@@ -43,7 +43,7 @@ impl Document {
             unit => self.beginning_with(unit),
         };
         let Some(list) = self.list_of(run, left, right) else {
-            return self.bury(first, run.length);
+            return self.append_collected(first, run.length);
         };
         let item = Item {
             list,
@@ -111,7 +111,7 @@ impl Document {
                     .holder(other.origin)
                     .and_then(|holder| passed.get(&holder))
                 {
-                    Some(place) if *place < settled => (left, settled) = (next, here + 1),
+                    Some(index) if *index < settled => (left, settled) = (next, here + 1),
                     Some(_) => {}
                     None => break,
                 }
@@ -177,7 +177,7 @@ impl Document {
         let counts = self.lists[list as usize].counts.as_ref();
         let leaf = |item: u32| (self.items[item as usize].leaf, item);
         counts
-            .expect("just made")
+            .expect("the position index was just built")
             .is_before(leaf(left), leaf(right))
     }
 }
