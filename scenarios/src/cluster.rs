@@ -157,7 +157,13 @@ pub(crate) async fn live(
 }
 
 /// The process of a node that is [tended](Node::tend), as in production, until it fails.
-pub(crate) async fn live_tended(world: World, host: Host, node: u32, config: NodeConfig, hooks: TestHooks) {
+pub(crate) async fn live_tended(
+    world: World,
+    host: Host,
+    node: u32,
+    config: NodeConfig,
+    hooks: TestHooks,
+) {
     let life = Life::begin(&world, node);
     match Node::start_with(host, config, hooks).await {
         Ok(running) => {

@@ -344,7 +344,10 @@ impl Links {
     /// Panics if the endpoint does not exist.
     pub fn steady(&mut self, endpoint: u32, delay_ns: u64) {
         for other in 0..self.endpoints {
-            for index in [self.link_index(endpoint, other), self.link_index(other, endpoint)] {
+            for index in [
+                self.link_index(endpoint, other),
+                self.link_index(other, endpoint),
+            ] {
                 let link = &mut self.links[index];
                 (link.delay_min, link.delay_tail) = (delay_ns, 0);
                 link.duplication = 0;

@@ -53,7 +53,9 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let binaries = cargo::build(root, &["engine", "chaos"], Output::Text)?;
-    let directory = root.join(OUTPUT_DIRECTORY).join(format!("seed-{}", arguments.seed));
+    let directory = root
+        .join(OUTPUT_DIRECTORY)
+        .join(format!("seed-{}", arguments.seed));
     // Files left by an earlier run would be mistaken for this run's.
     match std::fs::remove_dir_all(&directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

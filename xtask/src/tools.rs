@@ -121,7 +121,8 @@ pub(crate) fn missing(tools: &[Tool]) -> Vec<Tool> {
 /// Returns whether a program is in `PATH`.
 pub fn is_there(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|directory: std::path::PathBuf| directory.join(program).is_file())
+    std::env::split_paths(&path)
+        .any(|directory: std::path::PathBuf| directory.join(program).is_file())
 }
 
 fn apt_get(arguments: &[&str], packages: &[&str]) -> Result<bool, XtaskError> {

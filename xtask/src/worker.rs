@@ -384,7 +384,13 @@ fn died(status: ExitStatus) -> bool {
 }
 
 /// Builds the failure record for a seed whose process died.
-fn crash_record(job: &Job, seed: u64, hung: bool, status: ExitStatus, stderr_tail: &str) -> SeedRecord {
+fn crash_record(
+    job: &Job,
+    seed: u64,
+    hung: bool,
+    status: ExitStatus,
+    stderr_tail: &str,
+) -> SeedRecord {
     let (property, how) = if hung {
         (
             "terminates",

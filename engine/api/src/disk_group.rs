@@ -40,12 +40,11 @@ impl DiskGroup {
         let mut started = self.0.clone();
         let started = host.timeout(START_TIMEOUT, async {
             let started = started.wait_for(Option::is_some).await;
-            let started = started.map(|started| started.clone().expect("`wait_for` returned a value"));
+            let started =
+                started.map(|started| started.clone().expect("`wait_for` returned a value"));
             if let Ok(Ok(replica)) = &started {
                 let mut status = replica.standing();
-                let _ = status
-                    .wait_for(|status| status.leader.is_some())
-                    .await;
+                let _ = status.wait_for(|status| status.leader.is_some()).await;
             }
             started
         });

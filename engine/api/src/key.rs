@@ -45,9 +45,7 @@ impl fmt::Debug for KeyId {
 
 /// The error for an invalid key id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "invalid key id: expected {ID_LEN} letters and digits, as printed by `engine keys new`"
-)]
+#[error("invalid key id: expected {ID_LEN} letters and digits, as printed by `engine keys new`")]
 pub struct MalformedId;
 
 impl FromStr for KeyId {

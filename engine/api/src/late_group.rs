@@ -71,9 +71,11 @@ impl LateGroup {
         let call = move |access: DiskAccess<'_>| {
             let machine: &mut dyn Any = access.machine;
             let tables = machine.downcast_mut::<Tables>();
-            tables
-                .expect("the group's state machine is `Tables`")
-                .read(access.disk, access.now, read)
+            tables.expect("the group's state machine is `Tables`").read(
+                access.disk,
+                access.now,
+                read,
+            )
         };
         let found = self
             .call(&backend.host, consistency, call)

@@ -54,10 +54,10 @@ pub mod typed;
 pub mod units;
 mod value;
 
-pub use compat::*;
 pub use backend::{Backend, Limits, Parts};
 pub use begin::{Begin, Planted};
 pub use body::{BrokenOff, ReplyBody, Talk, Upload};
+pub use compat::*;
 pub use consistency::Consistency;
 pub use disk_group::DiskGroup;
 pub use dispatcher::Dispatcher;
@@ -78,5 +78,5 @@ pub use server::{Handler, HttpLimits, Server, ServerStats};
 pub use socket::{Socket, is_wanted as wants_socket};
 pub use time::{http_date, parse_rfc3339, rfc3339};
 pub use tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError};
-pub use typed::{Answer, RequestContext, Carrying, HandlerResult, Typed};
+pub use typed::{Answer, Carrying, HandlerResult, RequestContext, Typed};
 pub use value::Value;

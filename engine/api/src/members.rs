@@ -77,7 +77,10 @@ impl<'de> Deserializer<'de> for Members {
             .filter(|field| !is_named(field))
             .copied()
             .collect();
-        let unknown = self.from_query.iter().find(|one| !known.contains(&&*one.name));
+        let unknown = self
+            .from_query
+            .iter()
+            .find(|one| !known.contains(&&*one.name));
         if let Some(Member { name, .. }) = unknown {
             return Err(Malformed(unknown_parameter(name, &known)));
         }
@@ -100,7 +103,11 @@ struct Member {
 impl Member {
     fn new(name: String, value: Bytes, location: &'static str) -> Result<Member, Problem> {
         match String::from_utf8(value.to_vec()) {
-            Ok(text) => Ok(Member { name, text, location }),
+            Ok(text) => Ok(Member {
+                name,
+                text,
+                location,
+            }),
             Err(_) => Err(Problem::bad_request(format!(
                 "{location} `{name}` is not valid UTF-8"
             ))),
@@ -108,7 +115,11 @@ impl Member {
     }
 
     fn must_be(&self, what: &str) -> Malformed {
-        let Member { name, text, location } = self;
+        let Member {
+            name,
+            text,
+            location,
+        } = self;
         let start: String = text.chars().take(60).collect();
         Malformed(format!("{location} `{name}` must be {what}, not `{start}`"))
     }

@@ -52,12 +52,7 @@ impl Metrics {
             Kind::Counter,
             "HTTP requests completed.",
         );
-        for ((route, status), count) in self
-            .requests
-            .lock()
-            .expect("lock poisoned")
-            .iter()
-        {
+        for ((route, status), count) in self.requests.lock().expect("lock poisoned").iter() {
             let status = status.to_string();
             page.sample(&[("route", route), ("status", &status)], *count as f64);
         }
@@ -66,12 +61,7 @@ impl Metrics {
             Kind::Histogram,
             "Time from receiving the request headers to sending the response headers.",
         );
-        for (route, latencies) in self
-            .latencies
-            .lock()
-            .expect("lock poisoned")
-            .iter()
-        {
+        for (route, latencies) in self.latencies.lock().expect("lock poisoned").iter() {
             page.histogram("route", route, latencies);
         }
         let counters = [

@@ -297,7 +297,9 @@ fn responses(operation: &Operation, derive: &mut Derive) -> Value {
     }
     let mut problems_by_status = BTreeMap::<u16, Vec<ProblemKind>>::new();
     for kind in operation.problem_kinds() {
-        let kinds = problems_by_status.entry(kind.status().as_u16()).or_default();
+        let kinds = problems_by_status
+            .entry(kind.status().as_u16())
+            .or_default();
         if !kinds.contains(&kind) {
             kinds.push(kind);
         }

@@ -229,7 +229,9 @@ impl ListenerSocket for PeerListener {
         Box::pin(async move {
             let (stream, from) = self.inner.accept().await?;
             let (local, network) = (stream.local_addr(), self.network.clone());
-            let state = State::Handshaking(Mutex::new(Box::pin(network.clone().handshake_inbound(stream))));
+            let state = State::Handshaking(Mutex::new(Box::pin(
+                network.clone().handshake_inbound(stream),
+            )));
             Ok((network.stream(local, from, state), from))
         })
     }

@@ -116,7 +116,10 @@ impl RateLimiter {
             seconds(status.full_in)
         );
         for (name, text) in [(RATE_LIMIT_POLICY, policy), (RATE_LIMIT, state)] {
-            headers.insert(name, HeaderValue::from_str(&text).expect("the header is ASCII"));
+            headers.insert(
+                name,
+                HeaderValue::from_str(&text).expect("the header is ASCII"),
+            );
         }
     }
 }
@@ -265,7 +268,8 @@ mod tests {
                     .retry_in
             };
             assert!((0..MAX_CLIENTS).all(|number| take(number).is_none()));
-            let new_clients = (MAX_CLIENTS..MAX_CLIENTS + 100).filter(|number| take(*number).is_none());
+            let new_clients =
+                (MAX_CLIENTS..MAX_CLIENTS + 100).filter(|number| take(*number).is_none());
             assert_eq!(new_clients.count(), 2);
             assert_eq!(
                 take(0),

@@ -1,7 +1,7 @@
 //! The operations on the audit log and dead letters, shared by all table-backed services.
 
 use crate::{
-    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P, Scope, Typed, Value,
+    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed, Value,
     backend::READ,
     operations,
     page::{ListRequest, Position},
@@ -156,7 +156,10 @@ operations! {
         .refusing(&[UNKEYED_COMMAND_ERRORS]);
 }
 
-async fn list_audit(context: RequestContext<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
+async fn list_audit(
+    context: RequestContext<'_>,
+    request: ListRequest,
+) -> HandlerResult<AuditReply> {
     let read = |reader: Reader<'_>, from: Option<AuditPosition>, limit| {
         audit_entries(reader, from.map(|from| from.before), limit)
     };
@@ -227,7 +230,10 @@ pub struct ReviveRequest {
     pub id: i64,
 }
 
-async fn revive(context: RequestContext<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
+async fn revive(
+    context: RequestContext<'_>,
+    ReviveRequest { id }: ReviveRequest,
+) -> HandlerResult<()> {
     // No idempotency key is needed: a second attempt returns "not found".
     let caller = context.caller.map(|caller| Caller {
         idempotency: None,

@@ -70,7 +70,9 @@ impl Router {
 
     fn add(&mut self, path: &'static Path) {
         let template = path.template;
-        let inner = template.strip_prefix('/').expect("a template starts with /");
+        let inner = template
+            .strip_prefix('/')
+            .expect("a template starts with /");
         if !template.contains('{') {
             let before = self.exact.insert(template, path);
             assert!(before.is_none(), "duplicate route {template}");

@@ -128,7 +128,8 @@ impl Server {
             stats,
             handler,
             phases,
-            handshakes: acceptor.map(|acceptor| (acceptor, Arc::new(Semaphore::new(MAX_HANDSHAKES)))),
+            handshakes: acceptor
+                .map(|acceptor| (acceptor, Arc::new(Semaphore::new(MAX_HANDSHAKES)))),
         };
         let acceptor = host.spawn("http-accept", accept(listener, slots.clone(), shared));
         Server {

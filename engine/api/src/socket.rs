@@ -104,7 +104,9 @@ impl Switch {
                 ReplyBody::Socket(_) => MAX_DUPLEX_MESSAGE,
                 _ => MAX_MESSAGE,
             };
-            let Some(socket) = Socket::open(&own, upgrade, max_message_size, write_timeout, stops).await else {
+            let Some(socket) =
+                Socket::open(&own, upgrade, max_message_size, write_timeout, stops).await
+            else {
                 return;
             };
             match body {

@@ -89,7 +89,10 @@ async fn reject_plaintext(mut stream: Stream) -> io::Result<()> {
         body.len() + 1
     );
     // A client does not read the response until it has sent its request head.
-    let (mut head, mut rest) = (Vec::new(), BufReader::new(&mut stream).take(MAX_PLAINTEXT_BYTES));
+    let (mut head, mut rest) = (
+        Vec::new(),
+        BufReader::new(&mut stream).take(MAX_PLAINTEXT_BYTES),
+    );
     while !head.ends_with(b"\r\n\r\n") && rest.read_until(b'\n', &mut head).await? > 0 {}
     rest.get_mut().write_all(response.as_bytes()).await?;
     rest.get_mut().shutdown().await?;

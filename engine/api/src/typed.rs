@@ -4,7 +4,7 @@ use crate::{
     Backend, Parts, Problem, Query, ReplyBody, Scope,
     auth::Identity,
     backend::{COMMAND, Carried, READ},
-    call::{cut, decode, reword_json_error, json_reply, note_replay},
+    call::{cut, decode, json_reply, note_replay, reword_json_error},
     members,
     page::{ListRequest, PageRequest, Position},
     percent_encode, show,

@@ -197,7 +197,8 @@ impl Client {
         prefix: &[u8],
         mut on_progress: impl FnMut(u64),
     ) -> Result<DeleteReply, ClientError> {
-        let is_too_large = |error: &ClientError| error.problem_kind() == Some(ProblemKind::TooLarge);
+        let is_too_large =
+            |error: &ClientError| error.problem_kind() == Some(ProblemKind::TooLarge);
         let mut query = RangeQuery {
             keys: KeySet::prefix(prefix.to_vec()),
             keys_only: true,

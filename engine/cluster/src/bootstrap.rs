@@ -100,5 +100,11 @@ pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, F
 
 fn identity(config: &Config, lineage: Lineage) -> Identity {
     let (cluster, node) = (&config.cluster, config.node.id);
-    Identity::new(&cluster.name, cluster.identity(), node, lineage.initial_members).after(lineage.recovery)
+    Identity::new(
+        &cluster.name,
+        cluster.identity(),
+        node,
+        lineage.initial_members,
+    )
+    .after(lineage.recovery)
 }

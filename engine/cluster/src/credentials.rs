@@ -308,7 +308,10 @@ impl Credentials {
     /// Returns an error for the first certificate in use that the other side would reject.
     pub fn certificate_error(&self) -> Option<CredentialError> {
         self.known().iter().find_map(|known| {
-            let (file, detail) = (known.source.files()[0].clone(), known.certificate_error.clone()?);
+            let (file, detail) = (
+                known.source.files()[0].clone(),
+                known.certificate_error.clone()?,
+            );
             Some(CredentialError { file, detail })
         })
     }
@@ -324,10 +327,9 @@ impl Credentials {
         warnings.extend(self.certificate_error().map(|error| error.to_string()));
         let all = self.known();
         let load_errors = all.iter().filter_map(|known| known.load_error.as_ref());
-        warnings.extend(
-            load_errors
-                .map(|load_error| format!("{load_error}. The node keeps using the previously loaded files")),
-        );
+        warnings.extend(load_errors.map(|load_error| {
+            format!("{load_error}. The node keeps using the previously loaded files")
+        }));
         warnings
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     group_bootstrap::GroupBootstrap,
-    groups::{Starter, StartCondition},
+    groups::{StartCondition, Starter},
     replica::VERSION_TIMEOUT,
 };
 use holdfast_api::{
@@ -59,7 +59,9 @@ impl ClusterHandle for Starter {
         spec: &'static GroupSpec,
         open: OpenMachine,
     ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>) {
-        let condition = spec.lazy_since.map_or(StartCondition::Always, |_| StartCondition::OnceCreated);
+        let condition = spec
+            .lazy_since
+            .map_or(StartCondition::Always, |_| StartCondition::OnceCreated);
         self.groups.require(spec.name, condition);
 
         let bootstrap = GroupBootstrap {
@@ -110,7 +112,9 @@ impl DiskStart {
                 if let Some(corruption) = corruption {
                     starter.tolerates_failure = true;
                     let remedy = self.remedy(&starter);
-                    starter.groups.record_corruption(name, &format!("{corruption}. {remedy}"));
+                    starter
+                        .groups
+                        .record_corruption(name, &format!("{corruption}. {remedy}"));
                 }
                 machine
             }

@@ -442,7 +442,11 @@ impl DataFolder {
         if lineage.initial_members != self.identity.members {
             clear(disk, &self.replica())?;
         }
-        let mut identity = self.identity.clone().after(lineage.recovery).with_data_id(0);
+        let mut identity = self
+            .identity
+            .clone()
+            .after(lineage.recovery)
+            .with_data_id(0);
         identity.members = lineage.initial_members;
         self.set_identity(disk, identity)
     }
@@ -547,7 +551,11 @@ fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity
 }
 
 /// Checks that a directory with this identity has the log, snapshot and tables needed to start.
-fn check_parts(disk: &mut dyn Disk, data_dir: &Path, identity: &Identity) -> Result<(), FolderError> {
+fn check_parts(
+    disk: &mut dyn Disk,
+    data_dir: &Path,
+    identity: &Identity,
+) -> Result<(), FolderError> {
     if identity.is_only_initial_member() && !has_replica(disk, data_dir)? {
         return ensure_unused(disk, data_dir, identity);
     }
@@ -564,7 +572,11 @@ fn check_parts(disk: &mut dyn Disk, data_dir: &Path, identity: &Identity) -> Res
 }
 
 /// Rejects a directory without a replica if there is evidence that it had one.
-fn ensure_unused(disk: &mut dyn Disk, data_dir: &Path, identity: &Identity) -> Result<(), FolderError> {
+fn ensure_unused(
+    disk: &mut dyn Disk,
+    data_dir: &Path,
+    identity: &Identity,
+) -> Result<(), FolderError> {
     match identity.data_id() != 0 || has_tables(disk, data_dir)? {
         true => Err(FolderError::PartLost {
             folder: data_dir.to_owned(),

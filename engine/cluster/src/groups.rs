@@ -131,16 +131,18 @@ impl Groups {
             return None;
         }
         let group = self.lock().get(name).cloned();
-        Some(match group.filter(|_| !self.corruptions().contains_key(name)) {
-            Some(group) => group.capture(consistency, temp_path).await,
-            None => Err(Problem::new(
-                ProblemKind::Unavailable,
-                format!(
-                    "the group `{name}` on this node is starting or corrupt: see `engine status` for details. Disabled \
+        Some(
+            match group.filter(|_| !self.corruptions().contains_key(name)) {
+                Some(group) => group.capture(consistency, temp_path).await,
+                None => Err(Problem::new(
+                    ProblemKind::Unavailable,
+                    format!(
+                        "the group `{name}` on this node is starting or corrupt: see `engine status` for details. Disabled \
                      services are omitted from a backup"
-                ),
-            )),
-        })
+                    ),
+                )),
+            },
+        )
     }
 
     /// Registers a group that the node should run, and without which it is not ready.
@@ -175,7 +177,9 @@ impl Groups {
             .lock()
             .expect("no panic under this lock")
             .clone();
-        required.retain(|name, condition| *condition == StartCondition::Always || cluster.groups.contains_key(name));
+        required.retain(|name, condition| {
+            *condition == StartCondition::Always || cluster.groups.contains_key(name)
+        });
         required.retain(|name, _| !host.is_stopped(name));
         if required.is_empty() {
             return None;
@@ -185,7 +189,9 @@ impl Groups {
             let status = known.iter().find(|(known, _)| *known == name);
             let why = match status {
                 _ if corruptions.contains_key(&name) && cluster.members.len() < 2 => return None,
-                _ if corruptions.contains_key(&name) => "is corrupt: see `engine status` for details",
+                _ if corruptions.contains_key(&name) => {
+                    "is corrupt: see `engine status` for details"
+                }
                 None => "is starting",
                 Some((_, status)) if status.waiting.is_some() => {
                     "has no data yet and is waiting to receive it from the other members"
@@ -358,7 +364,8 @@ impl Starter {
         };
         let started = self.first.start_group(config, machine, extras);
         let group = started.await?;
-        self.groups.watch(&self.host, name, &group, self.tolerates_failure);
+        self.groups
+            .watch(&self.host, name, &group, self.tolerates_failure);
         let known = Arc::new(group.clone());
         self.groups.lock().insert(name.to_owned(), known);
         Ok(group)

@@ -22,14 +22,14 @@ pub mod groups;
 #[doc(hidden)]
 pub mod known_peers;
 mod lineage;
+#[doc(hidden)]
+pub mod maintenance;
 mod mutant;
 pub mod recover;
 #[doc(hidden)]
 pub mod replica;
 #[doc(hidden)]
 pub mod supervision;
-#[doc(hidden)]
-pub mod maintenance;
 pub mod wire;
 
 pub use mutant::Mutant;

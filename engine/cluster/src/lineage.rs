@@ -14,7 +14,7 @@ use holdfast_host::{
 };
 use holdfast_planted::planted;
 use holdfast_replica::{
-    SameClusterCheck, Met, Mutant, RecoveryId, Standing, StartError, await_members, meet, refuse,
+    Met, Mutant, RecoveryId, SameClusterCheck, Standing, StartError, await_members, meet, refuse,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -135,7 +135,9 @@ pub(crate) async fn lineage(
         // Persist the rejection. Otherwise, once the recovered members are unreachable, this node could form a quorum
         // with other stale nodes.
         let (directory, why) = (folder::replica_of(&config.node.data), error.to_string());
-        let marked = host.blocking(move |disk| refuse(disk, &directory, &why)).await;
+        let marked = host
+            .blocking(move |disk| refuse(disk, &directory, &why))
+            .await;
         if let Err(error) = marked {
             tracing::error!(%error, "cannot mark the data as rejected");
         }
@@ -159,7 +161,11 @@ fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<()
         let data_ids = (own.data_id(), response.met.birth);
         response.met.has_leader && data_ids.0 != 0 && data_ids.1 != 0 && data_ids.0 != data_ids.1
     };
-    let others: Vec<u64> = responses.iter().filter(is_foreign).map(|a| a.peer).collect();
+    let others: Vec<u64> = responses
+        .iter()
+        .filter(is_foreign)
+        .map(|a| a.peer)
+        .collect();
     match others.is_empty() {
         true => Ok(()),
         false => Err(JoinError::OtherData { others }),
@@ -168,9 +174,15 @@ fn reject_other_data_id(own: &Identity, responses: &[PeerResponse]) -> Result<()
 
 /// Rejects a start with the data of a single-member cluster if the peers are active in another cluster, because this
 /// node would continue alone.
-fn reject_separate_bootstrap(own: &Lineage, node: u64, responses: &[PeerResponse]) -> Result<(), JoinError> {
+fn reject_separate_bootstrap(
+    own: &Lineage,
+    node: u64,
+    responses: &[PeerResponse],
+) -> Result<(), JoinError> {
     let is_other = |response: &&PeerResponse| {
-        own.initial_members == [node] && response.lineage.initial_members != own.initial_members && response.met.has_leader
+        own.initial_members == [node]
+            && response.lineage.initial_members != own.initial_members
+            && response.met.has_leader
     };
     let others: Vec<u64> = responses.iter().filter(is_other).map(|a| a.peer).collect();
     match others.is_empty() {
@@ -219,12 +231,12 @@ async fn adopt_lineage(
     {
         return Ok(None);
     }
-    let theirs = responses
-        .iter()
-        .filter(|response| match response.lineage.initial_members == own.initial_members {
+    let theirs = responses.iter().filter(|response| {
+        match response.lineage.initial_members == own.initial_members {
             true => own.recovery.is_before(response.lineage.recovery),
             false => response.met.has_leader,
-        });
+        }
+    });
     let theirs = theirs.map(|response| &response.lineage);
     let Some(newest) = theirs.max_by_key(|lineage| lineage.recovery.0).cloned() else {
         return Ok(None);
@@ -407,7 +419,9 @@ async fn query_peers(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec
 /// Returns the most frequent lineage among the responses. In a tie, one with a recovery wins.
 fn joined(configured: Lineage, responses: &[PeerResponse]) -> Lineage {
     let weight = |lineage: &Lineage| {
-        let same = responses.iter().filter(|response| response.lineage == *lineage);
+        let same = responses
+            .iter()
+            .filter(|response| response.lineage == *lineage);
         (same.count(), !lineage.recovery.is_none())
     };
     let reported = responses.iter().map(|response| &response.lineage);
@@ -439,13 +453,18 @@ fn check(
     }
     let others = |is_so: &dyn Fn(&PeerResponse) -> bool| -> Vec<u64> {
         let related = responses.iter().filter(|response| {
-            response.lineage.initial_members == own.initial_members && response.lineage.recovery != own.recovery
+            response.lineage.initial_members == own.initial_members
+                && response.lineage.recovery != own.recovery
         });
-        related.filter(|response| is_so(response)).map(|a| a.peer).collect()
+        related
+            .filter(|response| is_so(response))
+            .map(|a| a.peer)
+            .collect()
     };
     // Ignore a node that is still waiting, because its own recovery may yet be rejected.
-    let ahead =
-        others(&|response| !response.met.is_waiting && own.recovery.is_before(response.lineage.recovery));
+    let ahead = others(&|response| {
+        !response.met.is_waiting && own.recovery.is_before(response.lineage.recovery)
+    });
     if !ahead.is_empty() {
         return Err(JoinError::LeftBehind { others: ahead });
     }
@@ -461,7 +480,9 @@ fn check(
         !is_older(response) && (response.met.has_leader || is_new && !yields)
     });
     if !conflicting_peers.is_empty() {
-        return Err(JoinError::RecoveredToo { others: conflicting_peers });
+        return Err(JoinError::RecoveredToo {
+            others: conflicting_peers,
+        });
     }
     let working = others(&|response| {
         is_older(response) && response.met.has_leader && (is_new || response.met.is_settled)
@@ -513,7 +534,9 @@ mod tests {
         let configured = lineage(&[3, 4], 0);
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
         let joined = |responses: &[&Lineage]| {
-            let responses = responses.iter().map(|lineage| peer_response(1, lineage, WORKING));
+            let responses = responses
+                .iter()
+                .map(|lineage| peer_response(1, lineage, WORKING));
             joined(configured.clone(), &responses.collect::<Vec<_>>())
         };
         assert_eq!(joined(&[]), configured);
@@ -535,16 +558,29 @@ mod tests {
         assert!(matches!(rejected, Err(JoinError::LeftBehind { others }) if others == [2]));
         assert!(check(&old, None, &[peer_response(2, &new, WAITS)]).is_ok());
         assert!(check(&new, None, &[peer_response(1, &old, LED)]).is_ok());
-        let rejected = check(&new, None, &[peer_response(1, &old, NOTHING), peer_response(2, &old, WORKING)]);
+        let rejected = check(
+            &new,
+            None,
+            &[
+                peer_response(1, &old, NOTHING),
+                peer_response(2, &old, WORKING),
+            ],
+        );
         assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));
-        let with_another = [peer_response(1, &new, NOTHING), peer_response(2, &old, WORKING)];
+        let with_another = [
+            peer_response(1, &new, NOTHING),
+            peer_response(2, &old, WORKING),
+        ];
         assert!(check(&new, None, &with_another).is_ok());
     }
 
     #[test]
     fn a_working_cluster_goes_on_whatever_was_recovered_beside_it() {
         let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
-        let responses = [peer_response(1, &new, WORKING), peer_response(2, &old, WORKING)];
+        let responses = [
+            peer_response(1, &new, WORKING),
+            peer_response(2, &old, WORKING),
+        ];
         assert!(check(&old, None, &responses).expect("it starts"));
         let rejected = check(&new, Some((1, 9)), &[peer_response(2, &old, LED)]);
         assert!(matches!(rejected, Err(JoinError::StillThere { others }) if others == [2]));

@@ -26,11 +26,11 @@ pub mod rt;
 pub mod tls;
 pub mod webhook;
 
-pub use compat::*;
 pub use body::BodyPolicy;
-pub use chain::{Fetched, Gate, Hop, OpenGate, GateError};
+pub use chain::{Fetched, Gate, GateError, Hop, OpenGate};
 pub use client::{Client, Holdings};
 pub use coding::{CodingError, Decoder};
+pub use compat::*;
 pub use config::{Addresses, ClientConfig, ConfigError, Limits, Plain, Timeouts};
 pub use cookie::{Cookie, CookieJar};
 pub use error::{FetchError, Stage};

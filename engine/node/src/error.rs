@@ -323,6 +323,8 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
             "Raise the limit (ulimit -n, or LimitNOFILE in systemd)",
         ),
     ];
-    let found = known.iter().find(|(fragment, _)| failure.contains(fragment));
+    let found = known
+        .iter()
+        .find(|(fragment, _)| failure.contains(fragment));
     found.map(|(_, advice)| (*advice).to_owned())
 }

@@ -5,7 +5,9 @@ use crate::{
     config::{ClusterSection, NodeConfig},
     error::NodeError,
 };
-use holdfast_cluster::{bootstrap::same_cluster_check, credentials::Credentials, folder::Identity, known_peers};
+use holdfast_cluster::{
+    bootstrap::same_cluster_check, credentials::Credentials, folder::Identity, known_peers,
+};
 use holdfast_host::Host;
 use holdfast_replica::meet;
 use std::{path::Path, time::Duration};
@@ -63,7 +65,11 @@ pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeErro
     let host = Credentials::load(host, &config.base(), None)
         .await?
         .among_peers();
-    let (own, is_same_cluster, mut welcome) = (config.node.id, same_cluster_check(&config.base()), Welcome::Nobody);
+    let (own, is_same_cluster, mut welcome) = (
+        config.node.id,
+        same_cluster_check(&config.base()),
+        Welcome::Nobody,
+    );
     for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
         let met = host.timeout(TIMEOUT, meet(&host, own, peer, &address));
         let met = met.await;

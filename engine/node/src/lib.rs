@@ -87,11 +87,12 @@ mod error;
 pub mod etcd_flags;
 pub mod joining;
 mod node;
-mod test_hooks;
 mod services;
 mod setup;
 mod supervision;
+mod test_hooks;
 
+pub use compat::*;
 #[cfg(feature = "links")]
 pub use embedded::Embedded;
 #[cfg(feature = "crawl")]
@@ -107,9 +108,8 @@ pub use holdfast_cluster::{
 pub use holdfast_host::race;
 #[cfg(feature = "ledger")]
 pub use holdfast_ledger_service::LedgerTestHooks;
-pub use compat::*;
 pub use node::Node;
-pub use test_hooks::TestHooks;
 pub use services::{CATALOG, OFFERED};
 pub use setup::replica_settings;
 pub use supervision::supervised;
+pub use test_hooks::TestHooks;

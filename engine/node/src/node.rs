@@ -58,7 +58,11 @@ impl Node {
         Box::pin(Node::start_here(host, config, hooks))
     }
 
-    async fn start_here(host: Host, config: NodeConfig, hooks: TestHooks) -> Result<Node, NodeError> {
+    async fn start_here(
+        host: Host,
+        config: NodeConfig,
+        hooks: TestHooks,
+    ) -> Result<Node, NodeError> {
         config.validate()?;
         let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();

@@ -35,7 +35,11 @@ pub(crate) async fn open_tables(
         .map_err(|error| NodeError::Tables { path, error })
 }
 
-pub(crate) fn replica_config(config: &NodeConfig, data_dir: &DataFolder, hooks: &TestHooks) -> ReplicaConfig {
+pub(crate) fn replica_config(
+    config: &NodeConfig,
+    data_dir: &DataFolder,
+    hooks: &TestHooks,
+) -> ReplicaConfig {
     ReplicaConfig {
         cluster: config.group_of(data_dir.members()),
         listen: config.node.peer_listen,
@@ -48,7 +52,11 @@ pub(crate) fn replica_config(config: &NodeConfig, data_dir: &DataFolder, hooks: 
 }
 
 /// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
-pub fn replica_settings(config: &NodeConfig, initial_members: &[u64], hooks: &TestHooks) -> Settings {
+pub fn replica_settings(
+    config: &NodeConfig,
+    initial_members: &[u64],
+    hooks: &TestHooks,
+) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
     let (raft, limits) = (&config.raft, &config.limits);
     Settings {

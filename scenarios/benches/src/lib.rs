@@ -10,7 +10,6 @@
 mod bare;
 mod clocks;
 mod day;
-mod listener;
 mod engine;
 mod flags;
 mod groups;
@@ -18,6 +17,7 @@ mod http;
 mod job;
 mod ledger;
 mod links;
+mod listener;
 mod log;
 mod loopback;
 mod measure;
@@ -216,7 +216,8 @@ fn table(rows: &[BenchRow]) -> String {
             "{:<name$}  {:>12.1} {:<unit$}",
             row.name, row.value, row.unit
         );
-        if let (Some(baseline), Some(value), Some(ratio)) = (&row.rival, row.rival_value, row.ratio) {
+        if let (Some(baseline), Some(value), Some(ratio)) = (&row.rival, row.rival_value, row.ratio)
+        {
             text += &format!("  {ratio:.2}x of {value:.1}, {baseline}");
         }
         text += &format!("\n    {}\n", row.note);

@@ -3,8 +3,8 @@
 use crate::measure::{Result, beside, median, on_cpu};
 use holdfast_record::worker::BenchRow;
 
-mod ours;
 mod baseline;
+mod ours;
 
 const ROUNDS: usize = 7;
 const PAYLOAD_BYTES: usize = 128;

@@ -3,6 +3,7 @@
 //! The servents are those that production runs, and they exchange real bytes. The model supplies connections, files, questions
 //! and sessions. [`trial`] runs one seed under all checks; [`compare`] and [`hour`] measure.
 
+mod adversaries;
 mod catalog;
 pub mod compare;
 mod dht;
@@ -12,7 +13,6 @@ mod oracle;
 mod society;
 mod tap;
 pub mod trial;
-mod adversaries;
 mod watch;
 mod world;
 

@@ -26,7 +26,9 @@ pub(crate) fn neighbours(world: &World, node: u32, role: Role) -> Vec<u32> {
 }
 
 fn is_honest(world: &World, node: u32) -> bool {
-    world.node(node).is_some_and(|node| node.adversary.is_none())
+    world
+        .node(node)
+        .is_some_and(|node| node.adversary.is_none())
 }
 
 /// Returns the honest ultrapeers that are at most `hops` away from one, itself included.

@@ -2,8 +2,8 @@
 
 use crate::{
     MILLISECOND,
-    catalog::Catalog,
     adversaries::Adversary,
+    catalog::Catalog,
     world::{Exit, Told, World},
 };
 use holdfast_gnutella::{Config, Ending, Event, Found, Library, Role, SECOND, SearchId, Wanted};

@@ -2,9 +2,9 @@
 
 use crate::{
     MILLISECOND, MINUTE,
+    adversaries::Adversary,
     oracle::{self, neighbours},
     society::{Inquiry, Makeup, STEP, Society},
-    adversaries::Adversary,
     watch::Watch,
     world::Exit,
 };
@@ -471,10 +471,11 @@ impl Trial {
     fn judge_results(&mut self, inquiry: &Inquiry, reachable: usize, enough: usize) -> Checked {
         let (world, node, began) = (&self.society.world, inquiry.node, inquiry.began);
         let holder = |file: &Found| {
-            world
-                .addresses
-                .index(file.source.address)
-                .filter(|node| world.node(*node).is_some_and(|node| node.adversary.is_none()))
+            world.addresses.index(file.source.address).filter(|node| {
+                world
+                    .node(*node)
+                    .is_some_and(|node| node.adversary.is_none())
+            })
         };
         let honest: Vec<_> = inquiry
             .found

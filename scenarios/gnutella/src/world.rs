@@ -1,6 +1,6 @@
 //! Servents and the connections between them.
 
-use crate::{meter::Meter, adversaries::Adversary, watch::Watch};
+use crate::{adversaries::Adversary, meter::Meter, watch::Watch};
 use holdfast_gnutella::{Action, Config, Event, Library, LinkId, Outbox, Servent, Turn};
 use holdfast_sim::{
     draw::{Domain, draw},
@@ -107,7 +107,12 @@ impl World {
     }
 
     /// Adds a node at a new address.
-    pub fn add(&mut self, config: Arc<Config>, library: Library, adversary: Option<Adversary>) -> u32 {
+    pub fn add(
+        &mut self,
+        config: Arc<Config>,
+        library: Library,
+        adversary: Option<Adversary>,
+    ) -> u32 {
         let (index, now) = (self.nodes.len() as u32, self.now());
         let mut chance = Chance::new(self.seed, index, 0);
         if let Some(watch) = &mut self.watch {

@@ -160,7 +160,12 @@ impl ByzantineNodes {
     }
 
     /// Whom a lie names.
-    fn named(&mut self, lie: Lie, requester: SocketAddrV4, target: Id) -> Vec<Contact<SocketAddrV4>> {
+    fn named(
+        &mut self,
+        lie: Lie,
+        requester: SocketAddrV4,
+        target: Id,
+    ) -> Vec<Contact<SocketAddrV4>> {
         let count = match lie {
             Lie::Overlong => MANY_NAMED,
             _ => NAMED,

@@ -54,9 +54,8 @@ impl Trial {
     /// So many percent of all nodes lie, and how.
     pub fn byzantine_nodes(&self) -> Option<(u32, &[Lie])> {
         match self {
-            Trial::ByzantineNodes(percent, lies) | Trial::Stores(Stores::ByzantineNodes(percent, lies)) => {
-                Some((*percent, lies))
-            }
+            Trial::ByzantineNodes(percent, lies)
+            | Trial::Stores(Stores::ByzantineNodes(percent, lies)) => Some((*percent, lies)),
             _ => None,
         }
     }

@@ -1,6 +1,6 @@
 //! What is asked of lookups, of tables, and of the overlay as a whole.
 
-use super::{World, choose::Chosen, byzantine::Lie};
+use super::{World, byzantine::Lie, choose::Chosen};
 use holdfast_kademlia::{Finished, Id, secure_id};
 use holdfast_sim::check::Violation;
 use std::{

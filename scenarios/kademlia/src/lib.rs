@@ -1,11 +1,11 @@
 //! The fast lane of the scenario `kademlia`: up to two thousand DHT cores store and look up items under churn, partitions and
 //! Byzantine nodes. Faults are drawn from the seed alone.
 
+mod byzantine;
 mod choose;
 mod history;
 mod inspect;
 mod judge;
-mod byzantine;
 mod portrait;
 mod probe;
 mod store;

@@ -2,10 +2,10 @@
 
 use super::{
     MARKS, World,
+    byzantine::{ByzantineNodes, Lie},
     choose::{Chosen, Stores, Trial},
     inspect::Inspector,
     judge::{self, Asked, ENDS_WITHIN, Expected, IDLE_RATE, Tally},
-    byzantine::{ByzantineNodes, Lie},
     portrait::Painter,
     probe::PROBES,
     store::{Mix, Storage},
@@ -81,7 +81,10 @@ impl Run {
             ids: chosen.ids,
             network_bits: chosen.network_bits,
         };
-        let lies = chosen.trial.byzantine_nodes().map_or(&[Lie::Silent][..], |(_, l)| l);
+        let lies = chosen
+            .trial
+            .byzantine_nodes()
+            .map_or(&[Lie::Silent][..], |(_, l)| l);
         let byzantine_nodes = ByzantineNodes::new(seed, addresses, lies.to_vec());
         let mut inspector = Inspector::new(addresses, is_black_box, &chosen.config);
         inspector.checks_entry =
@@ -152,7 +155,11 @@ impl Run {
         let Chosen {
             nodes, is_grown, ..
         } = self.chosen;
-        let percent = self.chosen.trial.byzantine_nodes().map_or(0, |(percent, _)| percent);
+        let percent = self
+            .chosen
+            .trial
+            .byzantine_nodes()
+            .map_or(0, |(percent, _)| percent);
         let byzantine_nodes = nodes * percent / 100;
         let honest = nodes - byzantine_nodes;
         if is_grown {
@@ -278,9 +285,15 @@ impl Run {
             Trial::ByzantineNodes(percent, lies) => {
                 self.keep(answers);
                 self.look(REQUESTERS as u32 * 2, None);
-                self.look(all, Some(judge::with_byzantine_nodes(&chosen, *percent, lies)));
+                self.look(
+                    all,
+                    Some(judge::with_byzantine_nodes(&chosen, *percent, lies)),
+                );
                 self.advance(3 * MINUTE);
-                self.look(all / 2, Some(judge::with_byzantine_nodes(&chosen, *percent, lies)));
+                self.look(
+                    all / 2,
+                    Some(judge::with_byzantine_nodes(&chosen, *percent, lies)),
+                );
             }
             Trial::Stores(befalls) => self.store(befalls),
             Trial::Idle => {
@@ -460,7 +473,9 @@ impl Run {
             return;
         }
         let mut node = None;
-        if self.requesters.len() == REQUESTERS || !self.requesters.is_empty() && self.draws.chance(0.8) {
+        if self.requesters.len() == REQUESTERS
+            || !self.requesters.is_empty() && self.draws.chance(0.8)
+        {
             let place = self.draws.range(0, self.requesters.len() as u64) as usize;
             let requester = self.requesters[place];
             match self.world.node(requester) {

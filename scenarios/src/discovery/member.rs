@@ -2,7 +2,7 @@
 
 use super::{
     choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
-    stage::{NodeHandle, MemberHandle, Stage},
+    stage::{MemberHandle, NodeHandle, Stage},
 };
 use crate::cluster::Life;
 use holdfast_blobs::MAX_DRAFTS;
@@ -21,7 +21,13 @@ const LOOK: Duration = Duration::from_secs(3);
 const DRAIN: Duration = Duration::from_secs(2);
 
 /// Runs a member.
-pub(super) async fn live(stage: Stage, host: Host, node: u32, hooks: TestHooks, stops: Arc<Vec<Notify>>) {
+pub(super) async fn live(
+    stage: Stage,
+    host: Host,
+    node: u32,
+    hooks: TestHooks,
+    stops: Arc<Vec<Notify>>,
+) {
     let world = &stage.world;
     let start = stage.process_began(node);
     stage.damage(node, start);

@@ -14,9 +14,9 @@ mod judge;
 mod ledger;
 mod member;
 mod neighbour;
+mod outsiders;
 mod people;
 mod stage;
-mod outsiders;
 
 use crate::{
     Outcome, Run, Scenario,

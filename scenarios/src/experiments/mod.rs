@@ -175,13 +175,18 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         ..TestHooks::default()
     };
     // Each node cuts other files, and so reads the rows in another order.
-    cluster::start(&world, &hooks, Duration::from_millis(500), |node, config| {
-        (
-            config.experiments.enabled,
-            config.columns.enabled,
-            config.columns.part_bytes,
-        ) = (true, true, 8192 << node);
-    });
+    cluster::start(
+        &world,
+        &hooks,
+        Duration::from_millis(500),
+        |node, config| {
+            (
+                config.experiments.enabled,
+                config.columns.enabled,
+                config.columns.part_bytes,
+            ) = (true, true, 8192 << node);
+        },
+    );
     let (analyst, other) = (analyse(world.clone()), world.clone());
     let product = world.client("product", move |host| async move {
         let mut person = Person::new(other, host, 1);

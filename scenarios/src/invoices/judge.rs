@@ -1,8 +1,8 @@
 //! Compares invoices, the ledger, the users' notes and the outside world once nothing is under way.
 
 use super::{
-    user::{self, Notes},
     outside::{Outside, Seen},
+    user::{self, Notes},
 };
 use holdfast_host::Host;
 use holdfast_invoice::{Document, Kind};

@@ -5,9 +5,9 @@
 //! receiver of webhooks fail before and after they act. In some runs the clocks jump weeks ahead, so that invoices become overdue and
 //! subscriptions renew. In others one clock is most of a year ahead for some seconds.
 
-mod user;
 mod judge;
 mod outside;
+mod user;
 
 use crate::{
     Outcome, Planted, Run, Scenario,

@@ -3,8 +3,8 @@
 //! In the fast lane, its state on a disk is compared with the same ledger in memory. In the full lane, whole nodes are used through
 //! TigerBeetle's protocol.
 
-mod user;
 pub(crate) mod full;
+mod user;
 
 use crate::{
     Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,

@@ -9,12 +9,12 @@
 //! When all is over, [`judge`] looks: [`expect`] says what a job must have found, [`polite`] what servers must not have
 //! seen.
 
-mod requester;
 mod errand;
 mod expect;
 mod judge;
 mod people;
 mod polite;
+mod requester;
 mod site;
 mod stage;
 

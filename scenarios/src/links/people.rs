@@ -1,8 +1,8 @@
 //! People: those who have jobs, one who reads results while they come in, and one who operates the cluster.
 
 use super::{
-    requester::{Requester, Refused},
     errand::Errand,
+    requester::{Refused, Requester},
     stage::Stage,
 };
 use bytes::Bytes;
@@ -170,7 +170,9 @@ impl Person {
     ) -> Option<Result<CheckJob, Refused>> {
         self.changes += 1;
         let key = format!("\"person {}, {}\"", self.errand.number + 1, self.changes);
-        let asked = self.requester.change((&key, operation), path, body, self.end);
+        let asked = self
+            .requester
+            .change((&key, operation), path, body, self.end);
         asked.await
     }
 }
@@ -216,7 +218,10 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
         if let First::One(()) = first(&mut ended, host.sleep(pause)).await {
             return;
         }
-        if let Some(now) = stage.replicas.read(&host, &mut requester.draws, holder).await
+        if let Some(now) = stage
+            .replicas
+            .read(&host, &mut requester.draws, holder)
+            .await
             && now != 0
         {
             let before = std::mem::replace(&mut holding, now);

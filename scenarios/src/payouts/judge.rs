@@ -1,7 +1,7 @@
 //! An operator who acts only on alarms, and then compares payouts, the ledger, the bank and the webhook.
 
 use super::{
-    USERS, Shared,
+    Shared, USERS,
     bank::{Bank, PARTIAL_RETURN, State},
     user::{self, FEE, ask},
 };

@@ -5,10 +5,10 @@
 //! paid, returns only a part, and changes the letter case of ids. Its WebDAV server fails before and after it acts.
 
 mod bank;
-mod user;
 mod judge;
 mod messages;
 mod server;
+mod user;
 
 use crate::{
     Outcome, Planted, Run, Scenario,

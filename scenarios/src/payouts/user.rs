@@ -1,7 +1,7 @@
 //! The people who order payouts. Each has an API key of their own.
 
 use super::{
-    USER, Shared,
+    Shared, USER,
     bank::{CLOSED, IBAN, NUMBER, Ordered},
     key, server,
 };

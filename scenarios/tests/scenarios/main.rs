@@ -2,10 +2,10 @@
 
 mod catalog;
 mod chaos;
-mod listeners;
 mod explore;
 mod lanes;
 mod links;
+mod listeners;
 mod lychee;
 mod mixed;
 mod namespaces;

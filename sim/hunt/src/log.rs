@@ -36,7 +36,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Log<T> {
             let mut records = Vec::new();
             let log =
                 holdfast_log::Log::open(disk, Path::new(&directory), OPTIONS, 1, 0, &mut |one| {
-                    records.push(postcard::from_bytes(one.payload).expect("this log wrote the record"));
+                    records.push(
+                        postcard::from_bytes(one.payload).expect("this log wrote the record"),
+                    );
                 });
             log.map(|(log, _)| (log, records))
         });

@@ -1,6 +1,8 @@
 //! Checkers: plain structs, named after what they check, that keep minimal state.
 
 #[cfg(feature = "engine")]
+mod display;
+#[cfg(feature = "engine")]
 pub mod explained;
 #[cfg(feature = "engine")]
 pub mod kv;
@@ -10,8 +12,6 @@ pub mod panics;
 pub mod raft;
 #[cfg(feature = "engine")]
 pub mod register;
-#[cfg(feature = "engine")]
-mod display;
 
 use std::fmt;
 

@@ -508,7 +508,8 @@ impl Registers {
             },
         };
         if !is_right {
-            let message = format!("get of {target} returned {returned:?}, but {stored:?} is stored");
+            let message =
+                format!("get of {target} returned {returned:?}, but {stored:?} is stored");
             return broken("item-told", message);
         }
         self.seen.items += u64::from(returned.value.is_some());
@@ -564,7 +565,9 @@ impl Registers {
             None => count == 0,
             Some(returned) => {
                 let [seeds, peers] = &filters;
-                count > 0 && returned.seeds == seeds.as_bytes() && returned.peers == peers.as_bytes()
+                count > 0
+                    && returned.seeds == seeds.as_bytes()
+                    && returned.peers == peers.as_bytes()
             }
         };
         if !is_right {

@@ -184,8 +184,9 @@ impl Cut {
             Mode::KeepAll => return vec![true; count],
             Mode::Each => {}
         }
-        let keep =
-            |index| unit(self.bits(Purpose::Name, directory, index as u64)) < self.profile.keep_name;
+        let keep = |index| {
+            unit(self.bits(Purpose::Name, directory, index as u64)) < self.profile.keep_name
+        };
         let in_order =
             unit(self.bits(Purpose::NameOrder, directory, 0)) < self.profile.names_in_order;
         let mut intact = true;

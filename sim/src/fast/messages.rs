@@ -2,10 +2,10 @@
 
 use super::{
     client::Reply,
-    cluster::{Cluster, Event, Envelope, EnvelopeBody},
+    cluster::{Cluster, Envelope, EnvelopeBody, Event},
+    display,
     node::Waiting,
     spoilers::Fate,
-    display,
     workload::Workload,
 };
 use crate::check::Violation;

@@ -6,6 +6,7 @@
 mod calls;
 mod client;
 mod cluster;
+mod display;
 mod faults;
 mod messages;
 mod node;
@@ -15,11 +16,10 @@ mod states;
 mod storage;
 mod upgrade;
 mod verdict;
-mod display;
 mod workload;
 
 pub use client::ClientOptions;
 pub use cluster::{Cluster, Counts, MARKS, Setup};
-pub use holdfast_replica::Outcome;
 pub use display::event as describe;
+pub use holdfast_replica::Outcome;
 pub use workload::{Operation, Workload};

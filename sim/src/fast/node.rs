@@ -272,7 +272,10 @@ impl<W: Workload> Cluster<W> {
             self.check(self.check_readable(node, entries));
         }
         let (id, machine) = (u64::from(node) + 1, &mut self.nodes[node as usize]);
-        let running = machine.running.as_mut().expect("only a running node writes to storage");
+        let running = machine
+            .running
+            .as_mut()
+            .expect("only a running node writes to storage");
         let (raft, mut checked) = (running.replica.raft(), Ok(()));
         if let StoreCommand::Persist {
             hard_state,

@@ -1,8 +1,8 @@
 //! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
-    event_queue::{EventQueue, Key},
     connection::{ConnectionKey, Connections, Control, End, Receipt},
+    event_queue::{EventQueue, Key},
     faults::Order,
     gate::Gate,
     net::{DatagramPort, ListenPort, NOWHERE, Parcel},

@@ -94,7 +94,14 @@ impl Core {
             return Poll::Pending;
         }
         let mut available = buffer.remaining().min(side.unread as usize);
-        available = shorten(seed, serial, end, &mut side.draws, available, SHORT_READ_ONE_IN);
+        available = shorten(
+            seed,
+            serial,
+            end,
+            &mut side.draws,
+            available,
+            SHORT_READ_ONE_IN,
+        );
         side.unread -= available as u64;
         while available > 0 {
             let chunk = side

@@ -68,12 +68,12 @@
 //! To compare two runs, use a separate OS process for each: libraries keep process-wide counters, so the third run in a
 //! process may differ from the first. Within one process, every run at least gets a fresh thread.
 
-mod event_queue;
 mod connection;
 mod core;
 mod disk;
 mod endpoint;
 mod entropy;
+mod event_queue;
 mod faults;
 mod gate;
 mod host;

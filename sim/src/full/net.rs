@@ -309,7 +309,8 @@ impl Core {
         let bytes = (payload + HEADERS) as u64;
         let deliveries = self.links.transmit(self.now, from, to, bytes);
         for at in deliveries.times() {
-            self.event_queue.insert(next_tick(*at), Event::Packet(packet));
+            self.event_queue
+                .insert(next_tick(*at), Event::Packet(packet));
         }
         if payload > 0 {
             self.draw_packet(from, to, deliveries.first(), || format!("{payload} bytes"));
@@ -338,7 +339,8 @@ impl Core {
         }
         for at in deliveries.times() {
             let parcel = Box::new(parcel.clone());
-            self.event_queue.insert(next_tick(*at), Event::Datagram(parcel));
+            self.event_queue
+                .insert(next_tick(*at), Event::Datagram(parcel));
         }
     }
 

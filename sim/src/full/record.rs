@@ -102,8 +102,13 @@ impl Core {
 
     pub(super) fn trace_control(&mut self, node: u32, serial: u64, from: End, control: Control) {
         let location = serial << 1 | from as u64;
-        self.trace
-            .record(self.now, node, Kind::Control as u16, location, control as u64);
+        self.trace.record(
+            self.now,
+            node,
+            Kind::Control as u16,
+            location,
+            control as u64,
+        );
     }
 
     pub(super) fn trace_datagram(

@@ -45,7 +45,11 @@ pub(super) fn reset_access_count() {
 /// Panics if there are too many, which indicates a busy loop.
 pub(super) fn count_access() {
     let count = ACCESSES.get() + 1;
-    ACCESSES.set(if count < MAX_ACCESSES_PER_INSTANT { count } else { 0 });
+    ACCESSES.set(if count < MAX_ACCESSES_PER_INSTANT {
+        count
+    } else {
+        0
+    });
     assert!(
         count < MAX_ACCESSES_PER_INSTANT,
         "busy loop: the program keeps running, but no time passes; it may be waiting for zero time"

@@ -7,8 +7,8 @@
 
 use super::{
     connection::{
-        ACK_AT_ONCE, ConnectionKey, Control, DELAYED_ACK, End, Flight, CONNECTION_TIMEOUT, LINGER, Presence,
-        INITIAL_RETRANSMIT_TIMEOUT, Receipt, Segment, WINDOW,
+        ACK_AT_ONCE, CONNECTION_TIMEOUT, ConnectionKey, Control, DELAYED_ACK, End, Flight,
+        INITIAL_RETRANSMIT_TIMEOUT, LINGER, Presence, Receipt, Segment, WINDOW,
     },
     core::{Core, Event, Packet},
     net::ListenerState,

@@ -75,7 +75,11 @@ impl Replicas {
     /// Returns the tables of a node, if its process is running.
     pub fn of(&self, node: u32) -> Option<TablesHandle> {
         let is_running = self.world.is_running(node);
-        self.seen().handles.get(&node).filter(|_| is_running).cloned()
+        self.seen()
+            .handles
+            .get(&node)
+            .filter(|_| is_running)
+            .cloned()
     }
 
     /// Records that a client got an acknowledgement for an operation on a resource.
@@ -145,8 +149,9 @@ impl Replicas {
         written.sort_unstable();
         acknowledged.sort_unstable();
         if written != acknowledged {
-            let message =
-                format!("the acknowledged changes are {acknowledged:?}, but the audit log has {written:?}");
+            let message = format!(
+                "the acknowledged changes are {acknowledged:?}, but the audit log has {written:?}"
+            );
             self.world.fail("audit", message, None);
         }
     }

@@ -2,7 +2,7 @@
 
 use super::{
     Addresses, Adversary, Census, Chance, Counts, Datagrams, Post, Watch,
-    peer::{Peer, Timer, PeerKind},
+    peer::{Peer, PeerKind, Timer},
     setup::{Ids, Links, Setup},
     wires::{Event, Wires, below},
 };

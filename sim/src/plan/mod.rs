@@ -6,6 +6,7 @@
 
 mod calls;
 mod check;
+pub(crate) mod display;
 mod draw;
 mod fault;
 mod menu;
@@ -13,9 +14,8 @@ mod profile;
 mod read;
 mod recipe;
 mod shrink;
-mod turn;
 mod swarm_option;
-pub(crate) mod display;
+mod turn;
 
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
@@ -24,8 +24,8 @@ pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
 pub use menu::{Menu, Recipe};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
 pub use shrink::{Trial, shrink};
-pub use turn::turn;
 pub use swarm_option::SwarmOption;
+pub use turn::turn;
 
 use crate::clock::ClockProfile;
 use holdfast_record::{Lane, PlannedCall};

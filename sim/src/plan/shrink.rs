@@ -1,7 +1,8 @@
 //! Shrinks a fault plan that violates a property.
 
 use super::{
-    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, SwarmOption, usual_drift_bound,
+    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, SwarmOption, Target,
+    usual_drift_bound,
 };
 use holdfast_record::PlannedCall;
 
@@ -266,7 +267,11 @@ impl Shrinker<'_, '_> {
                 self.attempt_with(courses.max(2), vec![plan]);
             }
         }
-        for option in [SwarmOption::TinyLimits, SwarmOption::LongWaits, SwarmOption::OddRequests] {
+        for option in [
+            SwarmOption::TinyLimits,
+            SwarmOption::LongWaits,
+            SwarmOption::OddRequests,
+        ] {
             let mut plan = self.plan.clone();
             plan.twists.retain(|other| *other != option);
             self.attempt(vec![plan]);

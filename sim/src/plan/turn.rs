@@ -17,7 +17,10 @@ pub fn turn(
 ) -> Option<TurnInfo> {
     let mut forks = |at_ns: u64| {
         let fork = |seed_offset| FaultPlan {
-            fork: Some(Fork { at_ns, luck: seed_offset }),
+            fork: Some(Fork {
+                at_ns,
+                luck: seed_offset,
+            }),
             ..plan.clone()
         };
         let plans: Vec<_> = (0..FORKS).map(fork).collect();

@@ -25,12 +25,16 @@ const TOP: [&str; 12] = [
 /// Top-level entries that may exist but are not in the repository.
 const IGNORED: [&str; 2] = ["target", "holdfast-data"];
 /// The directories that contain the project's source.
-const SOURCE_DIRECTORIES: [&str; 6] = ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
+const SOURCE_DIRECTORIES: [&str; 6] =
+    ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
 
 /// Checks the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = top(root)?;
-    for directory in SOURCE_DIRECTORIES.iter().filter(|directory| root.join(directory).is_dir()) {
+    for directory in SOURCE_DIRECTORIES
+        .iter()
+        .filter(|directory| root.join(directory).is_dir())
+    {
         for file in files(root, Path::new(directory), &[".rs", ".js", ".css", ".html"])? {
             // Reports from earlier runs are not source.
             if !file.starts_with("reports/runs") {

@@ -96,7 +96,11 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
         }
         let text = read(root, &file)?;
         let is_rust = file.extension().is_some_and(|extension| extension == "rs");
-        let found = if is_rust { in_rust(&text) } else { in_markdown(&text) };
+        let found = if is_rust {
+            in_rust(&text)
+        } else {
+            in_markdown(&text)
+        };
         findings.extend(found.into_iter().map(|(line, term, standard)| Finding {
             file: file.clone(),
             line,
@@ -120,7 +124,9 @@ fn in_rust(source: &str) -> Vec<Use<'_>> {
             "(" | "[" | "{" => brackets.push(token.text),
             ")" | "]" | "}" => drop(brackets.pop()),
             name => {
-                let standard = words(name).find_map(|word| replacement(word, &RETIRED).or_else(|| replacement(word, &RETIRED_NAMES)));
+                let standard = words(name).find_map(|word| {
+                    replacement(word, &RETIRED).or_else(|| replacement(word, &RETIRED_NAMES))
+                });
                 if let Some(standard) = standard
                     && !is_released(&tokens, index, brackets.last() == Some(&"{"))
                 {
@@ -142,7 +148,8 @@ fn is_released(tokens: &[Token<'_>], index: usize, is_in_braces: bool) -> bool {
     if VARIANTS.contains(&name) {
         return !["struct", "enum", "trait"].contains(&before);
     }
-    let is_labelled = is_in_braces && text(index + 1) == ":" && !["let", "mut", "|"].contains(&before);
+    let is_labelled =
+        is_in_braces && text(index + 1) == ":" && !["let", "mut", "|"].contains(&before);
     FIELDS.contains(&name) && (before == "." || is_labelled)
 }
 
@@ -157,7 +164,9 @@ fn in_prose<'a>(lines: impl Iterator<Item = (usize, &'a str)>) -> Vec<Use<'a>> {
     for (number, line) in lines {
         is_code ^= line.contains("```");
         let prose = line.split('`').step_by(2).filter(|_| !is_code);
-        for word in prose.flat_map(|text| text.split(|letter: char| !letter.is_alphanumeric() && letter != '_')) {
+        for word in prose
+            .flat_map(|text| text.split(|letter: char| !letter.is_alphanumeric() && letter != '_'))
+        {
             found.extend(replacement(word, &RETIRED).map(|standard| (number, word, standard)));
         }
     }
@@ -167,7 +176,9 @@ fn in_prose<'a>(lines: impl Iterator<Item = (usize, &'a str)>) -> Vec<Use<'a>> {
 /// Splits an identifier at underscores and at the capitals of camel case.
 fn words(name: &str) -> impl Iterator<Item = &str> {
     let chunks = name.as_bytes().chunk_by(|left, right| {
-        *left != b'_' && *right != b'_' && !(left.is_ascii_lowercase() && right.is_ascii_uppercase())
+        *left != b'_'
+            && *right != b'_'
+            && !(left.is_ascii_lowercase() && right.is_ascii_uppercase())
     });
     chunks.filter_map(|chunk| str::from_utf8(chunk).ok())
 }
@@ -175,8 +186,12 @@ fn words(name: &str) -> impl Iterator<Item = &str> {
 /// Returns the standard term if `word`, or its singular, is in `retired`.
 fn replacement(word: &str, retired: &[(&str, &'static str)]) -> Option<&'static str> {
     let singular = word.strip_suffix(['s', 'S']).unwrap_or(word);
-    let matches = |term: &str| word.eq_ignore_ascii_case(term) || singular.eq_ignore_ascii_case(term);
-    retired.iter().find(|(term, _)| matches(term)).map(|(_, standard)| *standard)
+    let matches =
+        |term: &str| word.eq_ignore_ascii_case(term) || singular.eq_ignore_ascii_case(term);
+    retired
+        .iter()
+        .find(|(term, _)| matches(term))
+        .map(|(_, standard)| *standard)
 }
 
 #[cfg(test)]
@@ -184,14 +199,23 @@ mod tests {
     use super::*;
 
     fn rejected(source: &str) -> Vec<&str> {
-        in_rust(source).into_iter().map(|(_, term, _)| term).collect()
+        in_rust(source)
+            .into_iter()
+            .map(|(_, term, _)| term)
+            .collect()
     }
 
     #[test]
     fn retired_terms_are_found_in_identifiers_and_comments() {
         assert_eq!(rejected("const STOP_PATIENCE: u8 = 1;"), ["STOP_PATIENCE"]);
-        assert_eq!(rejected("struct MemberDoors; enum Refusal {}"), ["MemberDoors", "Refusal"]);
-        assert_eq!(rejected("fn f(patience: u8) { let luck: u8 = 0; }"), ["patience", "luck"]);
+        assert_eq!(
+            rejected("struct MemberDoors; enum Refusal {}"),
+            ["MemberDoors", "Refusal"]
+        );
+        assert_eq!(
+            rejected("fn f(patience: u8) { let luck: u8 = 0; }"),
+            ["patience", "luck"]
+        );
         assert_eq!(rejected("/// Turns strangers away."), ["strangers"]);
     }
 

@@ -1,7 +1,7 @@
 //! Runs many seeds on all CPUs, and reruns a sample to check determinism.
 
 use super::outcome::{Determinism, Divergence, Outcome};
-use super::{Arguments, Target, Search, one};
+use super::{Arguments, Search, Target, one};
 use crate::worker::{AfterFailure, Job, Order, Worker};
 use crate::{Output, XtaskError, cargo, pool};
 use holdfast_record::{Lane, SeedRecord};
@@ -236,7 +236,10 @@ impl<'a> Hunt<'a> {
     /// is also an extra determinism check.
     fn page(&self, target: &Target, outcome: &mut Outcome) -> Result<(), XtaskError> {
         let shown = outcome.first_failure(target);
-        let Some(shown) = shown.or_else(|| outcome.eventful(target, REPORT_CANDIDATES)).cloned() else {
+        let Some(shown) = shown
+            .or_else(|| outcome.eventful(target, REPORT_CANDIDATES))
+            .cloned()
+        else {
             return Ok(());
         };
         let job = self.job(target, shown.seed..shown.seed + 1, Order::Up);
@@ -244,8 +247,11 @@ impl<'a> Hunt<'a> {
         outcome.shrink_first_failure(self.worker, target, None)?;
         let divergence = Divergence::between(&shown, &again);
         let mut checks = outcome.determinism.iter_mut();
-        let here = |d: &&mut Determinism| d.scenario == target.scenario && d.lane == target.info.lane;
-        let determinism = checks.find(here).expect("every target was checked for determinism");
+        let here =
+            |d: &&mut Determinism| d.scenario == target.scenario && d.lane == target.info.lane;
+        let determinism = checks
+            .find(here)
+            .expect("every target was checked for determinism");
         if let Some(divergence) = divergence
             && !determinism
                 .divergences
@@ -388,7 +394,10 @@ mod tests {
         ] {
             let divergence = Divergence::between(&first, &record(change));
             let second = divergence.expect("they differ").second;
-            assert!(second.ends_with(&format!("differing in {field}")), "{second}");
+            assert!(
+                second.ends_with(&format!("differing in {field}")),
+                "{second}"
+            );
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `cargo xtask merge`: one report and one verdict from the shards of a run.
 
-use super::{RunDirectory, Outcome, Target, Shard};
+use super::{Outcome, RunDirectory, Shard, Target};
 use crate::{Output, Verdict, XtaskError, parse_json, read_text};
 use holdfast_record::SeedRecord;
 use serde::{Deserialize, Serialize};

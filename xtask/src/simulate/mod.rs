@@ -18,7 +18,7 @@ mod workers;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
-pub use outcome::{Broken, Determinism, Divergence, RunDirectory, Outcome, Page, Unreached};
+pub use outcome::{Broken, Determinism, Divergence, Outcome, Page, RunDirectory, Unreached};
 pub use search::Search;
 pub use shard::Shard;
 pub use shrink::Smaller;

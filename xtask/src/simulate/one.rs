@@ -1,6 +1,6 @@
 //! Runs a single seed or plan and writes its HTML report.
 
-use super::outcome::{RunDirectory, Outcome};
+use super::outcome::{Outcome, RunDirectory};
 use super::{Arguments, Target, known, reproduce};
 use crate::XtaskError;
 use crate::worker::{AfterFailure, Job, Order, Worker};
@@ -124,7 +124,11 @@ pub(super) fn failed_variant(
         &again,
     )?;
     outcome.add_records(vec![record]);
-    outcome.failures.last_mut().expect("a failure was just recorded").reproduce = again;
+    outcome
+        .failures
+        .last_mut()
+        .expect("a failure was just recorded")
+        .reproduce = again;
     outcome.shrink_first_failure(worker, target, Some(&path))
 }
 

@@ -2,7 +2,7 @@
 
 use super::brief::Brief;
 use super::shrink::{Smaller, smaller};
-use super::{Target, Search, reproduce};
+use super::{Search, Target, reproduce};
 use crate::XtaskError;
 use crate::worker::{Cause, Source, Worker};
 use holdfast_record::{Lane, SeedRecord, Timeline};
@@ -203,7 +203,8 @@ impl Outcome {
             let mut counts = records.iter().filter_map(|r| r.marks.get(mark));
             if !counts.any(|count| *count > 0) {
                 let every = target.info.mark_every.get(mark);
-                let is_missed = every.is_some_and(|every| ran >= every.saturating_mul(MISSED_MARK_FACTOR));
+                let is_missed =
+                    every.is_some_and(|every| ran >= every.saturating_mul(MISSED_MARK_FACTOR));
                 self.unreached.push(Unreached {
                     scenario: target.scenario.clone(),
                     lane: target.info.lane,
@@ -285,7 +286,10 @@ impl Outcome {
         }
         let mut failures = self.failures.iter_mut();
         let this = |b: &&mut Broken| target.holds(&b.scenario, b.lane) && b.seed == seed;
-        failures.find(this).expect("the failure is recorded").smaller = smaller;
+        failures
+            .find(this)
+            .expect("the failure is recorded")
+            .smaller = smaller;
         Ok(())
     }
 
@@ -332,9 +336,10 @@ impl Outcome {
         let diverged = self.determinism.iter().any(|d| !d.divergences.is_empty());
         let missing = self.unreached.iter().any(|mark| mark.required);
         self.passed = self.failures.is_empty() && !diverged && !missing;
-        let lines = self.records.iter().map(|record| {
-            serde_json::to_string(record).expect("records have string keys") + "\n"
-        });
+        let lines = self
+            .records
+            .iter()
+            .map(|record| serde_json::to_string(record).expect("records have string keys") + "\n");
         let lines: String = lines.collect();
         self.folder.write("records.jsonl", lines.as_bytes())?;
         let parquet = self.folder.path("records.parquet");

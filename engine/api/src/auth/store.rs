@@ -135,7 +135,8 @@ impl<S: KeyStore> KeyStore for CachedKeys<S> {
             // Take the timestamp before the lookup, so that a concurrent change is still seen within the TTL.
             let requested_at = self.host.now();
             let known = self.store.find(id).await?;
-            self.lock().insert(requested_at, id, known.clone(), self.bound);
+            self.lock()
+                .insert(requested_at, id, known.clone(), self.bound);
             Ok(known)
         })
     }

@@ -423,11 +423,7 @@ impl Client {
         let shared = &self.shared;
         let rounds = attempt / shared.config.endpoints.len();
         let max_delay = MAX_BACKOFF.min(INITIAL_BACKOFF * 2u32.saturating_pow(rounds as u32));
-        let jitter = shared
-            .rng
-            .lock()
-            .expect("lock poisoned")
-            .next_u32();
+        let jitter = shared.rng.lock().expect("lock poisoned").next_u32();
         let delay = max_delay.mul_f64(0.5 + f64::from(jitter) / f64::from(u32::MAX) / 2.0);
         let resume = shared.host.now().saturating_add(delay);
         if resume >= deadline {
@@ -520,7 +516,10 @@ fn response_error(response: &Answer) -> ClientError {
         }
         Some(problem) => ClientError::Refused(problem),
         // The response is not from a node. It may be from a proxy that did forward the request.
-        None => ClientError::Unknown(format!("unexpected response with status {}", response.status)),
+        None => ClientError::Unknown(format!(
+            "unexpected response with status {}",
+            response.status
+        )),
     }
 }
 

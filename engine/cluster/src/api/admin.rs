@@ -141,7 +141,9 @@ impl State {
                 true => document,
                 false => openapi::open_to_all(document),
             };
-            serde_json::to_vec(&document).expect("the OpenAPI document serializes").into()
+            serde_json::to_vec(&document)
+                .expect("the OpenAPI document serializes")
+                .into()
         });
         json_response(document.clone())
     }

@@ -50,7 +50,8 @@ impl Backups {
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
         let (node, origin) = (self.node.clone(), self.origin.clone());
-        let ((result_sender, result_receiver), (chunks, body)) = (oneshot::channel(), mpsc::channel(BUFFERED_FRAMES));
+        let ((result_sender, result_receiver), (chunks, body)) =
+            (oneshot::channel(), mpsc::channel(BUFFERED_FRAMES));
         // Use a separate task, so that cleanup also runs if the client disconnects.
         self.node.host.spawn("backup", async move {
             match Backup::take(&node, origin, consistency, blobs).await {

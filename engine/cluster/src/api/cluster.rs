@@ -4,7 +4,7 @@ use super::{Call, Problem, ProblemKind, State, json_reply, to_problem};
 use crate::wire::cluster::{ClusterMember, ClusterReply, MemberRequest};
 use holdfast_api::{Query, ReplyBody};
 use holdfast_raft::Waiting;
-use holdfast_replica::{GroupCommand, MembershipError, MemberRole, MemberStatus, Status, meet};
+use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, Status, meet};
 use http::{Response, StatusCode};
 use std::time::Duration;
 
@@ -75,7 +75,10 @@ impl State {
         self.change_membership(GroupCommand::Remove { node }).await
     }
 
-    async fn change_membership(&self, command: GroupCommand) -> Result<Response<ReplyBody>, Problem> {
+    async fn change_membership(
+        &self,
+        command: GroupCommand,
+    ) -> Result<Response<ReplyBody>, Problem> {
         let until = self.host.now().saturating_add(CONTACT_TIMEOUT);
         let outcome = loop {
             let outcome = self.replica.change_group(command.clone()).await;
@@ -90,9 +93,9 @@ impl State {
                 MembershipError::Invalid => ProblemKind::BadRequest,
                 MembershipError::NotMember => ProblemKind::NotFound,
                 MembershipError::Full => ProblemKind::QuotaReached,
-                MembershipError::IsMember | MembershipError::LastVoter | MembershipError::NotAble => {
-                    ProblemKind::WrongStatus
-                }
+                MembershipError::IsMember
+                | MembershipError::LastVoter
+                | MembershipError::NotAble => ProblemKind::WrongStatus,
             };
             let node = match &command {
                 GroupCommand::Replace { old, .. } if why == MembershipError::NotMember => *old,

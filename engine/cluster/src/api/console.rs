@@ -49,12 +49,13 @@ pub const PATHS: &[Path] = &[
         operations: &[operation(|call| {
             let file_name = call.path.get("file");
             let file_name = std::str::from_utf8(&file_name).unwrap_or_default();
-            let response = find_file(state(&call).maintenance.catalog.services, file_name).map(|text| match file_name
-                .ends_with(".css")
-            {
-                true => file("text/css", text),
-                false => file("text/javascript", text),
-            });
+            let response =
+                find_file(state(&call).maintenance.catalog.services, file_name).map(|text| {
+                    match file_name.ends_with(".css") {
+                        true => file("text/css", text),
+                        false => file("text/javascript", text),
+                    }
+                });
             let none = || Problem::new(ProblemKind::NotFound, "console file not found");
             Box::pin(std::future::ready(response.ok_or_else(none)))
         })],

@@ -78,7 +78,11 @@ pub fn start(
     planted: &Planted,
     (pulse, address): (Arc<Pulse>, SocketAddr),
 ) -> Dispatcher {
-    let (host, replica, groups) = (&maintenance.host, maintenance.replica.clone(), &maintenance.groups);
+    let (host, replica, groups) = (
+        &maintenance.host,
+        maintenance.replica.clone(),
+        &maintenance.groups,
+    );
     let services = maintenance.catalog.services;
     let limits = &config.limits;
     let listeners = Listeners::new(limits.watches);

@@ -180,7 +180,10 @@ const ADD_MEMBER: Operation = Operation {
         about: "The node ID and its peer address.",
     }),
     reply: ACCEPTED,
-    refusals: &[REPLICA_ERRORS, &[P::NotFound, P::WrongStatus, P::QuotaReached]],
+    refusals: &[
+        REPLICA_ERRORS,
+        &[P::NotFound, P::WrongStatus, P::QuotaReached],
+    ],
     run: |call| Box::pin(state(&call).add_member(call)),
 };
 

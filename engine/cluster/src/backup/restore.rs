@@ -75,7 +75,8 @@ pub fn restore(
     };
     ensure_unused(disk, data_dir)?;
     check(disk, backup)?;
-    disk.create_dir(data_dir).map_err(|error| write_error(&error))?;
+    disk.create_dir(data_dir)
+        .map_err(|error| write_error(&error))?;
     let lock = disk
         .lock(&data_dir.join("lock"))
         .map_err(|error| match error.kind() {
@@ -155,7 +156,12 @@ fn fill(
         };
         let directory = data_dir.join(GROUP).join(name);
         let options = store_options(record.identity(first), node);
-        restored((), position, 0).write(disk, &directory, options, &directory.join(STAGING_FILE))?;
+        restored((), position, 0).write(
+            disk,
+            &directory,
+            options,
+            &directory.join(STAGING_FILE),
+        )?;
         groups.insert(name.clone(), record);
     }
     let (cluster_id, directory) = (target.birth.max(1), replica_of(data_dir));

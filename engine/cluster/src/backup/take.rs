@@ -30,7 +30,10 @@ impl Taken {
         consistency: Consistency,
         temp_path: PathBuf,
     ) -> Result<(Taken, S), Problem> {
-        let captured = replica.capture(consistency, temp_path).await.map_err(unread)?;
+        let captured = replica
+            .capture(consistency, temp_path)
+            .await
+            .map_err(unread)?;
         let captured = captured.map_err(|error| {
             Problem::new(
                 ProblemKind::Unavailable,
@@ -108,7 +111,8 @@ impl Backup {
             files.push((format!("{GROUP}{name}"), file));
             groups.insert(name, Place { number, ..position });
         }
-        let (mut main, keys) = Taken::of(&node.replica, consistency, temp_path_of(node, TABLES)).await?;
+        let (mut main, keys) =
+            Taken::of(&node.replica, consistency, temp_path_of(node, TABLES)).await?;
         // After a restart, an on-disk state machine is ahead of its log until a leader confirms those entries. If
         // restored that way, it would skip new entries up to that index.
         for position in groups.values_mut().chain([&mut main.position]) {

@@ -35,7 +35,9 @@ pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError 
                 .and_then(|line| line.split_once('='))
                 .map(|(key, _)| format!("`{}`{in_section}: ", key.trim()));
             let written = line.and_then(|line| text.lines().nth(line - 1));
-            let why = written.and_then(common_mistake).unwrap_or(error.message().trim());
+            let why = written
+                .and_then(common_mistake)
+                .unwrap_or(error.message().trim());
             format!("{}{why}", key.unwrap_or_default())
         }
     };

@@ -83,9 +83,9 @@ impl Reading {
     fn of_leader(&self, status: &Status) -> Option<Alarm> {
         let handshakes = match self.failed_handshakes {
             0 => String::new(),
-            count => format!(
-                ", and {count} peer handshakes have failed because of keys or certificates"
-            ),
+            count => {
+                format!(", and {count} peer handshakes have failed because of keys or certificates")
+            }
         };
         let detail =
             format!("this node has no known leader{handshakes}. See its log for the cause");

@@ -2,7 +2,7 @@
 
 use crate::{config::Config, lineage::same_cluster_check, replica::VERSION_TIMEOUT};
 use holdfast_kv::Kv;
-use holdfast_replica::{SameClusterCheck, Met, ReplicaHandle, meet};
+use holdfast_replica::{Met, ReplicaHandle, SameClusterCheck, meet};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},
@@ -50,6 +50,8 @@ impl SplitBrainDetector {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<u64>> {
-        self.conflicting_peers.lock().expect("no panic under this lock")
+        self.conflicting_peers
+            .lock()
+            .expect("no panic under this lock")
     }
 }

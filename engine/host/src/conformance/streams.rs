@@ -1,6 +1,6 @@
 //! Conformance tests for opening and closing streams.
 
-use super::{TIMEOUT, Site, on, once, table};
+use super::{Site, TIMEOUT, on, once, table};
 use crate::{Host, Listener, Stream};
 use std::{collections::BTreeSet, io, net::SocketAddr, time::Duration};
 use tokio::{
@@ -240,10 +240,7 @@ async fn a_dropped_connect_is_undone(site: Site) {
             .await
             .expect("accept: what others dropped is not its error");
         let mut received = Vec::new();
-        match site
-            .within_timeout(stream.read_to_end(&mut received))
-            .await
-        {
+        match site.within_timeout(stream.read_to_end(&mut received)).await {
             Ok(_) if received == b"real" => break,
             Ok(read) => assert_eq!(read, 0, "a dropped connect sends nothing"),
             Err(error) => assert_gone(&error),
@@ -312,9 +309,7 @@ async fn reading_from_a_dropped_peer_ends(site: Site) {
         })
         .await;
     let mut received = Vec::new();
-    let read = site
-        .within_timeout(stream.read_to_end(&mut received))
-        .await;
+    let read = site.within_timeout(stream.read_to_end(&mut received)).await;
     if let Err(error) = read {
         assert_eq!(
             error.kind(),

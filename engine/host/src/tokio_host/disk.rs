@@ -65,9 +65,7 @@ impl Files {
     }
 
     fn table(&self) -> MutexGuard<'_, OpenFiles> {
-        self.open
-            .lock()
-            .expect("open file table lock poisoned")
+        self.open.lock().expect("open file table lock poisoned")
     }
 
     fn insert(&self, file: File) -> FileId {
@@ -200,10 +198,7 @@ impl Disk for OsDisk {
 
     fn sync(&mut self, file: FileId) -> io::Result<()> {
         let open = self.files.get(file)?;
-        let mut failed = open
-            .failed_sync
-            .lock()
-            .expect("file sync lock poisoned");
+        let mut failed = open.failed_sync.lock().expect("file sync lock poisoned");
         if let Some(kind) = *failed {
             return Err(io::Error::new(
                 kind,

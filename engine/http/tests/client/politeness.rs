@@ -1,6 +1,6 @@
 use crate::support::*;
 use holdfast_host::{BoxFuture, Moment, TaskEnd};
-use holdfast_http::{ClientConfig, FetchError, Gate, Origin, GateError, Request, Stage};
+use holdfast_http::{ClientConfig, FetchError, Gate, GateError, Origin, Request, Stage};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,

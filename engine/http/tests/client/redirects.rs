@@ -1,6 +1,6 @@
 use crate::support::*;
 use holdfast_host::BoxFuture;
-use holdfast_http::{ClientConfig, CookieJar, FetchError, Gate, Hop, OpenGate, GateError, Request};
+use holdfast_http::{ClientConfig, CookieJar, FetchError, Gate, GateError, Hop, OpenGate, Request};
 use http::Method;
 use std::sync::{
     Arc, Mutex,

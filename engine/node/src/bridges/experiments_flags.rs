@@ -1,7 +1,7 @@
 //! Lets experiments change flags, and records flag evaluations as exposures.
 
 use holdfast_api::{Planted, launch::StartContext};
-use holdfast_experiments::{Experiments, FlagChange, FlagTables, ExperimentsHandle, Refresh};
+use holdfast_experiments::{Experiments, ExperimentsHandle, FlagChange, FlagTables, Refresh};
 use holdfast_flags_service::{
     LiveFlags,
     holds::{Edit, Overlay, is_off},

@@ -1,7 +1,7 @@
 //! Books invoice entries in the ledger.
 
 use holdfast_api::{
-    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext,
+    Backend, Consistency, Parts, Problem, ProblemKind, RequestContext, Typed, launch::StartContext,
 };
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, types::Entry};

@@ -1,7 +1,7 @@
 //! Books payout transfers in the ledger.
 
 use holdfast_api::{
-    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind, Typed,
+    Backend, Consistency, Parts, Problem, ProblemKind, RequestContext, Typed,
     backend::unread,
     launch::{Launcher, NodeSettings, StartContext, Step},
 };

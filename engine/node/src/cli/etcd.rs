@@ -81,7 +81,9 @@ impl Etcd {
                 crate::cli::process::run_node(launcher.log_format, |host| live(host, launcher))
             }
             Err(messages) => {
-                messages.lines().for_each(|message| eprintln!("error: {message}"));
+                messages
+                    .lines()
+                    .for_each(|message| eprintln!("error: {message}"));
                 ExitCode::from(2)
             }
         }
@@ -90,7 +92,8 @@ impl Etcd {
     fn read(self) -> Result<Asked, String> {
         let arguments = self.flags.into_iter().map(OsString::into_string);
         let arguments: Result<Vec<String>, _> = arguments.collect();
-        let arguments = arguments.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
+        let arguments =
+            arguments.map_err(|word| format!("{} is not valid UTF-8", word.display()))?;
         Asked::read(&arguments, &os::variables())
     }
 }

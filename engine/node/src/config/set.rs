@@ -141,7 +141,13 @@ fn put(table: &mut Table, path: &[String], value: Value) {
             if !inner.is_table() {
                 *inner = Table::new().into();
             }
-            put(inner.as_table_mut().expect("the entry was just made a table"), rest, value);
+            put(
+                inner
+                    .as_table_mut()
+                    .expect("the entry was just made a table"),
+                rest,
+                value,
+            );
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use super::open_data_dir;
 use crate::{
-    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, test_hooks::TestHooks,
-    setup::replica_config,
+    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, setup::replica_config,
+    test_hooks::TestHooks,
 };
 use holdfast_api::launch::tables_opener;
 use holdfast_cluster::{disk_group::shorten_log, folder::DataFolder};

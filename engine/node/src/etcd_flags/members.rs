@@ -16,7 +16,11 @@ const CONTACT_ATTEMPTS: u32 = 10;
 const CONTACT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Sets the node ID, cluster and members in the configuration from an existing data directory.
-pub fn resume(flags: &Flags, config: &mut NodeConfig, remembered: Remembered) -> Result<(), String> {
+pub fn resume(
+    flags: &Flags,
+    config: &mut NodeConfig,
+    remembered: Remembered,
+) -> Result<(), String> {
     let Remembered { node, mut cluster } = remembered;
     let own = advertised(flags)?.map(|url| url.address);
     let own = own.or_else(|| cluster.peers.remove(&node));

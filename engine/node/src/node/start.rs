@@ -5,9 +5,9 @@ use crate::{
     api::Api,
     config::NodeConfig,
     error::NodeError,
-    test_hooks::TestHooks,
     services::CATALOG,
     setup::{open_tables, replica_config},
+    test_hooks::TestHooks,
 };
 use holdfast_api::{
     Server, ServerStats,
@@ -18,8 +18,8 @@ use holdfast_cluster::{
     credentials::Credentials,
     folder::DataFolder,
     groups::{Groups, Starter},
-    replica::version_query,
     maintenance::Maintenance,
+    replica::version_query,
 };
 use holdfast_host::{Host, TaskHandle};
 use holdfast_kv::{Kv, etcd::Pulse};
@@ -93,7 +93,16 @@ pub(super) async fn serve(
     }
 
     let pulse = Pulse::new(hooks.observer.clone());
-    let (starter, tables) = join(host, config, data_dir, join_info, &credentials, &hooks, &pulse).await?;
+    let (starter, tables) = join(
+        host,
+        config,
+        data_dir,
+        join_info,
+        &credentials,
+        &hooks,
+        &pulse,
+    )
+    .await?;
     let data_id = persist_data_id(host, data_dir, starter.first.disk().standing());
 
     let base = config.base();
@@ -109,9 +118,12 @@ pub(super) async fn serve(
         &hooks.planted,
         (pulse, address),
     );
-    let api = Api { dispatcher, maintenance }
-        .with_audit(hooks.audit)
-        .with_grpc(hooks.grpc);
+    let api = Api {
+        dispatcher,
+        maintenance,
+    }
+    .with_audit(hooks.audit)
+    .with_grpc(hooks.grpc);
 
     setup.resources.insert(starter.clone());
     let mut context = StartContext {

@@ -102,10 +102,12 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Returns the values of a key and the causal context for the next write.
     pub fn get(&self, key: &K) -> (Vec<&V>, Clock<u64>) {
-        self.keys.get(key).map_or_else(Default::default, |siblings| {
-            let values = siblings.values().iter().map(|(_, value)| value);
-            (values.collect(), siblings.context())
-        })
+        self.keys
+            .get(key)
+            .map_or_else(Default::default, |siblings| {
+                let values = siblings.values().iter().map(|(_, value)| value);
+                (values.collect(), siblings.context())
+            })
     }
 
     /// Writes a value, replacing those covered by `context`. Returns its dot.

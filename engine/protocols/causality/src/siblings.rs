@@ -62,7 +62,8 @@ impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
         let new = other.values.iter().filter(|(dot, _)| !is_known(dot));
         let new: Vec<_> = new.cloned().collect();
         let has = |dot: &(N, u64)| other.values.iter().any(|(one, _)| one == dot);
-        let is_removed = |dot: &(N, u64)| (other.clock.covers(dot) || others.covers(dot)) && !has(dot);
+        let is_removed =
+            |dot: &(N, u64)| (other.clock.covers(dot) || others.covers(dot)) && !has(dot);
         self.values.retain(|(dot, _)| !is_removed(dot));
         self.values.extend(new);
         self.clock.merge(&other.clock);

@@ -64,7 +64,8 @@ impl Document {
             let waiting = std::mem::take(&mut self.waiting);
             let mut all = Update::default();
             for one in &waiting {
-                let update = Update::decode(&one.update).expect("pending updates were encoded locally");
+                let update =
+                    Update::decode(&one.update).expect("pending updates were encoded locally");
                 all.blocks.extend(update.blocks);
                 for (client, ranges) in update.deletions.0 {
                     all.deletions.0.entry(client).or_default().extend(ranges);

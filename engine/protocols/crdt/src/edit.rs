@@ -360,7 +360,11 @@ impl Edit<'_> {
 
     /// Finishes the edit. Returns the update for other replicas, or `None` if nothing changed.
     pub fn finish(self) -> Option<Vec<u8>> {
-        let mut deletions = self.document.edit_deletions.take().expect("an edit is in progress");
+        let mut deletions = self
+            .document
+            .edit_deletions
+            .take()
+            .expect("an edit is in progress");
         self.document.removed = None;
         deletions.join();
         let known = self.document.clients[self.client as usize].known;
@@ -587,8 +591,13 @@ impl Document {
     /// Returns the name and value of a mark.
     pub(crate) fn mark_of(&self, item: &Item) -> (String, Value) {
         let mut reader = Reader(self.held(item));
-        let name = reader.text().expect("content was validated when it was decoded").to_owned();
-        let value = reader.text().expect("content was validated when it was decoded");
+        let name = reader
+            .text()
+            .expect("content was validated when it was decoded")
+            .to_owned();
+        let value = reader
+            .text()
+            .expect("content was validated when it was decoded");
         (name, json::parse(value).unwrap_or_default())
     }
 }

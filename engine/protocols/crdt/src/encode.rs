@@ -62,7 +62,9 @@ impl Document {
                 let owner = &self.types[list.owner as usize];
                 run.parent = match owner.item {
                     NONE => Parent::Root(&owner.name),
-                    item => Parent::Unit(id(self.items[item as usize].first).expect("an item has a first unit")),
+                    item => Parent::Unit(
+                        id(self.items[item as usize].first).expect("an item has a first unit"),
+                    ),
                 };
             }
             match item.kind {

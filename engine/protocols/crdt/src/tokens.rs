@@ -91,7 +91,10 @@ impl Document {
         let last = self.lists[list as usize].last;
         let item = self.items.get(last as usize).filter(|_| last != NONE)?;
         let is_value = item.kind == Kind::Any;
-        is_value.then(|| Any::read(&mut Reader(self.held(item))).expect("content was validated when it was decoded"))
+        is_value.then(|| {
+            Any::read(&mut Reader(self.held(item)))
+                .expect("content was validated when it was decoded")
+        })
     }
 
     fn author_values(&self, map: &str, path: &[Value]) -> Vec<Any> {

@@ -15,7 +15,8 @@ const MAX_ROUTED: usize = 16;
 ///
 /// The hash uses the low byte of each UTF-16 code unit of the lower-cased word, as other servents do.
 pub fn hash(word: &str) -> u32 {
-    let mix = |folded, (position, byte): (usize, u8)| folded ^ u32::from(byte) << (position % 4 * 8);
+    let mix =
+        |folded, (position, byte): (usize, u8)| folded ^ u32::from(byte) << (position % 4 * 8);
     let folded: u32 = match word.is_ascii() {
         true => word
             .bytes()

@@ -74,8 +74,8 @@ mod store_mutant;
 mod table;
 pub mod token;
 
-pub use compat::*;
 pub use codec_mutant::CodecMutant;
+pub use compat::*;
 pub use config::{Config, MAX_PATHS, Mutant, Nanos};
 pub use expiry::SWEEP_INTERVAL;
 pub use id::{Distance, Id, IdError};
@@ -89,5 +89,6 @@ pub use saved::{SAVED_LIMIT_BYTES, Saved, SavedError};
 pub use server::Sibling;
 pub use store_mutant::StoreMutant;
 pub use table::{
-    BAD_AFTER, Health, Heard, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER, RoundTrips, Table,
+    BAD_AFTER, Health, Heard, MAX_REPLACEMENTS, QUESTIONABLE_AFTER, REFRESH_AFTER, RoundTrips,
+    Table,
 };

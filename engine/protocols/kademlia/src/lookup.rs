@@ -459,7 +459,8 @@ impl<A: Endpoint> Lookup<A> {
 
     fn responders_by_distance(&self) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Responded).collect();
+        let mut answered: Vec<&Candidate<A>> =
+            all.filter(|c| c.state == State::Responded).collect();
         answered.sort_unstable_by_key(|candidate| candidate.distance);
         answered
     }
@@ -510,7 +511,8 @@ impl<A: Endpoint> Lookup<A> {
     /// Returns the first k nodes that responded.
     fn first(&self, config: &Config) -> Vec<&Candidate<A>> {
         let all = self.paths.iter().flatten();
-        let mut answered: Vec<&Candidate<A>> = all.filter(|c| c.state == State::Responded).collect();
+        let mut answered: Vec<&Candidate<A>> =
+            all.filter(|c| c.state == State::Responded).collect();
         let after = |step: u16| self.steps[usize::from(step)].answered_after;
         answered.sort_by_key(|candidate| candidate.step.and_then(after));
         answered.truncate(config.k);
@@ -519,7 +521,11 @@ impl<A: Endpoint> Lookup<A> {
 
     /// Counts a store request that was rejected with this error code.
     pub fn record_rejection(&mut self, number: i64) {
-        match self.rejections.iter_mut().find(|(known, _)| *known == number) {
+        match self
+            .rejections
+            .iter_mut()
+            .find(|(known, _)| *known == number)
+        {
             Some((_, count)) => *count += 1,
             None => self.rejections.push((number, 1)),
         }

@@ -1,7 +1,7 @@
 //! A DHT node for one address family: sends and serves queries, and maintains the routing table.
 
-mod steps;
 mod maintenance;
+mod steps;
 
 pub use maintenance::MAX_REFRESHES;
 
@@ -221,12 +221,22 @@ impl<A: Endpoint> Node<A> {
         rng: &mut dyn RngCore,
         out: &mut Outbox<A>,
     ) -> Result<LookupId, Refused> {
-        let requested = self.lookups.iter().filter(|(reason, _)| *reason == LookupReason::Requested);
+        let requested = self
+            .lookups
+            .iter()
+            .filter(|(reason, _)| *reason == LookupReason::Requested);
         if requested.count() >= self.config.lookups {
             return Err(Refused::Busy);
         }
         let target = request.target().map_err(Refused::Invalid)?;
-        Ok(self.begin(now, LookupReason::Requested, (target, request), named, rng, out))
+        Ok(self.begin(
+            now,
+            LookupReason::Requested,
+            (target, request),
+            named,
+            rng,
+            out,
+        ))
     }
 
     pub(crate) fn begin(
@@ -666,7 +676,10 @@ impl<A: Endpoint> Node<A> {
             self.rpcs.len() <= crate::rpc::MAX_UNDER_WAY,
             "too many in-flight queries"
         );
-        let own = self.lookups.iter().filter(|(reason, _)| *reason != LookupReason::Requested);
+        let own = self
+            .lookups
+            .iter()
+            .filter(|(reason, _)| *reason != LookupReason::Requested);
         // Allow one more for the join lookup.
         assert!(
             own.count() <= MAX_REFRESHES + 1,

@@ -123,7 +123,8 @@ impl<A: Endpoint> Pacer<A> {
                 *full_at = full_at.saturating_sub(span);
             }
         }
-        cancelled.into_iter()
+        cancelled
+            .into_iter()
             .map(|(_, transaction)| transaction)
             .collect()
     }

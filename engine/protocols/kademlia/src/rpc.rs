@@ -5,7 +5,7 @@ use crate::{
     config::{Config, MILLISECOND, Mutant, Nanos, SECOND},
     krpc::Endpoint,
     output::LookupId,
-    table::{SOFT_TIMEOUT_RANGE, RoundTrips},
+    table::{RoundTrips, SOFT_TIMEOUT_RANGE},
 };
 use holdfast_planted::planted;
 

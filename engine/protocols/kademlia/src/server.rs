@@ -218,11 +218,17 @@ impl<A: Endpoint> Node<A> {
         self.send(context.now, context.from, response, out);
     }
 
-    fn stored(&mut self, context: &QueryContext<'_, A>, stored: Result<(), ErrorCode>, out: &mut Outbox<A>) {
+    fn stored(
+        &mut self,
+        context: &QueryContext<'_, A>,
+        stored: Result<(), ErrorCode>,
+        out: &mut Outbox<A>,
+    ) {
         match stored {
             Ok(()) => {
                 // A valid token verifies the sender's address.
-                self.proven.add(context.now, context.from, self.config.proven);
+                self.proven
+                    .add(context.now, context.from, self.config.proven);
                 self.send_reply(context, Reply::new(self.id), out);
             }
             Err(code) => self.send_error(context, code, out),

@@ -357,8 +357,9 @@ impl<A: Endpoint> Table<A> {
 
     fn insert(&mut self, bucket: usize, entry: Entry<A>) {
         let end = usize::from(self.buckets[bucket].end);
-        self.replacements
-            .retain(|replacement| replacement.id != entry.contact.id && replacement.address != entry.contact.address);
+        self.replacements.retain(|replacement| {
+            replacement.id != entry.contact.id && replacement.address != entry.contact.address
+        });
         if self.entries.len() == self.entries.capacity() {
             // Grow in small steps: a table's size is stable, so doubling would waste memory.
             self.entries.reserve_exact(GROWS_BY);
@@ -426,11 +427,16 @@ impl<A: Endpoint> Table<A> {
 
     /// Adds a contact to the replacement cache, which keeps the newest contacts of each bucket.
     fn add_replacement(&mut self, contact: Contact<A>, config: &Config) {
-        self.replacements
-            .retain(|replacement| replacement.id != contact.id && replacement.address != contact.address);
+        self.replacements.retain(|replacement| {
+            replacement.id != contact.id && replacement.address != contact.address
+        });
         let bucket = self.bucket_of(contact.id);
         let is_here = |replacement: &Contact<A>| self.bucket_of(replacement.id) == bucket;
-        let here = self.replacements.iter().filter(|replacement| is_here(replacement)).count();
+        let here = self
+            .replacements
+            .iter()
+            .filter(|replacement| is_here(replacement))
+            .count();
         let oldest = match here >= config.k {
             true => self.replacements.iter().position(is_here),
             false => (self.replacements.len() >= MAX_REPLACEMENTS).then_some(0),
@@ -444,7 +450,8 @@ impl<A: Endpoint> Table<A> {
     /// Records a failed query to a contact. May return a replacement candidate, which takes the slot once it responds
     /// again.
     pub fn failed(&mut self, contact: &Contact<A>) -> Option<Contact<A>> {
-        self.replacements.retain(|replacement| replacement != contact);
+        self.replacements
+            .retain(|replacement| replacement != contact);
         let index = self.position(contact.id)?;
         let entry = &mut self.entries[index];
         if entry.contact.address != contact.address {

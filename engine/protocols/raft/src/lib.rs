@@ -76,6 +76,7 @@
 
 mod config;
 mod configuration;
+mod dedup;
 mod leader;
 mod log;
 mod message;
@@ -84,7 +85,6 @@ mod progress;
 pub mod quorum;
 mod raft;
 mod reads;
-mod dedup;
 
 pub use config::{Config, ConfigError, Mutant};
 pub use configuration::{Change, ChangeError, Configuration, GroupChange, Joint, Transition};

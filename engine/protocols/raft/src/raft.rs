@@ -13,18 +13,18 @@ pub use joining::Waiting;
 use crate::{
     Body, Config, ConfigError, Configuration, Entry, Event, HardState, Index, Membership, Message,
     Mutant, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
+    dedup::SeenProposals,
     log::RaftLog,
     progress::Mode,
     reads::{Read, Reads},
-    dedup::SeenProposals,
 };
 use bytes::Bytes;
 use election::{Campaign, campaign_role};
 use holdfast_planted::planted;
 use joining::{Admission, DISMISSED, JoinResponse, Joining};
+use quiescence::Quiescence;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use quiescence::Quiescence;
 use std::{collections::VecDeque, sync::Arc};
 
 /// The role of a replica in its current term.
@@ -280,7 +280,10 @@ impl Raft {
 
     /// Handles a message from a peer. Stale, duplicate and malformed messages are ignored.
     pub fn handle_message(&mut self, now: Nanos, message: Message) {
-        if message.to == self.config.id && message.from != self.config.id && is_well_formed(&message) {
+        if message.to == self.config.id
+            && message.from != self.config.id
+            && is_well_formed(&message)
+        {
             let (from, term) = (message.from, message.term);
             self.wake_for(now, &message);
             match message.body {
@@ -337,7 +340,10 @@ impl Raft {
 
     /// Reports that the write with this id and all earlier writes are durable.
     pub fn handle_persisted(&mut self, now: Nanos, id: u64) {
-        let mark = self.inflight_persists.pop_front().expect("a write is in flight");
+        let mark = self
+            .inflight_persists
+            .pop_front()
+            .expect("a write is in flight");
         assert_eq!(
             mark.id, id,
             "writes must complete in the order in which they were submitted"

@@ -3,23 +3,24 @@ mod files;
 mod handle;
 mod outputs;
 mod propose;
+mod report;
 mod snapshots;
 mod stop;
-mod report;
 
 use crate::{
     Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Rejection,
     Replica, ReplicaConfig, RequestError, Session, Standing, StartError, StateMachine, Status,
     StorageStatus, Store, StoreError, StoreOptions, Timings,
     disk_task::{self, CallWork, DiskRequest, DiskTask, Work},
+    exclusion,
     groups::Beside,
     hints::PeerHints,
-    exclusion,
     snapshot::WholeSnapshot,
     stall::Writes,
     storage::{Done, Storage, Stored},
     transport::{
-        Arrival, Callable, Callers, GroupEndpoint, DirectoryIds, Gossip, Last, Link, Outboxes, PeerPort,
+        Arrival, Callable, Callers, DirectoryIds, Gossip, GroupEndpoint, Last, Link, Outboxes,
+        PeerPort,
     },
 };
 use bytes::Bytes;

@@ -2,8 +2,8 @@
 //! The first group records which groups exist, and all groups have the same members as the first.
 
 use crate::{
-    Cluster, Consistency, Extras, GroupRecord, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
-    ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
+    Cluster, Consistency, Extras, GroupCommand, GroupRecord, MemberRole, Reach, RecoveryId,
+    Replica, ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
     StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, stall::Writes,
     transport::PeerPort,
 };
@@ -107,7 +107,14 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (directory, initial_members) = (config.directory.clone(), record.founders.clone());
         let (recovery, template) = (link.recovery, machine.clone());
         let recovered = self.host.blocking(move |disk| {
-            recover_too(disk, &directory, recovery, options, template, &initial_members)
+            recover_too(
+                disk,
+                &directory,
+                recovery,
+                options,
+                template,
+                &initial_members,
+            )
         });
         recovered.await.map_err(failed)?;
         // Addresses from the log are already known as hints. Prefer the configured ones, which are the only correct
@@ -172,7 +179,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 let name = config.name.clone();
                 // If the proposal is rejected or lost, it is retried.
                 let _ = self
-                    .change_group(GroupCommand::Found { name, founders: initial_members })
+                    .change_group(GroupCommand::Found {
+                        name,
+                        founders: initial_members,
+                    })
                     .await;
             }
         }
@@ -252,7 +262,13 @@ fn recover_too<S: StateMachine>(
         return Ok(());
     }
     if known.is_some() {
-        let data = reach(disk, directory, options.clone(), machine.clone(), initial_members)?;
+        let data = reach(
+            disk,
+            directory,
+            options.clone(),
+            machine.clone(),
+            initial_members,
+        )?;
         if data.last_index > 0 {
             go_on_alone(disk, directory, options, machine, initial_members, true)?;
         }

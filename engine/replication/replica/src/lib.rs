@@ -17,6 +17,7 @@ mod disk_machine;
 mod disk_task;
 mod driver;
 mod envelope;
+mod exclusion;
 mod groups;
 mod hints;
 mod members;
@@ -24,7 +25,6 @@ mod message;
 mod mutant;
 mod observer;
 mod recovery;
-mod exclusion;
 mod segment_files;
 mod segment_machine;
 mod sessions;
@@ -44,9 +44,9 @@ mod transfer;
 mod transport;
 mod wire;
 
-pub use compat::*;
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, Restored};
+pub use compat::*;
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,
     SharedFiles,
@@ -54,19 +54,19 @@ pub use disk_machine::{
 pub use disk_task::{DiskAccess, DiskHandle, Standing};
 pub use driver::{Cluster, ReplicaHandle};
 pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
+pub use exclusion::refuse;
 pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
-pub use members::{GroupRecord, GroupCommand, MembershipError, Members};
+pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
 pub use message::Message;
 pub use mutant::Mutant;
 pub use observer::Observer;
 pub use recovery::{Reach, RecoveryId, go_on_alone, left_behind, reach};
-pub use exclusion::refuse;
 pub use segment_files::SegmentFiles;
 pub use segment_machine::SegmentMachine;
 pub use sessions::{MAX_KEPT_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};
 pub use settings::{Consistency, Rejection, Settings};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
-pub use start::{Extras, SameClusterCheck, ReplicaConfig, StartError};
+pub use start::{Extras, ReplicaConfig, SameClusterCheck, StartError};
 pub use state::{Applied, Outcome, State};
 pub use state_files::{ReadError, SnapshotSource, StateFiles, state_folder};
 pub use state_machine::{Command, CorruptSnapshot, FIRST_MACHINE, StateMachine};

@@ -145,7 +145,11 @@ pub(crate) enum Step {
 
 impl Members {
     /// Creates the members of a group that is bootstrapped from restored data at entry `index`.
-    pub(crate) fn restored(cluster_id: u64, groups: BTreeMap<String, GroupRecord>, index: Index) -> Self {
+    pub(crate) fn restored(
+        cluster_id: u64,
+        groups: BTreeMap<String, GroupRecord>,
+        index: Index,
+    ) -> Self {
         Members {
             is_able: true,
             cluster_id,
@@ -265,7 +269,10 @@ impl Members {
                 };
                 return Ok(());
             }
-            GroupCommand::Found { name, founders: initial_members } => {
+            GroupCommand::Found {
+                name,
+                founders: initial_members,
+            } => {
                 return self.found(name, initial_members, group, index);
             }
             GroupCommand::Follow { since, members } => return self.follow(since, members, group),
@@ -311,8 +318,15 @@ impl Members {
             return Ok(());
         }
         let is_rising = initial_members.windows(2).all(|pair| pair[0] < pair[1]);
-        let may_begin = is_rising && initial_members.iter().all(|node| group.voters.contains(node));
-        if !may_begin || initial_members.is_empty() || name.is_empty() || name.len() > MAX_GROUP_NAME {
+        let may_begin = is_rising
+            && initial_members
+                .iter()
+                .all(|node| group.voters.contains(node));
+        if !may_begin
+            || initial_members.is_empty()
+            || name.is_empty()
+            || name.len() > MAX_GROUP_NAME
+        {
             return Err(MembershipError::Invalid);
         }
         if self.groups.len() >= MAX_GROUPS {
@@ -711,7 +725,10 @@ mod tests {
         members
             .apply(moved.clone(), &group, 1)
             .expect("it may move");
-        assert_eq!(members.apply(moved, &group, 1), Err(MembershipError::IsMember));
+        assert_eq!(
+            members.apply(moved, &group, 1),
+            Err(MembershipError::IsMember)
+        );
         assert!(!members.has_work(&group));
         assert_eq!(members.addresses().next(), Some((2, "elsewhere:7481")));
     }

@@ -36,8 +36,9 @@ impl SegmentFiles {
             && self.mends
             && note_damage(disk, &self.directory, file).unwrap_or(false)
         {
-            let why =
-                format!("{message}. The file will be fetched from another member at the next start");
+            let why = format!(
+                "{message}. The file will be fetched from another member at the next start"
+            );
             let _ = self.damage.set(why);
         }
         DiskMachineError(message)

@@ -140,7 +140,9 @@ impl Sessions {
         self.forgotten = used_at;
         self.by_use.remove(&used_at);
         let remembered = self.clients.remove(&client);
-        self.bytes -= remembered.expect("every entry in `by_use` has a client").bytes();
+        self.bytes -= remembered
+            .expect("every entry in `by_use` has a client")
+            .bytes();
     }
 
     /// Returns the number of sessions in the table.

@@ -1,5 +1,5 @@
 use crate::{
-    Command, CorruptSnapshot, DiskCommand, Envelope, MembershipError, Members, Mutant, ReadError,
+    Command, CorruptSnapshot, DiskCommand, Envelope, Members, MembershipError, Mutant, ReadError,
     RequestId, Restored, SnapshotSource, StateFiles, StateMachine, Target,
     recovery::ALONE,
     sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},

@@ -412,12 +412,18 @@ impl<S: StateMachine> Store<S> {
             resumed = incoming.received > 0;
             self.incoming = Some(incoming);
         }
-        let incoming = self.incoming.as_mut().expect("the transfer was started above");
+        let incoming = self
+            .incoming
+            .as_mut()
+            .expect("the transfer was started above");
         incoming.write(disk, offset, bytes)?;
         let (mut file, mut received) = (file, incoming.received);
         let mut complete = None;
         if incoming.is_complete() {
-            let incoming = self.incoming.take().expect("the transfer was started above");
+            let incoming = self
+                .incoming
+                .take()
+                .expect("the transfer was started above");
             let (group, mutant) = (self.options.group, self.options.mutant);
             match incoming.finish(disk, group, &self.template, mutant) {
                 Ok((own, state)) => (file, complete) = (own, Some(Box::new(state))),

@@ -5,7 +5,7 @@
 //! can take minutes to recover after a partition heals.
 
 use crate::{
-    SameClusterCheck, Message, RecoveryId, SharedFiles, Standing,
+    Message, RecoveryId, SameClusterCheck, SharedFiles, Standing,
     hints::PeerHints,
     wire::{self, Hello},
 };
@@ -152,7 +152,9 @@ impl DirectoryIds {
             return Vec::new();
         }
         let old = std::mem::replace(&mut *known, directory_ids.clone());
-        let forgotten = old.into_keys().filter(|node| !directory_ids.contains_key(node));
+        let forgotten = old
+            .into_keys()
+            .filter(|node| !directory_ids.contains_key(node));
         forgotten.collect()
     }
 }
@@ -326,7 +328,8 @@ impl Outboxes {
     /// Returns the address of an open connection on which the peer has responded, or else its last known address.
     pub fn present_address(&self, peer: NodeId) -> Option<String> {
         let line = self.lines.lock().get(&peer).cloned();
-        let acknowledged = line.filter(|(_, ack_state)| ack_state.acknowledged.load(Ordering::Relaxed) > 0);
+        let acknowledged =
+            line.filter(|(_, ack_state)| ack_state.acknowledged.load(Ordering::Relaxed) > 0);
         acknowledged
             .map(|(address, _)| address)
             .or_else(|| self.address(peer))
@@ -427,7 +430,12 @@ impl Sender {
     }
 
     /// Sends messages until the connection fails or the replica stops.
-    async fn serve(&mut self, stream: Stream, first: Message, ack_state: Arc<AckState>) -> io::Result<()> {
+    async fn serve(
+        &mut self,
+        stream: Stream,
+        first: Message,
+        ack_state: Arc<AckState>,
+    ) -> io::Result<()> {
         let (read, mut write) = tokio::io::split(stream);
         let acks = Acks {
             link: self.link.clone(),
@@ -607,8 +615,14 @@ impl Link {
     /// Returns true if this replica has no data, and the other group belongs to this node's cluster but has different
     /// initial members.
     fn is_elsewhere(&self, other: &Met) -> bool {
-        let is_same_cluster = |check: &SameClusterCheck| other.founders != *self.initial_members && check(other);
-        self.last.get().1 == 0 && other.has_leader && self.same_cluster_check.as_ref().is_some_and(is_same_cluster)
+        let is_same_cluster =
+            |check: &SameClusterCheck| other.founders != *self.initial_members && check(other);
+        self.last.get().1 == 0
+            && other.has_leader
+            && self
+                .same_cluster_check
+                .as_ref()
+                .is_some_and(is_same_cluster)
     }
 
     /// Returns the caller's last recovery id, if the caller belongs to the same cluster.

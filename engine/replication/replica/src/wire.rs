@@ -44,7 +44,12 @@ impl Hello {
     /// Appends the frame to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let names = (self.cluster, self.from, self.to);
-        let later = (self.cluster_id, self.group, self.directory_id, self.expected);
+        let later = (
+            self.cluster_id,
+            self.group,
+            self.directory_id,
+            self.expected,
+        );
         match later {
             (0, 0, ..) => encode(&names, out),
             later => encode(&(names, later), out),
@@ -53,8 +58,9 @@ impl Hello {
 
     /// Decodes a frame's body. See [`decode`].
     pub fn decode(header: &[u8; HEADER_BYTES], body: &[u8]) -> Result<Hello, FrameError> {
-        let ((cluster, from, to), (cluster_id, group, directory_id, expected)) = decode(header, body)
-            .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
+        let ((cluster, from, to), (cluster_id, group, directory_id, expected)) =
+            decode(header, body)
+                .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
         Ok(Hello {
             cluster,
             from,
@@ -224,7 +230,8 @@ mod tests {
 
     #[test]
     fn frames_round_trip_and_damage_is_seen() {
-        for (cluster_id, group, directory_id) in [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
+        for (cluster_id, group, directory_id) in
+            [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
         {
             // The longest there is.
             let hello = Hello {

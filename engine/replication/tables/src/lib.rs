@@ -24,9 +24,9 @@ mod sql;
 mod tables;
 mod witness;
 
-pub use compat::*;
 pub use call::{Caller, End, Idempotency};
 pub use change::Change;
+pub use compat::*;
 pub use deferred::OUTBOX;
 pub use handle::{AskVersion, CallError, Proposed, TablesHandle};
 pub use holdfast_sqlite::{

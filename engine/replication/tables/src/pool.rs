@@ -1,15 +1,13 @@
 //! The worker that performs the effects in the outbox.
 
-mod work_queue;
 mod lease;
+mod work_queue;
 
 use crate::{
     CallError, Effect, End, Mutant, Reader, TablesHandle,
     call::{Call, Reply, Settled},
     outbox,
 };
-pub use work_queue::OutboxBounds;
-use work_queue::{WorkQueue, Due};
 use holdfast_host::{BoxFuture, Host, Moment, TaskHandle};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -20,6 +18,8 @@ use lease::{Contender, Held};
 use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
+pub use work_queue::OutboxBounds;
+use work_queue::{Due, WorkQueue};
 
 /// Maximum number of results in one proposal.
 const RESULTS_AT_ONCE: usize = 128;
@@ -143,14 +143,19 @@ enum Event {
         reply: Option<Reply>,
     },
     /// A lease renewal completed, successfully or not.
-    Renewed { requested_at: Moment, reply: Option<Reply> },
+    Renewed {
+        requested_at: Moment,
+        reply: Option<Reply>,
+    },
 }
 
 impl Task for Worker {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let Some(held) = self.contend().await? else {
-                let delay = self.contender.next_check_delay(self.host.now(), &self.settings);
+                let delay = self
+                    .contender
+                    .next_check_delay(self.host.now(), &self.settings);
                 return Ok(Next::Within(delay));
             };
             let epoch = held.epoch;
@@ -192,7 +197,9 @@ impl Worker {
             seen: lease,
         };
         Ok(match self.tables.call(&acquire).await? {
-            (_, Reply::Leased { epoch }) => Some(Held::new(epoch, requested_at, self.settings.lease)),
+            (_, Reply::Leased { epoch }) => {
+                Some(Held::new(epoch, requested_at, self.settings.lease))
+            }
             _ => None,
         })
     }
@@ -276,7 +283,10 @@ impl Shift<'_> {
                             return Ok(());
                         }
                     }
-                    Event::Renewed { requested_at, reply } => {
+                    Event::Renewed {
+                        requested_at,
+                        reply,
+                    } => {
                         if !self.renewed(requested_at, reply) {
                             return Ok(());
                         }
@@ -308,7 +318,10 @@ impl Shift<'_> {
                     };
                     Ok((request, rows))
                 };
-                load_requests.into_iter().map(read).collect::<Result<Vec<_>, _>>()
+                load_requests
+                    .into_iter()
+                    .map(read)
+                    .collect::<Result<Vec<_>, _>>()
             };
             let query =
                 self.worker
@@ -450,7 +463,10 @@ impl Shift<'_> {
             if reply.is_none() {
                 host.sleep(MIN_BACKOFF).await;
             }
-            let _ = events.send(Event::Renewed { requested_at, reply });
+            let _ = events.send(Event::Renewed {
+                requested_at,
+                reply,
+            });
         });
     }
 

@@ -17,7 +17,9 @@ pub enum CommandError {
 impl CommandError {
     /// Returns the message.
     pub fn words(self) -> String {
-        let (CommandError::NotFound(message) | CommandError::Invalid(message) | CommandError::Conflict(message)) = self;
+        let (CommandError::NotFound(message)
+        | CommandError::Invalid(message)
+        | CommandError::Conflict(message)) = self;
         message
     }
 }

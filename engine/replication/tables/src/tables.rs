@@ -547,7 +547,9 @@ fn dispatch(
             holder,
             seen,
         } => outbox::acquire(reader, &service, holder, seen).map(ApplyResult::Done),
-        Call::Renew { service, epoch } => outbox::renew(reader, &service, epoch).map(ApplyResult::Done),
+        Call::Renew { service, epoch } => {
+            outbox::renew(reader, &service, epoch).map(ApplyResult::Done)
+        }
         Call::Release { service, epoch } => {
             outbox::release(reader, &service, epoch).map(ApplyResult::Done)
         }

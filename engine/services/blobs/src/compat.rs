@@ -7,7 +7,12 @@ use std::path::PathBuf;
 impl Blobs {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `open_with_mutant`")]
-    pub async fn open_rigged(host: &Host, directory: PathBuf, limits: StoreLimits, mutant: Option<Mutant>) -> Result<Blobs, StoreError> {
+    pub async fn open_rigged(
+        host: &Host,
+        directory: PathBuf,
+        limits: StoreLimits,
+        mutant: Option<Mutant>,
+    ) -> Result<Blobs, StoreError> {
         Self::open_with_mutant(host, directory, limits, mutant).await
     }
 }

@@ -1,7 +1,7 @@
 //! The operations for clients: keys with siblings, and logs of events.
 
 use crate::{
-    Clocks, Command, Event, Outcome, ClocksError, Stored, Values,
+    Clocks, ClocksError, Command, Event, Outcome, Stored, Values,
     conditional::Conditional,
     events::{self, Place},
     riak,
@@ -9,7 +9,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{COMMAND, READ},
     operations,
     page::{ListRequest, Position},
@@ -235,7 +235,11 @@ fn show_get(reply: &KeyReply) -> String {
     text
 }
 
-async fn read(asked: &RequestContext<'_>, key: &str, consistency: Consistency) -> Result<Values, Problem> {
+async fn read(
+    asked: &RequestContext<'_>,
+    key: &str,
+    consistency: Consistency,
+) -> Result<Values, Problem> {
     let key = key.to_owned();
     let read = move |reader: Reader<'_>| values(reader, &key);
     asked.backend.read_tables(consistency, read).await
@@ -374,7 +378,10 @@ pub struct ResolveRequest {
     pub rule: Rule,
 }
 
-async fn handle_resolve(asked: RequestContext<'_>, request: ResolveRequest) -> HandlerResult<WrittenReply> {
+async fn handle_resolve(
+    asked: RequestContext<'_>,
+    request: ResolveRequest,
+) -> HandlerResult<WrittenReply> {
     let found = read(&asked, &request.key, Consistency::Linearizable).await?;
     let all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
     let value = request.rule.resolve(&all)?;

@@ -1,6 +1,6 @@
 //! Writes and deletes whose preconditions are evaluated in the log, so that only one of several concurrent writers succeeds.
 
-use crate::{Clocks, Command, Outcome, ClocksError, Values, service::values};
+use crate::{Clocks, ClocksError, Command, Outcome, Values, service::values};
 use holdfast_causality::Clock;
 use holdfast_tables::{Change, Fault, Schema, Service};
 use serde::{Deserialize, Serialize};

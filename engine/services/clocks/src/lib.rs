@@ -13,7 +13,7 @@ mod mutant;
 pub mod riak;
 mod service;
 
+pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 pub use compat::*;
-pub use command::{Command, Event, Outcome, ClocksError, Stored, Values};
 pub use mutant::Mutant;
 pub use service::Clocks;

@@ -1,5 +1,5 @@
 use crate::{
-    Command, Event, Mutant, Outcome, ClocksError, Stored, Values,
+    ClocksError, Command, Event, Mutant, Outcome, Stored, Values,
     command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
     events,
 };
@@ -28,7 +28,11 @@ impl Service for Clocks {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<ClocksError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<ClocksError>> {
         match command {
             Command::Put {
                 key,
@@ -111,7 +115,11 @@ fn put(
     }
 }
 
-fn keep(change: &mut Change<'_>, key: &str, values: &Values) -> Result<Outcome, Fault<ClocksError>> {
+fn keep(
+    change: &mut Change<'_>,
+    key: &str,
+    values: &Values,
+) -> Result<Outcome, Fault<ClocksError>> {
     change.concerns(format!("key {key}"));
     // Numbers are not used again, so a key without values needs no clock.
     match values.values().is_empty() {
@@ -128,7 +136,11 @@ fn keep(change: &mut Change<'_>, key: &str, values: &Values) -> Result<Outcome, 
     })
 }
 
-fn record(change: &mut Change<'_>, log: &str, events: &[Event]) -> Result<Outcome, Fault<ClocksError>> {
+fn record(
+    change: &mut Change<'_>,
+    log: &str,
+    events: &[Event],
+) -> Result<Outcome, Fault<ClocksError>> {
     check_name("log", log)?;
     change.concerns(format!("log {log}"));
     let mut new = 0;

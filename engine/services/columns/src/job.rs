@@ -41,7 +41,8 @@ impl Job<'_, '_> {
 
     /// Fails if the work is no longer wanted.
     pub fn check(&self) -> Result<()> {
-        match self.waiter.strong_count() == 0 || self.cancellation.is_cancelled.load(Ordering::Relaxed)
+        match self.waiter.strong_count() == 0
+            || self.cancellation.is_cancelled.load(Ordering::Relaxed)
         {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
             false if self.is_late() => Err(ErrorKind::Cancelled

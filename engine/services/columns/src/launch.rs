@@ -108,7 +108,13 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
     };
     let open = move |disk: &mut dyn Disk, repairs| {
         let store = store.clone();
-        Tables::open(disk, StoreOptions { mends: repairs, ..store })
+        Tables::open(
+            disk,
+            StoreOptions {
+                mends: repairs,
+                ..store
+            },
+        )
     };
     let (group, started) = context.add_group(&GROUP, open, Tables::due);
 

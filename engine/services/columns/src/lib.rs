@@ -20,11 +20,11 @@ mod inside;
 mod job;
 mod launch;
 mod machine;
+mod maintenance;
 mod output;
 pub mod postgres;
 mod session;
 mod spool;
-mod maintenance;
 
 pub use config::ColumnsSection;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};

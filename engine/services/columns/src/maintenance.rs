@@ -57,7 +57,9 @@ impl Columns {
                 .take(),
         );
         Box::pin(async move {
-            let Some(mut background_tasks) = background_tasks else { return };
+            let Some(mut background_tasks) = background_tasks else {
+                return;
+            };
             while let Some(task) = background_tasks.recv().await {
                 match task {
                     BackgroundTask::Remove(path) => drop(

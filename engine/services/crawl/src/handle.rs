@@ -1,6 +1,6 @@
 //! The way from a request to the crawler's tables.
 
-use crate::{Command, CrawlJob, Crawls, Done, CrawlError, newest_jobs, sitemap::Published};
+use crate::{Command, CrawlError, CrawlJob, Crawls, Done, newest_jobs, sitemap::Published};
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_tables::{Caller, Proposed, Reader, SqlError, TablesHandle};
 use std::{sync::Arc, time::Duration};

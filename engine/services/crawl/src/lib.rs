@@ -28,8 +28,8 @@ mod service;
 pub mod sitemap;
 mod worker;
 
+pub use command::{Command, CrawlError, Done};
 pub use compat::*;
-pub use command::{Command, Done, CrawlError};
 pub use config::CrawlSection;
 pub use grpc::with_frontier;
 pub use handle::CrawlHandle;

@@ -1,7 +1,7 @@
 //! Carries out commands: the life of jobs, and who crawls.
 
 use crate::{
-    Command, CrawlJob, Done, Mutant, Options, CrawlError, Status,
+    Command, CrawlError, CrawlJob, Done, Mutant, Options, Status,
     command::{Found, Kind, Link, Results, Trail},
     date, foreign,
     frontier::{self, DONE, PIECE, Queue, SCHEDULED},

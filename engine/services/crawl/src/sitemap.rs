@@ -1,6 +1,6 @@
 //! Turns the pages of a job into a sitemap.
 
-use crate::{CrawlHandle, CrawlError, date, decode, job::Job, page::Page, rules::origin};
+use crate::{CrawlError, CrawlHandle, date, decode, job::Job, page::Page, rules::origin};
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_host::{BoxFuture, Host, Moment};

@@ -208,7 +208,10 @@ async fn find(
     let asking = ask(host, &dht, name, judge, &mut last);
     let found = host.timeout(timeout, asking).await;
     dht.shutdown().await;
-    found.map_err(|_| DiscoveryError::NotFound { patience: timeout, last })
+    found.map_err(|_| DiscoveryError::NotFound {
+        patience: timeout,
+        last,
+    })
 }
 
 /// Returns the planted bug of the DHT's core that a planted bug of the node stands for.

@@ -13,7 +13,8 @@ use crate::{
     versions::read_version,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext,
+    Scope,
     backend::{COMMAND, READ},
     launch::Manifest,
     operations,
@@ -272,7 +273,10 @@ pub struct DeleteRequest {
     pub name: String,
 }
 
-async fn delete(asked: RequestContext<'_>, DeleteRequest { name }: DeleteRequest) -> HandlerResult<()> {
+async fn delete(
+    asked: RequestContext<'_>,
+    DeleteRequest { name }: DeleteRequest,
+) -> HandlerResult<()> {
     let carried = asked
         .propose::<Documents>(&Command::Delete { name })
         .await?;
@@ -292,9 +296,10 @@ pub(crate) fn to_problem(rejection: DocumentsError) -> Problem {
         DocumentsError::TooLarge => P::TooLarge,
         DocumentsError::TooManyVersions => P::QuotaReached,
         DocumentsError::VersionExists => P::WrongStatus,
-        DocumentsError::Name | DocumentsError::VersionName | DocumentsError::Malformed(_) | DocumentsError::Deleted => {
-            P::BadRequest
-        }
+        DocumentsError::Name
+        | DocumentsError::VersionName
+        | DocumentsError::Malformed(_)
+        | DocumentsError::Deleted => P::BadRequest,
     };
     Problem::new(kind, rejection.to_string())
 }

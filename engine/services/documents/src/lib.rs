@@ -15,9 +15,9 @@ mod room;
 mod service;
 mod versions;
 
-pub use compat::*;
 pub use change::Change;
-pub use command::{Command, Outcome, DocumentsError};
+pub use command::{Command, DocumentsError, Outcome};
+pub use compat::*;
 pub use mutant::Mutant;
 pub use room::Rooms;
 pub use service::Documents;

@@ -1,13 +1,13 @@
 //! People who edit a document at the same node.
 
 use crate::{
-    Change, Command, Documents, Mutant, DocumentsError,
+    Change, Command, Documents, DocumentsError, Mutant,
     awareness::{Awareness, ELSEWHERE, Told},
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
     service::{self, News},
 };
 use bytes::Bytes;
-use holdfast_api::{RequestContext, Backend, Consistency, Problem, Socket};
+use holdfast_api::{Backend, Consistency, Problem, RequestContext, Socket};
 use holdfast_crdt::{ApplyError, Document, Reader, StateVector, authors, put_buffer, put_number};
 use holdfast_host::race::{First, first};
 use holdfast_replica::Gossip;

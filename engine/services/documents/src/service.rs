@@ -1,5 +1,5 @@
 use crate::{
-    Command, Mutant, Outcome, DocumentsError,
+    Command, DocumentsError, Mutant, Outcome,
     command::{MAX_DOCUMENT_BYTES, MAX_NAME_BYTES, MAX_STORED_BYTES},
     versions,
 };
@@ -45,7 +45,11 @@ impl Service for Documents {
         ],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<DocumentsError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<DocumentsError>> {
         match command {
             Command::Append { name, updates } => append(change, &name, &updates),
             Command::Delete { name } => delete(change, &name),

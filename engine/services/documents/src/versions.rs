@@ -1,7 +1,7 @@
 //! Versions: states of a document that somebody kept.
 
 use crate::{
-    Outcome, DocumentsError,
+    DocumentsError, Outcome,
     command::{MAX_VERSION_BYTES, MAX_VERSIONS},
     service::{load, read},
 };

@@ -1,7 +1,7 @@
 //! Watches guardrails on the leader, and stops an experiment when one breaks.
 
 use crate::{
-    Experiments, FlagChange, FlagRule, ExperimentsHandle,
+    Experiments, ExperimentsHandle, FlagChange, FlagRule,
     apply::{Command, Order},
     record::Record,
 };
@@ -151,7 +151,8 @@ async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Re
         operation: "experimentsStop".to_owned(),
         idempotency: None,
     };
-    handle.backend
+    handle
+        .backend
         .propose_to::<Experiments>(
             caller,
             &Command {

@@ -1,6 +1,6 @@
 //! Starts experiments and the task that checks their guardrails.
 
-use crate::{ExperimentsSection, Guard, ExperimentsHandle, api::SERVICE};
+use crate::{ExperimentsHandle, ExperimentsSection, Guard, api::SERVICE};
 use holdfast_api::launch::{Launcher, Manifest, StartContext, Step};
 
 #[doc(hidden)]

@@ -94,7 +94,11 @@ impl Service for Drafts {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<DraftError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<DraftError>> {
         match command {
             Command::Propose {
                 set,

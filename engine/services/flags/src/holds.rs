@@ -4,7 +4,7 @@
 
 use crate::{
     drafts::is_protected,
-    service::{New, FlagsError, count, definition_of, put},
+    service::{FlagsError, New, count, definition_of, put},
 };
 use holdfast_flags::{FlagSet, retarget, rules_and_variants};
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};

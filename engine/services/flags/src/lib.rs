@@ -21,4 +21,4 @@ pub use compat::*;
 pub use drafts::{Drafts, MAX_DRAFTS};
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use mutant::Mutant;
-pub use service::{Command, DEFAULT_SET, Flags, MAX_SETS, MAX_VERSIONS, FlagsError};
+pub use service::{Command, DEFAULT_SET, Flags, FlagsError, MAX_SETS, MAX_VERSIONS};

@@ -12,11 +12,11 @@
 pub mod api;
 mod compat;
 mod config;
-mod listener;
 mod download;
 mod error;
 mod launch;
 mod lifecycle;
+mod listener;
 mod metrics;
 mod mutant;
 mod names;

@@ -1,8 +1,9 @@
 //! The handle of a running service, its start and its stop.
 
 use crate::{
-    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError, listener,
+    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError,
     download::{self, Downloads},
+    listener,
     metrics::Counters,
     overlay::{self, Overlay},
     places::Places,
@@ -114,13 +115,18 @@ impl Gnutella {
             counters: Counters::default(),
         });
         tracing::info!(%address, role = ?shared.section.role, "Gnutella node started");
-        let listener_task = shared
-            .stop
-            .spawn(host, "gnutella-door", listener::run(shared.clone(), listener));
+        let listener_task = shared.stop.spawn(
+            host,
+            "gnutella-door",
+            listener::run(shared.clone(), listener),
+        );
         shared.spawn("gnutella-scan", scan::run(shared.clone()));
         overlay::start(&shared);
         download::resume(&shared);
-        Ok(Gnutella(Arc::new(Owner(shared, Mutex::new(Some(listener_task))))))
+        Ok(Gnutella(Arc::new(Owner(
+            shared,
+            Mutex::new(Some(listener_task)),
+        ))))
     }
 
     /// The address that it listens on.

@@ -1,12 +1,12 @@
 //! The operations for clients: make, list, read and revoke keys.
 
 use crate::{
-    ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysReply, MAX_SCOPE_BYTES,
-    NewKey, NewKeyRequest, Outcome, KeysError, query, spelling,
+    ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysError, KeysReply,
+    MAX_SCOPE_BYTES, NewKey, NewKeyRequest, Outcome, query, spelling,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, Scope,
-    Typed, UnknownScope,
+    Answer, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, RequestContext,
+    Scope, Typed, UnknownScope,
     backend::{COMMAND, READ},
     operations,
     page::{ListRequest, Position},
@@ -223,7 +223,10 @@ pub struct RevokeRequest {
     pub id: KeyId,
 }
 
-async fn revoke(asked: RequestContext<'_>, RevokeRequest { id }: RevokeRequest) -> HandlerResult<()> {
+async fn revoke(
+    asked: RequestContext<'_>,
+    RevokeRequest { id }: RevokeRequest,
+) -> HandlerResult<()> {
     let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
     // Also when it is not known whether it is: then a look tells.
     asked.backend.authenticator.forget(id);

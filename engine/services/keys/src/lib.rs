@@ -14,11 +14,11 @@ mod spelling;
 mod store;
 mod types;
 
-pub use compat::*;
 pub use command::{
-    Command, KeyRecord, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome,
-    KeysError,
+    Command, KeyRecord, KeysError, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey,
+    Outcome,
 };
+pub use compat::*;
 pub use holdfast_api::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
 pub use service::{Keys, MAX_ENDED};
 pub use store::ReplicatedKeys;

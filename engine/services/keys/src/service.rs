@@ -1,6 +1,6 @@
 use crate::{
-    Command, KeyId, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome,
-    KeysError, query,
+    Command, KeyId, KeysError, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey,
+    Outcome, query,
 };
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, params};
 
@@ -26,7 +26,11 @@ impl Service for Keys {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<KeysError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<KeysError>> {
         match command {
             Command::Create(new) => create(change, &new),
             Command::Revoke { id } => revoke(change, id),

@@ -12,7 +12,7 @@
 
 use crate::{
     EtcdMutant, Kv,
-    store::{Metadata, Change},
+    store::{Change, Metadata},
 };
 use fnv::FnvHasher;
 use holdfast_planted::planted;
@@ -62,7 +62,11 @@ impl Iterator for SnapshotPieces {
 pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
     let mut piece = Vec::new();
     if from == 0 {
-        piece.push(if kv.metadata.is_used { WITH_METADATA } else { PLAIN });
+        piece.push(if kv.metadata.is_used {
+            WITH_METADATA
+        } else {
+            PLAIN
+        });
         piece.extend(kv.revision().to_le_bytes());
         piece.extend(kv.swept_revision().to_le_bytes());
         if kv.metadata.is_used {

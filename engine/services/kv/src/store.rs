@@ -1,10 +1,10 @@
-mod metadata;
 mod events;
 mod files;
 mod history;
 mod leases;
 mod lookup;
 mod memory;
+mod metadata;
 mod reads;
 mod version;
 mod writes;
@@ -13,8 +13,8 @@ pub use events::{Event, Events};
 pub use files::DEFAULT_MEMORY_BYTES;
 pub use history::{Size, VERSION_BYTES};
 pub(crate) use {
-    metadata::{Metadata, Card},
     leases::Leases,
+    metadata::{Card, Metadata},
     reads::TOO_MUCH,
 };
 

@@ -180,8 +180,7 @@ impl Client {
         let bytes = frame.with(body);
         loop {
             let host = self.host.clone();
-            if let Ok(Ok((header, reply))) =
-                host.timeout(self.timeout, self.exchange(&bytes)).await
+            if let Ok(Ok((header, reply))) = host.timeout(self.timeout, self.exchange(&bytes)).await
             {
                 if header.command() == Command::Eviction as u8 {
                     let reason = header.byte(255);

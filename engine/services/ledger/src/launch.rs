@@ -1,6 +1,8 @@
 //! Starts the ledger's Raft group, and the port for TigerBeetle's clients.
 
-use crate::{Books, BooksOptions, TigerBeetleServer, LedgerHandle, LedgerSection, Mutant, api::SERVICE};
+use crate::{
+    Books, BooksOptions, LedgerHandle, LedgerSection, Mutant, TigerBeetleServer, api::SERVICE,
+};
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
 };
@@ -79,7 +81,13 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
     options.part = hooks.part.unwrap_or(options.part);
     let open = move |disk: &mut dyn Disk, repairs| {
         let options = options.clone();
-        Books::open(disk, BooksOptions { mends: repairs, ..options })
+        Books::open(
+            disk,
+            BooksOptions {
+                mends: repairs,
+                ..options
+            },
+        )
     };
     let (group, started) = context.add_group(&GROUP, open, Books::next_expiry);
     context.add_part(LedgerHandle::new(group.group, hooks.mutant));

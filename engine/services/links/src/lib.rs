@@ -34,12 +34,12 @@ mod userinfo;
 mod verdict;
 mod worker;
 
-pub use compat::*;
 pub use choice::{Choice, InvalidChoice};
 pub use command::{
-    Checked, Command, Found, FoundTarget, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward,
-    Outcome, LinksError, Scope, Task,
+    Checked, Command, Found, FoundTarget, LinksError, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES,
+    NewJob, Onward, Outcome, Scope, Task,
 };
+pub use compat::*;
 pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;
 pub use holdfast_web::address;

@@ -1,7 +1,7 @@
 use crate::{command::MAX_URL_BYTES, mutant::Mutant};
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_http::{
-    BodyPolicy, Client, CookieJar, FetchError, Gate, Hop, Origin, GateError, Request,
+    BodyPolicy, Client, CookieJar, FetchError, Gate, GateError, Hop, Origin, Request,
 };
 use holdfast_planted::planted;
 use holdfast_web::{Robots, robots::ProductToken, urls};
@@ -269,7 +269,12 @@ impl Gate for RobotsGate<'_> {
         let is_fit = target.as_str().len() <= MAX_URL_BYTES;
         // A place that a redirect names itself is known only to who follows it (RFC 9110, section 10.2.2).
         let has_place = hop.location.contains('#');
-        if !self.delegates_redirects || has_place || !cookies.cookies().is_empty() || !is_other || !is_fit {
+        if !self.delegates_redirects
+            || has_place
+            || !cookies.cookies().is_empty()
+            || !is_other
+            || !is_fit
+        {
             return true;
         }
         *self.onward.lock().expect("nobody panics with it") = Some(target.clone());

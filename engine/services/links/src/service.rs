@@ -1,7 +1,7 @@
 use crate::{
     CheckJob, JobId, Status,
     command::{
-        Checked, Command, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, LinksError, Task,
+        Checked, Command, LinksError, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, Task,
         authority,
     },
     intake::Intake,
@@ -43,7 +43,11 @@ impl Service for Links {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, command: Command) -> Result<Outcome, Fault<LinksError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<LinksError>> {
         match command {
             Command::Create(new) => create(self, change, &new),
             Command::Cancel { id, version } => cancel(self, change, id, version),
@@ -210,7 +214,11 @@ fn check_options(new: &NewJob) -> Result<(), Fault<LinksError>> {
     }
 }
 
-fn create(links: &Links, change: &mut Change<'_>, new: &NewJob) -> Result<Outcome, Fault<LinksError>> {
+fn create(
+    links: &Links,
+    change: &mut Change<'_>,
+    new: &NewJob,
+) -> Result<Outcome, Fault<LinksError>> {
     let starts = starts(new)?;
     check_options(new)?;
     let now = change.time().as_nanos();

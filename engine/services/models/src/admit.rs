@@ -8,7 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::contained;
-use holdfast_tensor::{Model, Named, Runtime, Spec, Tensor, ModelError};
+use holdfast_tensor::{Model, ModelError, Named, Runtime, Spec, Tensor};
 use std::sync::Arc;
 
 /// Golden outputs must be met within this, absolutely or relatively, unless the upload says otherwise.

@@ -10,6 +10,7 @@
 mod admit;
 pub mod api;
 mod apply;
+mod cache;
 mod compat;
 mod config;
 mod entry;
@@ -22,7 +23,6 @@ mod queue;
 mod record;
 mod runner;
 mod server;
-mod cache;
 mod store;
 mod tally;
 mod trial;

@@ -4,12 +4,12 @@ use crate::{
     Changed, Model, ModelsSection, Mutant, Share, Version,
     admit::{Admitted, Heritage, Runtimes, Upload},
     apply::{Order, Placing},
+    cache::{ModelCache, Served},
     entry::{Entry, Packed},
     journal::{Id, Journal, MAX_ENTRY_BYTES},
     lock,
     record::{BUCKETS, check_name, is_within},
     runner::{Runner, Urgency},
-    cache::{Served, ModelCache},
     store::Store,
     trial::judge,
 };
@@ -404,7 +404,10 @@ impl Server {
         version: &str,
         request: Request,
     ) -> Result<Reply, Problem> {
-        let (began, options) = (self.host.now(), RequestOptions::of(&request, self.section.timeout)?);
+        let (began, options) = (
+            self.host.now(),
+            RequestOptions::of(&request, self.section.timeout)?,
+        );
         let wanted = if planted!(self.cache.mutant, RevisionIgnored) {
             0
         } else {
@@ -417,10 +420,14 @@ impl Server {
             })
             .await?;
         let is_routed = version.is_empty();
-        let canary = is_routed.then(|| self.share(&served, 0, &options)).flatten();
+        let canary = is_routed
+            .then(|| self.share(&served, 0, &options))
+            .flatten();
         let number = resolve(&served.model, version).map(|named| canary.unwrap_or(named))?;
         let runner = self.cache.runner(&served, number).await?;
-        let shadow = is_routed.then(|| self.share(&served, 1, &options)).flatten();
+        let shadow = is_routed
+            .then(|| self.share(&served, 1, &options))
+            .flatten();
         let rows = request.inputs.first().map_or(1, |(_, input)| input.rows());
         let mut reply = self
             .predict(&served, &runner, shadow, request, &options)

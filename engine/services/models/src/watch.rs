@@ -3,12 +3,12 @@
 use crate::{
     Server, Version,
     admit::BATCH_TOLERANCE,
+    cache::Served,
     entry::{Entry, Packed},
     journal::Id,
     lock,
     runner::{Runner, Urgency, join, rows_of},
     server::{PRIORITY, resolve},
-    cache::Served,
 };
 use holdfast_api::{Problem, ProblemKind, rfc3339};
 use holdfast_host::{UnixTime, contained};

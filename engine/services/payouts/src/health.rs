@@ -111,7 +111,10 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
                 .map(|next| format!("webhook `{id}` has undelivered events since {}", time(next))),
         );
     }
-    Ok(Backlog { waiting, troubles: warnings })
+    Ok(Backlog {
+        waiting,
+        troubles: warnings,
+    })
 }
 
 /// Says why an attempt is held, and which commands end that.

@@ -36,11 +36,11 @@ pub mod types;
 mod view;
 mod worker;
 
-pub use compat::*;
 pub use apply::Payouts;
+pub use compat::*;
 pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use section::{DropSection, PayoutsSection};
-pub use worker::{Books, Movement, Outside, Phase, ReservationState, WorkerFailures, Worker};
+pub use worker::{Books, Movement, Outside, Phase, ReservationState, Worker, WorkerFailures};

@@ -1,6 +1,6 @@
 use crate::{
     Payouts,
-    command::{Applied, Command, Done, Order, CommandError},
+    command::{Applied, Command, CommandError, Done, Order},
 };
 use holdfast_tables::{Change, Schema, Service, SqlError};
 

@@ -58,7 +58,10 @@ impl SearchHandle {
         mutant: Option<Mutant>,
     ) -> SearchHandle {
         SearchHandle {
-            group: LateGroup { group, founder: creator },
+            group: LateGroup {
+                group,
+                founder: creator,
+            },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
             upgrade_check: None,
@@ -199,7 +202,11 @@ impl<'a> Reach<'a> {
         Ok(found.await?.transpose()?)
     }
 
-    pub async fn describe(self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, SearchError> {
+    pub async fn describe(
+        self,
+        names: &str,
+        absent: Absent,
+    ) -> Result<Vec<IndexInfo>, SearchError> {
         let asked = names.to_owned();
         let found = self
             .look(move |store, _| store.describe(&asked, absent))

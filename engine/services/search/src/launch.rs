@@ -51,7 +51,13 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     };
     let open = move |disk: &mut dyn Disk, repairs| {
         let store = store.clone();
-        Indexes::open(disk, IndexesOptions { store, mends: repairs })
+        Indexes::open(
+            disk,
+            IndexesOptions {
+                store,
+                mends: repairs,
+            },
+        )
     };
     let (group, started) = context.add_group(&GROUP, open, Indexes::due);
 

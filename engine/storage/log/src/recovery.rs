@@ -8,7 +8,7 @@ use crate::{
     layout::{Layout, Segment, TEMPORARY, after},
     log::{Active, Health},
     manifest::{Cut, Manifest, ManifestState},
-    reader::{Evidence, Cursor, SegmentReader, Step},
+    reader::{Cursor, Evidence, SegmentReader, Step},
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_planted::planted;
@@ -169,7 +169,11 @@ fn recover(
     } else {
         scan.rewrite_tail(disk, torn.is_some())?
     };
-    let last = scan.layout.segments.last().expect("a segment starts at the floor");
+    let last = scan
+        .layout
+        .segments
+        .last()
+        .expect("a segment starts at the floor");
     let state = ManifestState {
         floor: scan.state.floor,
         required: last.first,

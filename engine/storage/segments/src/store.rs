@@ -115,7 +115,9 @@ impl Segments {
             .into_iter()
             .map(|version| Version(Arc::new(version)));
         self.state = number;
-        self.current = versions.next().expect("a state file lists at least one version");
+        self.current = versions
+            .next()
+            .expect("a state file lists at least one version");
         self.kept = versions.map(|kept| (kept.number, kept)).collect();
         Ok(())
     }
@@ -226,7 +228,8 @@ impl Segments {
             return Err(error);
         }
         self.earlier.push(before);
-        self.uncommitted.retain(|segment| !new.segments.contains(segment));
+        self.uncommitted
+            .retain(|segment| !new.segments.contains(segment));
         self.let_go(disk);
         Ok(new)
     }

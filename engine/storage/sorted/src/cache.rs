@@ -53,7 +53,11 @@ impl Ring {
             && oldest + self.bound < self.next
         {
             self.order.pop_front();
-            if self.blocks.get(&evicted).is_some_and(|(at, _)| *at == oldest) {
+            if self
+                .blocks
+                .get(&evicted)
+                .is_some_and(|(at, _)| *at == oldest)
+            {
                 self.blocks.remove(&evicted);
             }
         }

@@ -115,17 +115,15 @@ impl Database {
             io::ErrorKind::WouldBlock => Error::Locked(name.to_owned()),
             _ => error.into(),
         })?;
-        let connection = rewrite_wal(disk, name)
-            .map_err(Error::from)
-            .and_then(|()| {
-                let mut world = World {
-                    disk: &mut *disk,
-                    now,
-                    rng: &mut rng,
-                    health: &mut health,
-                };
-                vfs::enter(&mut world, || connect(name, options))
-            });
+        let connection = rewrite_wal(disk, name).map_err(Error::from).and_then(|()| {
+            let mut world = World {
+                disk: &mut *disk,
+                now,
+                rng: &mut rng,
+                health: &mut health,
+            };
+            vfs::enter(&mut world, || connect(name, options))
+        });
         match connection {
             Ok(connection) => Ok(Database {
                 connection,

@@ -5,13 +5,13 @@
     reason = "what is measured is real time; nothing here is simulated"
 )]
 
+#[cfg(feature = "rivals")]
+mod baselines;
 mod heap;
 mod library;
 #[path = "../../src/measure.rs"]
 #[allow(dead_code, reason = "other benchmarks use the rest")]
 mod measure;
-#[cfg(feature = "rivals")]
-mod baselines;
 mod trace;
 
 use holdfast_record::worker::BenchRow;
@@ -143,18 +143,26 @@ fn columns(trace: &Trace) -> [Column; 6] {
 }
 
 /// Rows of one column: ours beside each baseline, the best one first.
-fn compare(trace: &str, column: &Column, ours: f64, mut baselines: Vec<(&str, f64)>) -> Vec<BenchRow> {
+fn compare(
+    trace: &str,
+    column: &Column,
+    ours: f64,
+    mut baselines: Vec<(&str, f64)>,
+) -> Vec<BenchRow> {
     let name = format!("{trace}: {}", column.name);
     if baselines.is_empty() {
         return vec![alone(&name, ours, column.unit, column.note)];
     }
     baselines.sort_by(|one, other| one.1.total_cmp(&other.1));
-    let rows = baselines.iter().enumerate().map(|(place, (baseline, value))| {
-        let (baseline, note) = match place {
-            0 => (format!("{baseline} (best baseline)"), column.note),
-            _ => ((*baseline).to_owned(), ""),
-        };
-        beside(&name, ours, column.unit, (&baseline, *value), note)
-    });
+    let rows = baselines
+        .iter()
+        .enumerate()
+        .map(|(place, (baseline, value))| {
+            let (baseline, note) = match place {
+                0 => (format!("{baseline} (best baseline)"), column.note),
+                _ => ((*baseline).to_owned(), ""),
+            };
+            beside(&name, ours, column.unit, (&baseline, *value), note)
+        });
     rows.collect()
 }

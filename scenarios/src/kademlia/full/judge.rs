@@ -103,7 +103,10 @@ impl Judge {
                 continue;
             };
             for family in &status.nodes[0].families {
-                let others = self.stage.truth(family.family, handle.id, handle.node).len();
+                let others = self
+                    .stage
+                    .truth(family.family, handle.id, handle.node)
+                    .len();
                 let table = family.table;
                 if table.good + table.questionable < others.min(K) {
                     let message = format!(

@@ -220,7 +220,13 @@ impl Ledger {
     }
 
     /// Whether peers that were found may be found.
-    pub fn check_peers(&self, stage: &Stage, handle: &NodeHandle, outcome: &Outcome, lifetime: Duration) {
+    pub fn check_peers(
+        &self,
+        stage: &Stage,
+        handle: &NodeHandle,
+        outcome: &Outcome,
+        lifetime: Duration,
+    ) {
         for peer in &outcome.peers {
             let fail = |property, what: &str| {
                 let message = format!(

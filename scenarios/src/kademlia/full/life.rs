@@ -137,8 +137,9 @@ fn check_start(
             };
             let unknown_node = contacts.iter().find(|contact| !known(contact));
             if let Some(unknown_node) = unknown_node {
-                let message =
-                    format!("the node started with contact {unknown_node:?}, which it had not saved");
+                let message = format!(
+                    "the node started with contact {unknown_node:?}, which it had not saved"
+                );
                 fail("table-taken", message);
             }
             let count = saved.v4.len() + saved.v6.len();

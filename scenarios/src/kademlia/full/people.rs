@@ -139,7 +139,12 @@ impl Person {
         self.carry_out(handle, request, false).await
     }
 
-    async fn carry_out(&mut self, handle: &NodeHandle, request: Request, keep: bool) -> Option<Outcome> {
+    async fn carry_out(
+        &mut self,
+        handle: &NodeHandle,
+        request: Request,
+        keep: bool,
+    ) -> Option<Outcome> {
         self.asked += 1;
         let stage = self.stage.clone();
         let began = stage.world.now();
@@ -346,7 +351,12 @@ impl Person {
     }
 
     /// Looks for an item, and checks what is found.
-    pub(super) async fn get(&mut self, handle: &NodeHandle, target: Id, salt: Vec<u8>) -> Option<Outcome> {
+    pub(super) async fn get(
+        &mut self,
+        handle: &NodeHandle,
+        target: Id,
+        salt: Vec<u8>,
+    ) -> Option<Outcome> {
         let request = Request::Get {
             target,
             salt,
@@ -392,7 +402,11 @@ impl Person {
     }
 
     /// Looks for peers, and checks who is found.
-    pub(super) async fn get_peers(&mut self, handle: &NodeHandle, info_hash: Id) -> Option<Outcome> {
+    pub(super) async fn get_peers(
+        &mut self,
+        handle: &NodeHandle,
+        info_hash: Id,
+    ) -> Option<Outcome> {
         let request = Request::GetPeers {
             info_hash,
             no_seeds: false,

@@ -188,7 +188,11 @@ impl Actor {
             // A call may be turned away because of the moment, never because of what it asks.
             Err(error) if error.is_definite() => {
                 if !is_passing(&call, &error) {
-                    let mut unexpected_rejection = self.recorder.unexpected_rejection.lock().expect("nobody panicked");
+                    let mut unexpected_rejection = self
+                        .recorder
+                        .unexpected_rejection
+                        .lock()
+                        .expect("nobody panicked");
                     unexpected_rejection.get_or_insert(format!("{call:?} was rejected: {error}"));
                 }
                 return;

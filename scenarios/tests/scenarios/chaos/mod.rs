@@ -11,7 +11,7 @@ mod links;
 use cluster::{Cluster, ELECTION_TIMEOUT};
 use holdfast_fixtures::skip;
 use holdfast_host::{Host, tokio_host};
-use holdfast_scenarios::raft_kv::real::{self, Load, TIMEOUT, Recorder};
+use holdfast_scenarios::raft_kv::real::{self, Load, Recorder, TIMEOUT};
 use std::{
     io::Write,
     path::{Path, PathBuf},

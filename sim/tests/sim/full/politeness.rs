@@ -2,7 +2,9 @@
 
 use super::*;
 use holdfast_host::BoxFuture;
-use holdfast_http::{BodyPolicy, Client, ClientConfig, Gate, Origin, GateError, Request, tls::Roots};
+use holdfast_http::{
+    BodyPolicy, Client, ClientConfig, Gate, GateError, Origin, Request, tls::Roots,
+};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use url::Url;

@@ -68,7 +68,9 @@ pub trait Launch {
 /// Lowers the client connection limit if the open file limit would otherwise leave no descriptors for the node's data
 /// and peers.
 fn reserve_descriptors(config: &mut NodeConfig, open_files: u64) {
-    let available = open_files.saturating_sub(RESERVED_DESCRIPTORS).max(open_files / 2) as usize;
+    let available = open_files
+        .saturating_sub(RESERVED_DESCRIPTORS)
+        .max(open_files / 2) as usize;
     #[cfg(feature = "gnutella")]
     let available = available - config.gnutella.limit_sockets(available / 2);
     if config.limits.connections > available {

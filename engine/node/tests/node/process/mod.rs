@@ -11,7 +11,7 @@ mod encryption;
 mod engine;
 mod folder;
 mod large;
-mod life;
+mod lifecycle;
 mod load;
 mod members;
 mod people;

@@ -168,8 +168,9 @@ impl Table {
             Slots::Sparse(slots, low) => (slots, *low, &[]),
             Slots::Dense(bitmap) => (&[], 0, bitmap),
         };
-        let whole =
-            move |(position, slot): (usize, &u16)| u32::from(position >= low) << 16 | u32::from(*slot);
+        let whole = move |(position, slot): (usize, &u16)| {
+            u32::from(position >= low) << 16 | u32::from(*slot)
+        };
         sparse.iter().enumerate().map(whole).chain(slots_of(dense))
     }
 

@@ -3,7 +3,10 @@
 //! The *reach* of a search is its theoretical horizon: the number of ultrapeers that its copies would visit if none
 //! overlapped.
 
-use super::{Servent, USUAL_RESULTS, link::Link, queries::QueryContext, result_counter::ResultCounter, vendor::Progress};
+use super::{
+    Servent, USUAL_RESULTS, link::Link, queries::QueryContext, result_counter::ResultCounter,
+    vendor::Progress,
+};
 use crate::{
     Ending, Guid, Keywords, LinkId, Mutant, Nanos, Role, SECOND, Turn,
     wire::{Header, MAX_LIFE},
@@ -271,7 +274,8 @@ impl Servent {
         }
         query.queried.extend(copies);
         // The last hop leads to the leaves.
-        query.step_at = turn.now + (self.hop_time() * (Nanos::from(deepest) + 1)).min(MAX_STEP_INTERVAL);
+        query.step_at =
+            turn.now + (self.hop_time() * (Nanos::from(deepest) + 1)).min(MAX_STEP_INTERVAL);
         None
     }
 

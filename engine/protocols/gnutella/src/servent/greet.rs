@@ -93,7 +93,8 @@ impl Servent {
             .count();
         let is_crowd =
             of_address >= MAX_LINKS_OF_ADDRESS && Scope::of(*remote.ip()) == Some(Scope::World);
-        if callers >= MAX_INCOMING_HANDSHAKES || is_crowd || self.is_banned(turn.now, *remote.ip()) {
+        if callers >= MAX_INCOMING_HANDSHAKES || is_crowd || self.is_banned(turn.now, *remote.ip())
+        {
             return None;
         }
         self.timers
@@ -133,12 +134,18 @@ impl Servent {
                 .zip(expected.as_bytes())
                 .any(|(byte, expected)| byte != expected)
             {
-                return self.reject_handshake(turn, id, CloseReason(400, "not a Gnutella handshake".to_owned()));
+                return self.reject_handshake(
+                    turn,
+                    id,
+                    CloseReason(400, "not a Gnutella handshake".to_owned()),
+                );
             }
             let (head, length) = match Head::parse(rest) {
                 Ok(Some(parsed)) => parsed,
                 Ok(None) => return link.head = rest.to_vec(),
-                Err(error) => return self.reject_handshake(turn, id, CloseReason(400, error.to_string())),
+                Err(error) => {
+                    return self.reject_handshake(turn, id, CloseReason(400, error.to_string()));
+                }
             };
             rest = &rest[length..];
             if let Err(reason) = self.on_head(turn, id, &head) {
@@ -177,7 +184,12 @@ impl Servent {
             Some(_) if self.config.compresses && head.lists("Content-Encoding", "deflate") => {
                 Reader::inflating()
             }
-            Some(_) => return Err(CloseReason(406, "an encoding that was not offered".to_owned())),
+            Some(_) => {
+                return Err(CloseReason(
+                    406,
+                    "an encoding that was not offered".to_owned(),
+                ));
+            }
         };
         if stage == Stage::Greeted {
             self.admit_peer(turn, id, head)?;
@@ -188,7 +200,12 @@ impl Servent {
         Ok(())
     }
 
-    fn on_greeting(&mut self, turn: &mut Turn<'_>, id: LinkId, head: &Head) -> Result<(), CloseReason> {
+    fn on_greeting(
+        &mut self,
+        turn: &mut Turn<'_>,
+        id: LinkId,
+        head: &Head,
+    ) -> Result<(), CloseReason> {
         let version = head.line[CONNECT.len()..].trim().split_once('.');
         let version = version.and_then(|(major, minor)| {
             Some((major.parse::<u8>().ok()?, minor.parse::<u8>().ok()?))
@@ -403,7 +420,12 @@ impl Servent {
     }
 
     /// Aborts a handshake, and sends the reason if the peer is waiting for our response.
-    fn reject_handshake(&mut self, turn: &mut Turn<'_>, id: LinkId, CloseReason(code, text): CloseReason) {
+    fn reject_handshake(
+        &mut self,
+        turn: &mut Turn<'_>,
+        id: LinkId,
+        CloseReason(code, text): CloseReason,
+    ) {
         if self
             .links
             .get(id)

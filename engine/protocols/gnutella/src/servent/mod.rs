@@ -5,12 +5,12 @@ mod greet;
 mod hits;
 mod horizon;
 mod link;
+mod maintenance;
 mod pings;
 mod queries;
+mod result_counter;
 mod search;
 mod tables;
-mod result_counter;
-mod maintenance;
 mod vendor;
 
 pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, USUAL_RESULTS, Wanted};
@@ -380,7 +380,10 @@ impl Servent {
             .take(turn.now, self.config.input, bytes as u64)
         {
             true => Ok(()),
-            false => Err(CloseReason(CloseReason::FLOODING, "too much traffic".to_owned())),
+            false => Err(CloseReason(
+                CloseReason::FLOODING,
+                "too much traffic".to_owned(),
+            )),
         }
     }
 

@@ -164,8 +164,8 @@ impl Servent {
                 .iter()
                 .filter(|pong| pong.hops < ping.ttl && turn.now < pong.at + CACHE_TIME);
             let hosts = neighbours.chain(farther.copied());
-            let hosts =
-                hosts.filter(|pong| pong.address != requester && may_call(requester_ip, pong.address));
+            let hosts = hosts
+                .filter(|pong| pong.address != requester && may_call(requester_ip, pong.address));
             pongs.extend(hosts.choose_multiple(turn.rng, MAX_PONGS - 1));
         }
         pongs

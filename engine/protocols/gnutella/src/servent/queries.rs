@@ -98,9 +98,13 @@ impl Servent {
         }
         match (self.config.role, role) {
             (Role::Leaf, _) => {}
-            (Role::Ultrapeer, Role::Leaf) => {
-                self.spread(turn, &context, query.wanted(), own, has_queried_leaves.into())
-            }
+            (Role::Ultrapeer, Role::Leaf) => self.spread(
+                turn,
+                &context,
+                query.wanted(),
+                own,
+                has_queried_leaves.into(),
+            ),
             (Role::Ultrapeer, Role::Ultrapeer) => {
                 let spent = u8::from(!planted!(self.config.mutant, TtlKept));
                 self.relay(
@@ -269,7 +273,12 @@ impl Servent {
     }
 
     /// Forwards a query to all other ultrapeers. On the last hop, it goes only to those whose QRP table matches.
-    pub(super) fn relay(&mut self, turn: &mut Turn<'_>, header: Header, context: &QueryContext<'_>) {
+    pub(super) fn relay(
+        &mut self,
+        turn: &mut Turn<'_>,
+        header: Header,
+        context: &QueryContext<'_>,
+    ) {
         if header.ttl == 0 {
             return;
         }

@@ -244,8 +244,12 @@ impl Servent {
                 .of(Role::Ultrapeer)
                 .filter(|link| !search.queried.contains(&link.id))
         };
-        let extended_peers = unqueried().filter(|link| link.peer.has_extensions).choose(turn.rng);
-        let chosen = unqueried().filter(|link| extended_peers.is_none_or(|extended_peers| extended_peers.id == link.id));
+        let extended_peers = unqueried()
+            .filter(|link| link.peer.has_extensions)
+            .choose(turn.rng);
+        let chosen = unqueried().filter(|link| {
+            extended_peers.is_none_or(|extended_peers| extended_peers.id == link.id)
+        });
         let chosen: Vec<(LinkId, u8)> = chosen
             .map(|link| (link.id, link.peer.max_ttl.min(LEAF_TTL)))
             .collect();
@@ -356,7 +360,9 @@ impl Servent {
             }
         }
         // An ultrapeer that reports progress signals completion itself.
-        if search.counter.is_enough() && !search.working.is_empty() && search.silent_at == Nanos::MAX
+        if search.counter.is_enough()
+            && !search.working.is_empty()
+            && search.silent_at == Nanos::MAX
         {
             self.end_at(turn, index, Ending::Enough);
         }

@@ -151,7 +151,10 @@ impl Servent {
         };
         if link.peer.role == Role::Leaf {
             if table.fill() > MAX_FILL {
-                return Err(CloseReason(413, "a QRP table that is almost full".to_owned()));
+                return Err(CloseReason(
+                    413,
+                    "a QRP table that is almost full".to_owned(),
+                ));
             }
             merged.current = merged.current.clone().with([table]);
             merged.has_plain_leaves |= !link.peer.has_extensions;

@@ -57,7 +57,11 @@ impl Servent {
 
     pub(super) fn list_vendor_messages(&mut self, turn: &mut Turn<'_>, to: LinkId) {
         // Holdfast peers already know the supported messages from the handshake.
-        if self.links.get(to).is_some_and(|link| !link.peer.has_extensions) {
+        if self
+            .links
+            .get(to)
+            .is_some_and(|link| !link.peer.has_extensions)
+        {
             let names = [STATUS_REQUEST, STATUS].map(|name| Vendor { name, data: &[] }.to_bytes());
             let data = [&(names.len() as u16).to_le_bytes()[..], &names.concat()].concat();
             self.send_vendor(turn, to, Guid::default(), SUPPORTED, &data);
@@ -71,7 +75,11 @@ impl Servent {
         query: Guid,
         progress: Progress,
     ) {
-        if self.links.get(leaf).is_some_and(|link| link.peer.has_extensions) {
+        if self
+            .links
+            .get(leaf)
+            .is_some_and(|link| link.peer.has_extensions)
+        {
             self.send_vendor(turn, leaf, query, PROGRESS, &[progress as u8]);
         }
     }

@@ -1,6 +1,6 @@
 //! Who becomes a neighbour, and whom a servent calls.
 
-use crate::harness::{OK, Harness, address};
+use crate::harness::{Harness, OK, address};
 use holdfast_gnutella::{
     Config, Role, SECOND,
     handshake::Head,
@@ -124,7 +124,8 @@ fn a_full_ultrapeer_drops_a_young_neighbour_for_a_new_peer_but_not_for_a_crowd()
         .collect();
     assert_eq!(harness.servent.peers().len(), 4);
     assert!(
-        links[..2].iter().all(|old| harness.end_of(*old).is_none()) && harness.end_of(links[7]).is_none()
+        links[..2].iter().all(|old| harness.end_of(*old).is_none())
+            && harness.end_of(links[7]).is_none()
     );
     assert_eq!(
         answer(&mut harness, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),

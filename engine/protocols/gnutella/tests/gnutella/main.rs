@@ -2,8 +2,8 @@
 
 mod bytes;
 mod handshake;
-mod recorded;
 mod harness;
+mod recorded;
 mod routing;
 mod tables;
 mod words;

@@ -305,7 +305,8 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
     harness.give(link, &recording.step(2));
     let mut ultrapeer = Zlib::new(link);
     let said = ultrapeer.hear(
-        harness.take(link)
+        harness
+            .take(link)
             .strip_prefix(&recording.step(3)[..])
             .expect("the confirmation"),
     );
@@ -320,7 +321,8 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
 
     let mut ids = Vec::new();
     for (words, step) in [("sketch notes", 11), ("purple elephant", 12)] {
-        harness.act(|servent, turn| servent.search(turn, &Wanted::words(words)))
+        harness
+            .act(|servent, turn| servent.search(turn, &Wanted::words(words)))
             .expect("it begins");
         let [(header, query)] = &ultrapeer.say(&mut harness, &[])[..] else {
             panic!("one query")
@@ -332,7 +334,10 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
         );
         ids.push(header.id);
     }
-    ultrapeer.say(&mut harness, &[&ids[0].0, &recording.step(13)[16..]].concat());
+    ultrapeer.say(
+        &mut harness,
+        &[&ids[0].0, &recording.step(13)[16..]].concat(),
+    );
     harness.pass(30 * SECOND);
     let [
         Event::Opened { .. },

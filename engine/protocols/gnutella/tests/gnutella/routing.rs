@@ -31,7 +31,8 @@ fn hit(id: u8, from: &str, files: u32) -> Vec<u8> {
 }
 
 fn lives(harness: &mut Harness, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)> {
-    harness.sent(link, kind::QUERY)
+    harness
+        .sent(link, kind::QUERY)
         .iter()
         .map(|(header, _)| (header.ttl, header.hops))
         .collect()
@@ -64,7 +65,10 @@ fn tables_decide_about_leaves_and_the_last_hop() {
     for (id, (text, ttl, at_leaf, at_ultrapeer)) in (0..).zip(cases) {
         harness.give(from, &query(id, ttl, 0, text));
         assert_eq!(
-            (lives(&mut harness, leaf).len(), lives(&mut harness, to).len()),
+            (
+                lives(&mut harness, leaf).len(),
+                lives(&mut harness, to).len()
+            ),
             (at_leaf, at_ultrapeer),
             "{text}"
         );
@@ -80,7 +84,10 @@ fn a_deeper_copy_goes_on_but_is_not_answered_again() {
         .into_iter()
         .for_each(|ttl| harness.give(one, &query(1, ttl, 0, "river")));
     assert_eq!(
-        (harness.sent(one, kind::HIT).len(), lives(&mut harness, other)),
+        (
+            harness.sent(one, kind::HIT).len(),
+            lives(&mut harness, other)
+        ),
         (1, vec![(2, 1)])
     );
 }
@@ -182,7 +189,10 @@ fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
         (Vec::new(), &stop, false),
     ] {
         let mut harness = Harness::new(Role::Ultrapeer);
-        let (neighbour, leaf) = (harness.ultrapeer("7.7.7.1:1"), harness.leaf("7.7.7.3:1", &[]));
+        let (neighbour, leaf) = (
+            harness.ultrapeer("7.7.7.1:1"),
+            harness.leaf("7.7.7.3:1", &[]),
+        );
         harness.give(leaf, &query(1, 3, 0, "river"));
         harness.pass(SECOND);
         assert_eq!(lives(&mut harness, neighbour), [(1, 1)], "the probe");
@@ -214,7 +224,9 @@ fn a_leaf_that_floods_is_closed_and_refused_for_a_while() {
 fn a_search_that_cannot_work_is_refused() {
     let mut harness = Harness::new(Role::Ultrapeer);
     let search = |harness: &mut Harness, wanted: Wanted| {
-        harness.act(|servent, turn| servent.search(turn, &wanted)).err()
+        harness
+            .act(|servent, turn| servent.search(turn, &wanted))
+            .err()
     };
     assert_eq!(
         search(&mut harness, Wanted::words("river")),
@@ -238,7 +250,10 @@ fn a_search_that_cannot_work_is_refused() {
 #[test]
 fn a_remote_peers_private_address_does_not_reach_a_leaf_on_our_site() {
     let mut harness = Harness::new(Role::Ultrapeer);
-    let (outsider, leaf) = (harness.ultrapeer("7.7.7.1:1"), harness.leaf("10.0.0.2:1", &[]));
+    let (outsider, leaf) = (
+        harness.ultrapeer("7.7.7.1:1"),
+        harness.leaf("10.0.0.2:1", &[]),
+    );
     harness.give(leaf, &query(1, 3, 0, "river"));
     harness.give(outsider, &hit(1, "10.0.0.3:22", 1));
     let passed = harness.sent(leaf, kind::HIT);

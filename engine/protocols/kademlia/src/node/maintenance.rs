@@ -1,6 +1,6 @@
 //! Routing table maintenance: joining the network, and filling and refreshing buckets.
 
-use super::{Node, LookupReason};
+use super::{LookupReason, Node};
 use crate::{
     Id,
     config::{MINUTE, Mutant, Nanos, SECOND},
@@ -51,15 +51,29 @@ impl<A: Endpoint> Node<A> {
         }
     }
 
-    pub(super) fn start_self_lookup(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
-        if self.lookups.iter().any(|(reason, _)| *reason == LookupReason::Join) {
+    pub(super) fn start_self_lookup(
+        &mut self,
+        now: Nanos,
+        rng: &mut dyn RngCore,
+        out: &mut Outbox<A>,
+    ) {
+        if self
+            .lookups
+            .iter()
+            .any(|(reason, _)| *reason == LookupReason::Join)
+        {
             return;
         }
         self.start_maintenance_lookup(now, self.id, LookupReason::Join, rng, out);
     }
 
     /// Runs the periodic self-lookup, and pings a few bad contacts in case they have recovered.
-    pub(super) fn run_periodic_self_lookup(&mut self, now: Nanos, rng: &mut dyn RngCore, out: &mut Outbox<A>) {
+    pub(super) fn run_periodic_self_lookup(
+        &mut self,
+        now: Nanos,
+        rng: &mut dyn RngCore,
+        out: &mut Outbox<A>,
+    ) {
         // Add jitter, so that nodes started together do not stay synchronized.
         let early = u64::from(rng.next_u32()) % (SELF_LOOKUP_INTERVAL / 10);
         self.own_at = now + SELF_LOOKUP_INTERVAL - early;
@@ -96,7 +110,10 @@ impl<A: Endpoint> Node<A> {
 
     /// Returns whether the limit on concurrent refresh lookups has been reached.
     pub(super) fn is_refreshing_enough(&self) -> bool {
-        let refreshes = self.lookups.iter().filter(|(reason, _)| *reason == LookupReason::Refresh);
+        let refreshes = self
+            .lookups
+            .iter()
+            .filter(|(reason, _)| *reason == LookupReason::Refresh);
         refreshes.count() >= MAX_REFRESHES
     }
 

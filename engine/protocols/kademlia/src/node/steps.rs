@@ -1,6 +1,6 @@
 //! Drives lookups: sends queries, handles responses, sends store requests and completes the lookup.
 
-use super::{Node, LookupReason};
+use super::{LookupReason, Node};
 use crate::{
     config::{Mutant, Nanos},
     krpc::{Contact, Endpoint, Reply},

@@ -92,7 +92,11 @@ impl Raft {
         let joining = self.joining.as_ref()?;
         let mut silent = self.configuration.members();
         silent.retain(|id| {
-            *id != self.config.id && !joining.responses.iter().any(|response| response.from == *id)
+            *id != self.config.id
+                && !joining
+                    .responses
+                    .iter()
+                    .any(|response| response.from == *id)
         });
         let with_log = joining.responses.iter().filter(|response| response.has_log);
         Some(Waiting {
@@ -120,7 +124,12 @@ impl Raft {
         joining.next_query = now.saturating_add(interval);
         // The membership may have changed, so also query any leader that the known members report.
         let mut others = self.configuration.members();
-        others.extend(joining.responses.iter().filter_map(|response| response.leader));
+        others.extend(
+            joining
+                .responses
+                .iter()
+                .filter_map(|response| response.leader),
+        );
         others.extend(&joining.others);
         others.sort_unstable();
         others.dedup();
@@ -194,7 +203,9 @@ impl Raft {
         let Some(joining) = &mut self.joining else {
             return;
         };
-        joining.responses.retain(|known| known.from != response.from);
+        joining
+            .responses
+            .retain(|known| known.from != response.from);
         joining.responses.push(response);
         let responses = &joining.responses;
         if joining.has_begun || responses.iter().any(|response| response.has_log) {
@@ -221,9 +232,18 @@ impl Raft {
     }
 
     /// Handles this replica's admission by the leader of `term`.
-    pub(super) fn handle_admission(&mut self, now: Nanos, leader: NodeId, term: Term, until: Index) {
+    pub(super) fn handle_admission(
+        &mut self,
+        now: Nanos,
+        leader: NodeId,
+        term: Term,
+        until: Index,
+    ) {
         if self.is_blank() && term > 0 {
-            self.joining.as_mut().expect("a blank replica is joining").until = until;
+            self.joining
+                .as_mut()
+                .expect("a blank replica is joining")
+                .until = until;
             self.become_follower(now, term, Some(leader));
             self.vote = Some(leader);
         }

@@ -36,7 +36,8 @@ impl Raft {
 
     /// Returns whether the replica is quiesced. If so, no timer runs until the next request.
     pub fn is_resting(&self) -> bool {
-        self.quiescence.is_some_and(|quiescence| quiescence.is_quiesced)
+        self.quiescence
+            .is_some_and(|quiescence| quiescence.is_quiesced)
     }
 
     /// Wakes the replica, or keeps it awake, because there is work to do. Waking resets the election timer.
@@ -100,7 +101,13 @@ impl Raft {
     }
 
     /// Builds the heartbeat or quiesce request for one follower.
-    pub(crate) fn heartbeat(&self, to: NodeId, commit: Index, round: u64, is_quiesce: bool) -> Body {
+    pub(crate) fn heartbeat(
+        &self,
+        to: NodeId,
+        commit: Index,
+        round: u64,
+        is_quiesce: bool,
+    ) -> Body {
         let last = self.log.last_index();
         let has_all = self
             .progress
@@ -125,7 +132,10 @@ impl Raft {
 
     /// Quiesces the leader once every responsive follower has acknowledged the request.
     pub(crate) fn quiesce_if_acknowledged(&mut self) {
-        let Some((quiescence, since)) = self.quiescence.and_then(|quiescence| Some((quiescence, quiescence.since?))) else {
+        let Some((quiescence, since)) = self
+            .quiescence
+            .and_then(|quiescence| Some((quiescence, quiescence.since?)))
+        else {
             return;
         };
         let own = self.config.id;
@@ -137,14 +147,24 @@ impl Raft {
     }
 
     /// Handles the leader's quiesce request. The follower quiesces only if it is up to date.
-    pub(super) fn handle_quiesce(&mut self, now: Nanos, from: NodeId, last: (Index, u64), round: u64) {
+    pub(super) fn handle_quiesce(
+        &mut self,
+        now: Nanos,
+        from: NodeId,
+        last: (Index, u64),
+        round: u64,
+    ) {
         self.record_leader_contact(now, from);
         if self.log.matches(last.0, last.1) {
             self.commit_to(last.0);
         }
         self.send(from, Body::HeartbeatReply { round });
         let is_whole = self.log.commit == self.log.last_index() && self.log.commit == last.0;
-        if is_whole && self.quiescence.is_some_and(|quiescence| !quiescence.is_quiesced) {
+        if is_whole
+            && self
+                .quiescence
+                .is_some_and(|quiescence| !quiescence.is_quiesced)
+        {
             self.quiesce();
         }
     }

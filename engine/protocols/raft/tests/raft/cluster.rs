@@ -1,6 +1,6 @@
 //! Small groups: what the protocol promises, one promise a test.
 
-use crate::world::{ELECTION_TICKS, DurableState, TICK, World, config, text, voters};
+use crate::world::{DurableState, ELECTION_TICKS, TICK, World, config, text, voters};
 use bytes::Bytes;
 use holdfast_raft::{
     Body, Entry, Event, HardState, Message, Mode, Mutant, NodeId, Proposal, ProposeError, Role,

@@ -7,7 +7,7 @@ use crate::{
         status,
     },
     script::{Command, folder},
-    world::{Done, ELECTION_TICKS, DurableState, World, config},
+    world::{Done, DurableState, ELECTION_TICKS, World, config},
 };
 use bytes::Bytes;
 use holdfast_raft::{Change, Membership, Message, Mutant, NodeId, SnapshotMeta, Transition};

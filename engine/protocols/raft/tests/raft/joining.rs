@@ -2,7 +2,7 @@
 
 use crate::{
     cluster::live,
-    world::{ELECTION_TICKS, DurableState, TICK, World},
+    world::{DurableState, ELECTION_TICKS, TICK, World},
 };
 use holdfast_raft::{Event, Membership, Mutant, NodeId, Role, Waiting};
 

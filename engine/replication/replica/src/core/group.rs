@@ -108,12 +108,14 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
 
-        let is_missing = |node: &NodeId| !self.is_known(*node) && !self.directory_ids.contains_key(node);
+        let is_missing =
+            |node: &NodeId| !self.is_known(*node) && !self.directory_ids.contains_key(node);
         let learners = self.state.group().learners.iter().copied();
         let blocked = learners.filter(|node| is_missing(node) && self.is_caught_up(*node));
         let blocked: Vec<NodeId> = blocked.collect();
         if !blocked.is_empty() {
-            self.next_directory_id_request = now.saturating_add(self.settings.raft.election_timeout);
+            self.next_directory_id_request =
+                now.saturating_add(self.settings.raft.election_timeout);
             self.unasked_folders.extend(blocked);
         }
     }
@@ -149,7 +151,11 @@ impl<S: StateMachine> Replica<S> {
     fn propose_directory_id(&mut self, now: Nanos, node: NodeId, folder: u64) {
         let timeout = self.settings.raft.election_timeout;
         let is_due = |at: &Nanos| now >= at.saturating_add(timeout);
-        if self.directory_ids_proposed_at.get(&(node, folder)).is_none_or(is_due) {
+        if self
+            .directory_ids_proposed_at
+            .get(&(node, folder))
+            .is_none_or(is_due)
+        {
             self.directory_ids_proposed_at.insert((node, folder), now);
             let _ = self.propose_change(now, 0, &GroupCommand::Know { node, folder });
             self.directory_ids_until = self.raft.last_index();

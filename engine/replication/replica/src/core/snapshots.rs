@@ -2,7 +2,8 @@
 
 use super::{Event, Output, Replica};
 use crate::{
-    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand, transfer::ChunkRead,
+    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand,
+    transfer::ChunkRead,
 };
 use bytes::Bytes;
 use holdfast_planted::planted;

@@ -1,7 +1,7 @@
 //! The cluster state in the first group, which the other groups follow: every group has the same members as the first.
 
 use super::Driver;
-use crate::{GroupRecord, GroupCommand, Members, StateMachine, transport::Arrival};
+use crate::{GroupCommand, GroupRecord, Members, StateMachine, transport::Arrival};
 use holdfast_host::{Host, Moment};
 use holdfast_raft::{Configuration, Index, NodeId, Role};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

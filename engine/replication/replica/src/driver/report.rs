@@ -30,7 +30,8 @@ impl<S: StateMachine> Driver<S> {
                     self.outboxes.note(peer, address);
                 }
                 if members.cluster_id() != 0 {
-                    self.cluster_id.store(members.cluster_id(), Ordering::Relaxed);
+                    self.cluster_id
+                        .store(members.cluster_id(), Ordering::Relaxed);
                 }
                 if self.followed.is_none() {
                     self.port.set_directory_ids(members.folders());
@@ -229,7 +230,10 @@ impl<S: StateMachine> Driver<S> {
         let has_group = raft.waiting().is_none_or(|waiting| waiting.has_log);
         // If addresses are misconfigured, a restart does not help, so avoid a tight restart loop.
         let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
-        let is_early = self.host.now() < self.started_at.saturating_add(timeout * RESTART_DELAY_TIMEOUTS);
+        let is_early = self.host.now()
+            < self
+                .started_at
+                .saturating_add(timeout * RESTART_DELAY_TIMEOUTS);
         if raft.last_index() > 0 || has_group || is_early {
             return Ok(());
         }

@@ -97,7 +97,9 @@ impl Gossip {
     /// Sends messages to a peer until it becomes unreachable or the connection is idle.
     async fn send(self, id: NodeId, address: String, mut waiting: mpsc::Receiver<Bytes>) {
         let mut is_acknowledged = false;
-        let ended = self.talk(id, &address, &mut waiting, &mut is_acknowledged).await;
+        let ended = self
+            .talk(id, &address, &mut waiting, &mut is_acknowledged)
+            .await;
         tracing::debug!(peer = id, ?ended, "gossip connection to peer ended");
         let delay = match (&ended, is_acknowledged) {
             (Ok(()), _) => Duration::ZERO,

@@ -1,8 +1,8 @@
 //! Connections from peers.
 
 use super::{
-    ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES, files,
-    meeting,
+    ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
+    files, meeting,
 };
 use crate::{
     Message,
@@ -59,7 +59,10 @@ pub(super) async fn receive(
     let is_ahead = first.as_ref().is_some_and(|first| link.is_behind(first));
     let is_member = callable.has(hello.from) && (is_ahead || !link.is_replaced(&hello));
     if is_other || !link.is_meant(&hello) || !is_member {
-        if callable.rejected_callers.is_due(hello.from, link.host.now()) {
+        if callable
+            .rejected_callers
+            .is_due(hello.from, link.host.now())
+        {
             log_rejected_caller(link, from, &hello);
         }
         if !is_other && hello.to == link.id {

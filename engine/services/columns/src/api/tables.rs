@@ -2,7 +2,7 @@
 
 use super::{OF_READS, columns, problem, table_name};
 use crate::{catalog::user_tables, handle::READS};
-use holdfast_api::{RequestContext, Consistency, HandlerResult, operations, table::Operation};
+use holdfast_api::{Consistency, HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_columnar::{
     Table,
     sql::{Field, Name},
@@ -135,7 +135,10 @@ pub struct TableReply {
     pub order_by: Vec<String>,
 }
 
-async fn handle_show(asked: RequestContext<'_>, request: TableRequest) -> HandlerResult<TableReply> {
+async fn handle_show(
+    asked: RequestContext<'_>,
+    request: TableRequest,
+) -> HandlerResult<TableReply> {
     let catalog = columns(asked.parts)?
         .snapshot(Consistency::Linearizable)
         .await

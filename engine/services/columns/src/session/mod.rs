@@ -15,7 +15,7 @@ use crate::{
     clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
-    job::{Job, Cancellation},
+    job::{Cancellation, Job},
     spool::BackgroundTask,
 };
 use holdfast_api::{

@@ -2,11 +2,11 @@
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES};
 use crate::{
-    Command, CrawlHandle, CrawlJob, CrawledPage, Options, CrawlError, Size, Span, find_job,
+    Command, CrawlError, CrawlHandle, CrawlJob, CrawledPage, Options, Size, Span, find_job,
     newest_jobs, pages_after,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, Scope,
+    Answer, Consistency, HandlerResult, Problem, RequestContext, Scope,
     call::cut,
     list_request, operations,
     page::{ListRequest, PageRequest, Position},
@@ -57,7 +57,9 @@ async fn existing(asked: &RequestContext<'_>, id: &str) -> Result<CrawlJob, Prob
     let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
         find_job(reader, &named)
     });
-    Ok(found.await?.ok_or_else(|| CrawlError::NoJob(id.to_owned()))?)
+    Ok(found
+        .await?
+        .ok_or_else(|| CrawlError::NoJob(id.to_owned()))?)
 }
 
 fn describe(job: &CrawlJob) -> String {

@@ -1,10 +1,10 @@
 //! Serves the sitemaps of jobs.
 
 use super::{OF_READS, READS};
-use crate::{CrawlHandle, CrawlError, job::Job, sitemap::Sitemap};
+use crate::{CrawlError, CrawlHandle, job::Job, sitemap::Sitemap};
 use holdfast_api::{
-    RequestContext, Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
-    Typed, operations,
+    Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
+    RequestContext, Typed, operations,
     table::{Access, Answering, Call, Operation, Path, Reply},
 };
 use http::{HeaderValue, Response, header};
@@ -113,7 +113,10 @@ operations! {
         .refusing(OF_READS);
 }
 
-async fn sitemaps(asked: RequestContext<'_>, request: SitemapRequest) -> HandlerResult<SitemapReply> {
+async fn sitemaps(
+    asked: RequestContext<'_>,
+    request: SitemapRequest,
+) -> HandlerResult<SitemapReply> {
     let made = sitemap(
         asked.parts,
         &request.job,

@@ -16,7 +16,7 @@ mod visit;
 pub use archive::Archives;
 
 use crate::{
-    Command, Crawls, Done, Mutant, CrawlError,
+    Command, CrawlError, Crawls, Done, Mutant,
     command::RobotsCopy,
     decode,
     frontier::{self, Entry, NEW, Queue},

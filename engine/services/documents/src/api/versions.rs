@@ -3,7 +3,7 @@
 use super::{READS, WRITES, in_one_line, to_problem};
 use crate::{Command, Documents, DocumentsError, content, service, versions};
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, ProblemKind as P,
+    Answer, Consistency, HandlerResult, ProblemKind as P, RequestContext,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -208,7 +208,10 @@ pub struct Values {
     pub to: Value,
 }
 
-async fn handle_compare(asked: RequestContext<'_>, request: CompareRequest) -> HandlerResult<CompareReply> {
+async fn handle_compare(
+    asked: RequestContext<'_>,
+    request: CompareRequest,
+) -> HandlerResult<CompareReply> {
     let CompareRequest {
         name,
         from,

@@ -7,7 +7,7 @@ use crate::{
     record::{Place, Record},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, Scope, Typed, operations,
+    Answer, Consistency, HandlerResult, Problem, RequestContext, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show,
     table::{Operation, Reply},
@@ -106,7 +106,11 @@ fn text(one: &Experiment) -> String {
     }
 }
 
-async fn carry(asked: &RequestContext<'_>, id: String, order: Order) -> Result<Answer<Experiment>, Problem> {
+async fn carry(
+    asked: &RequestContext<'_>,
+    id: String,
+    order: Order,
+) -> Result<Answer<Experiment>, Problem> {
     let has_flags = matches!(
         order,
         Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
@@ -138,7 +142,10 @@ fn giving(
     }))
 }
 
-async fn apply(asked: RequestContext<'_>, request: ApplyRequest) -> Result<Answer<Experiment>, Problem> {
+async fn apply(
+    asked: RequestContext<'_>,
+    request: ApplyRequest,
+) -> Result<Answer<Experiment>, Problem> {
     let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
     if ["events", "exposures"].contains(&design.plan.id.as_str()) {
         return Err(Problem::bad_request(
@@ -164,8 +171,14 @@ async fn apply(asked: RequestContext<'_>, request: ApplyRequest) -> Result<Answe
     .await
 }
 
-async fn start(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
-    let (handle, record) = (experiments_handle(asked.parts), Record::get(asked.backend, &id).await?);
+async fn start(
+    asked: RequestContext<'_>,
+    Named { id }: Named,
+) -> Result<Answer<Experiment>, Problem> {
+    let (handle, record) = (
+        experiments_handle(asked.parts),
+        Record::get(asked.backend, &id).await?,
+    );
     handle.store()?;
     let design = record.design(handle.mutant)?;
     let place = Place::among(
@@ -245,7 +258,10 @@ async fn ship(
     carry(&asked, id, order).await
 }
 
-async fn delete(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
+async fn delete(
+    asked: RequestContext<'_>,
+    Named { id }: Named,
+) -> Result<Answer<Experiment>, Problem> {
     carry(&asked, id, Order::Delete).await
 }
 

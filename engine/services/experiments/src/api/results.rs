@@ -3,7 +3,8 @@
 use super::{Named, OF_READS, READS, experiments_handle};
 use crate::record::Record;
 use holdfast_api::{
-    RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, operations,
+    Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, RequestContext,
+    operations,
     table::{Call, Operation},
 };
 use holdfast_experiment::{Assignment, Report};
@@ -107,7 +108,9 @@ fn show_assign(reply: &Assigned) -> String {
 }
 
 async fn get_report(asked: RequestContext<'_>, request: Named) -> HandlerResult<Report> {
-    Ok(report(experiments_handle(asked.parts), &request.id).await?.into())
+    Ok(report(experiments_handle(asked.parts), &request.id)
+        .await?
+        .into())
 }
 
 async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, Problem> {
@@ -150,7 +153,9 @@ async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, P
 pub(super) async fn page(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Query::parse(call.head.uri.query())?.finish()?;
     let id = String::from_utf8_lossy(&call.path.get("id")).into_owned();
-    let mut response = Response::new(ReplyBody::full(report(experiments_handle(call.parts), &id).await?.html()));
+    let mut response = Response::new(ReplyBody::full(
+        report(experiments_handle(call.parts), &id).await?.html(),
+    ));
     let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
     for (name, value) in [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),

@@ -186,7 +186,8 @@ async fn keep(
     (rows, summary): (Rows, Summary),
 ) -> Result<Response<ReplyBody>, Problem> {
     for (number, piece) in rows.0.into_iter().enumerate() {
-        handle.store()?
+        handle
+            .store()?
             .append(table, &piece)
             .await
             .map_err(|problem| match number {

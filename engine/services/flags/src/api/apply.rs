@@ -1,9 +1,9 @@
 //! Changes of a flag set.
 
 use super::{WRITES, default_set, live, read::find};
-use crate::{Command, Flags, LiveSet, FlagsError, drafts::is_protected};
+use crate::{Command, Flags, FlagsError, LiveSet, drafts::is_protected};
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Typed,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Typed,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -129,7 +129,10 @@ operations! {
         show: Apply::show;
 }
 
-async fn handle_apply(asked: RequestContext<'_>, request: ApplyRequest) -> HandlerResult<InForceReply> {
+async fn handle_apply(
+    asked: RequestContext<'_>,
+    request: ApplyRequest,
+) -> HandlerResult<InForceReply> {
     let ApplyRequest {
         definition,
         set,
@@ -222,7 +225,10 @@ fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem
 }
 
 /// Checks that all nodes can read a flag set.
-pub(super) async fn check_nodes(asked: &RequestContext<'_>, flags: &FlagSet) -> Result<(), Problem> {
+pub(super) async fn check_nodes(
+    asked: &RequestContext<'_>,
+    flags: &FlagSet,
+) -> Result<(), Problem> {
     if flags.is_plain() {
         return Ok(());
     }
@@ -309,7 +315,10 @@ pub struct RollbackRequest {
     pub set: String,
 }
 
-async fn rollback(asked: RequestContext<'_>, request: RollbackRequest) -> HandlerResult<InForceReply> {
+async fn rollback(
+    asked: RequestContext<'_>,
+    request: RollbackRequest,
+) -> HandlerResult<InForceReply> {
     let RollbackRequest { version, set } = request;
     let found = find(&asked, &set, Some(version)).await?;
     check_unprotected(&asked, &set).await?;

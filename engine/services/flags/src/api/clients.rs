@@ -2,7 +2,8 @@
 
 use super::{READS, live, read::ListFlagsRequest};
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult, ProblemKind as P, backend::READ, operations, table::Operation,
+    Answer, HandlerResult, ProblemKind as P, RequestContext, backend::READ, operations,
+    table::Operation,
 };
 use holdfast_flags::Library;
 use schemars::JsonSchema;
@@ -44,7 +45,10 @@ operations! {
         show: show_clients;
 }
 
-async fn clients(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<ClientsReply> {
+async fn clients(
+    asked: RequestContext<'_>,
+    request: ListFlagsRequest,
+) -> HandlerResult<ClientsReply> {
     let set = live(asked.parts).set(&request.set, None).await?;
     let libraries = Library::ALL.iter().flat_map(|library| {
         let left_out = set.written(*library).left_out.iter();

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::holds;
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P,
+    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext,
     backend::READ,
     operations,
     table::{Operation, Reply},
@@ -90,7 +90,10 @@ operations! {
         show: show_compare;
 }
 
-async fn handle_compare(asked: RequestContext<'_>, request: CompareRequest) -> HandlerResult<ComparedReply> {
+async fn handle_compare(
+    asked: RequestContext<'_>,
+    request: CompareRequest,
+) -> HandlerResult<ComparedReply> {
     let CompareRequest {
         definition,
         set,

@@ -3,18 +3,18 @@
 use super::{
     ComparedReply, WRITES,
     apply::{
-        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, to_problem,
-        switched_on,
+        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, switched_on,
+        to_problem,
     },
     compare::{Compare, compare},
     default_set,
 };
 use crate::{
-    drafts::{self, Command, Draft, Drafts, Outcome, DraftError},
+    drafts::{self, Command, Draft, DraftError, Drafts, Outcome},
     service,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
     auth::Actor,
     backend::{COMMAND, READ},
     operations,
@@ -112,7 +112,9 @@ fn refused(refused: DraftError) -> Problem {
 async fn find(asked: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> {
     let read = move |reader: holdfast_tables::Reader<'_>| drafts::find(reader, draft);
     let found = asked.backend.read_tables(Consistency::Linearizable, read);
-    found.await?.ok_or_else(|| refused(DraftError::Unknown(draft)))
+    found
+        .await?
+        .ok_or_else(|| refused(DraftError::Unknown(draft)))
 }
 
 operations! {
@@ -248,7 +250,10 @@ pub struct DraftsReply {
     pub drafts: Vec<DraftReply>,
 }
 
-async fn list_drafts(asked: RequestContext<'_>, _: ListDraftsRequest) -> HandlerResult<DraftsReply> {
+async fn list_drafts(
+    asked: RequestContext<'_>,
+    _: ListDraftsRequest,
+) -> HandlerResult<DraftsReply> {
     let all = asked
         .backend
         .read_tables(Consistency::Linearizable, drafts::drafts);

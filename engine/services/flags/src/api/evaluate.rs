@@ -2,7 +2,8 @@
 
 use super::{READS, default_set, live};
 use holdfast_api::{
-    Answer, RequestContext, Problem, ProblemKind as P, Typed, backend::READ, operations, table::Operation,
+    Answer, Problem, ProblemKind as P, RequestContext, Typed, backend::READ, operations,
+    table::Operation,
 };
 use holdfast_flags::{ErrorCode, Step};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};

@@ -6,7 +6,7 @@ use crate::{
     service::{self, Applied, definition_of},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, backend::READ,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, backend::READ,
     list_request, operations, page::Position, table::Operation, time,
 };
 use holdfast_tables::Reader;
@@ -196,7 +196,10 @@ impl Position for VersionPosition {
     const LIST: u8 = 19;
 }
 
-async fn history(asked: RequestContext<'_>, request: HistoryRequest) -> HandlerResult<HistoryReply> {
+async fn history(
+    asked: RequestContext<'_>,
+    request: HistoryRequest,
+) -> HandlerResult<HistoryReply> {
     let set = request.set.clone();
     let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
         service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)

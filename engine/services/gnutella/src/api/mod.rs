@@ -11,7 +11,7 @@ use crate::{
     Share, ShareStatus, SharedEntry,
 };
 use holdfast_api::{
-    Answer, RequestContext, Carrying, Parts, Problem, ProblemKind as P, Scope, Typed,
+    Answer, Carrying, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},

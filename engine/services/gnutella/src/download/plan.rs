@@ -374,8 +374,12 @@ impl Plan {
             .or(first.filter(|_| givers.all(|other| other == first)));
         match dishonest {
             Some(dishonest) => {
-                self.pieces.retain(|_, piece| piece.source != Some(dishonest));
-                self.sources.get_mut(&dishonest).into_iter().for_each(convict);
+                self.pieces
+                    .retain(|_, piece| piece.source != Some(dishonest));
+                self.sources
+                    .get_mut(&dishonest)
+                    .into_iter()
+                    .for_each(convict);
             }
             None => self.is_wary = true,
         }

@@ -78,7 +78,8 @@ fn one_honest_source_among_dishonest_ones_gives_the_file() {
         .iter()
         .filter(|source| source.state == SourceState::Ready);
     assert!(
-        dishonest_sources(&status) >= 1 && ready.clone().any(|source| source.bytes >= LENGTH as u64),
+        dishonest_sources(&status) >= 1
+            && ready.clone().any(|source| source.bytes >= LENGTH as u64),
         "{status:?}"
     );
 }
@@ -99,7 +100,10 @@ fn a_file_that_only_a_dishonest_source_has_is_never_named() {
     let status = world
         .run(hub.download_ended(hash(&file)))
         .expect("it is known");
-    assert_eq!((status.state, dishonest_sources(&status)), (DownloadState::Failed, 1));
+    assert_eq!(
+        (status.state, dishonest_sources(&status)),
+        (DownloadState::Failed, 1)
+    );
     assert_eq!(
         std::fs::read_dir(world.path("hub/downloads"))
             .expect("a folder")

@@ -256,9 +256,7 @@ fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
 
 async fn import(file: &Path, host: &Host, connection: &Connection) -> Result<(), Failure> {
     let call = upload(Method::POST, ImportStatement::PATH, contents(file)?);
-    let client = connection
-        .client_for(host, Some(STATEMENT_TIMEOUT))
-        .await?;
+    let client = connection.client_for(host, Some(STATEMENT_TIMEOUT)).await?;
     let reply: StatementReply = decode(&client.once(call).await?)?;
     Ok(match connection.json {
         true => print_json(&reply),

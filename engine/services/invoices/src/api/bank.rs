@@ -12,7 +12,7 @@ use crate::{
     worker::{check_signature, reported_payment},
 };
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody,
+    Answer, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, RequestContext,
     call::json_reply,
     list_request, operations,
     table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
@@ -172,7 +172,10 @@ operations! {
         show: show::bank_line;
 }
 
-async fn bank_lines(asked: RequestContext<'_>, request: BankLinesRequest) -> HandlerResult<Page<BankLine>> {
+async fn bank_lines(
+    asked: RequestContext<'_>,
+    request: BankLinesRequest,
+) -> HandlerResult<Page<BankLine>> {
     let state = word(&request.state.unwrap_or(LineState::Unmatched));
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
         let sql = "SELECT place, body FROM invoices_bank_lines WHERE state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";

@@ -10,7 +10,7 @@ use crate::{
     types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, Problem, Typed, operations,
+    Answer, Consistency, Problem, RequestContext, Typed, operations,
     page::ListRequest,
     show,
     table::{Operation, Reply},
@@ -99,7 +99,10 @@ fn deleted((): &()) -> String {
     "deleted\n".to_owned()
 }
 
-async fn get<R: Record>(asked: RequestContext<'_>, request: ReadRequest) -> Result<Answer<R>, Problem> {
+async fn get<R: Record>(
+    asked: RequestContext<'_>,
+    request: ReadRequest,
+) -> Result<Answer<R>, Problem> {
     read(asked.backend, request.consistency, move |tables| {
         found::<R>(tables, &request.id)
     })
@@ -107,7 +110,10 @@ async fn get<R: Record>(asked: RequestContext<'_>, request: ReadRequest) -> Resu
     .map(Answer::from)
 }
 
-async fn delete<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
+async fn delete<R: Record>(
+    asked: RequestContext<'_>,
+    Named { id }: Named,
+) -> Result<Answer<()>, Problem> {
     let (_, is_replayed) = propose(
         &asked,
         Order::Remove {

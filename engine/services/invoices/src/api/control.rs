@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, WRITES, propose};
 use crate::command::Order;
 use holdfast_api::{
-    RequestContext, HandlerResult, Typed, operations,
+    HandlerResult, RequestContext, Typed, operations,
     table::{Operation, Reply},
 };
 use http::Method;

@@ -7,7 +7,7 @@ use crate::{
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
 use holdfast_api::{
-    Answer, RequestContext, Carrying, Consistency, HandlerResult, Problem, Typed, operations,
+    Answer, Carrying, Consistency, HandlerResult, Problem, RequestContext, Typed, operations,
     table::{Operation, Reply},
 };
 use holdfast_tables::Reader;
@@ -261,7 +261,10 @@ fn show_get_invoice(reply: &Invoice) -> String {
     )
 }
 
-async fn delete(asked: RequestContext<'_>, InvoiceName { invoice }: InvoiceName) -> HandlerResult<()> {
+async fn delete(
+    asked: RequestContext<'_>,
+    InvoiceName { invoice }: InvoiceName,
+) -> HandlerResult<()> {
     let (_, is_replayed) = propose(&asked, Order::Delete { invoice }).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }

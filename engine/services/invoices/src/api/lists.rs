@@ -7,7 +7,7 @@ use crate::{
     types::{Event, Status, Summary, Task, TaskState},
 };
 use holdfast_api::{
-    RequestContext, HandlerResult, list_request, operations, page::Position, table::Operation,
+    HandlerResult, RequestContext, list_request, operations, page::Position, table::Operation,
 };
 use holdfast_invoice::Date;
 use holdfast_tables::{Reader, params};
@@ -129,7 +129,10 @@ pub struct ListedEvent {
     pub event: Event,
 }
 
-async fn events(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResult<Page<ListedEvent>> {
+async fn events(
+    asked: RequestContext<'_>,
+    request: EventsRequest,
+) -> HandlerResult<Page<ListedEvent>> {
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
         let sql = "SELECT id, body FROM invoices_events WHERE id > ?1 ORDER BY id LIMIT ?2";
         let after = from.map_or(request.after.into(), |from| from.0);

@@ -35,7 +35,7 @@ use crate::{
     command::{Applied, Command, Order, Outcome, separated},
 };
 use holdfast_api::{
-    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{COMMAND, Carried, READ},
     page::Position,
     table::{Path, Service, joined},

@@ -8,7 +8,7 @@ use crate::{
     store,
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
-use holdfast_api::{Answer, RequestContext, HandlerResult, operations, table::Operation};
+use holdfast_api::{Answer, HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,7 @@ use crate::{
     types::{ChangeRequest, SubscribeRequest, Subscription},
 };
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult, Problem, Typed, operations,
+    Answer, HandlerResult, Problem, RequestContext, Typed, operations,
     page::ListRequest,
     table::{Operation, Reply},
 };
@@ -103,7 +103,10 @@ operations! {
         show: |page| page.items.iter().map(show::subscription).collect();
 }
 
-async fn subscribe(asked: RequestContext<'_>, mut request: SubscribeRequest) -> HandlerResult<Subscription> {
+async fn subscribe(
+    asked: RequestContext<'_>,
+    mut request: SubscribeRequest,
+) -> HandlerResult<Subscription> {
     request.tidy().map_err(Problem::bad_request)?;
     require(
         &asked,

@@ -20,7 +20,7 @@ pub(crate) use entries::{Account, account};
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Order, Outcome, CommandError, Report, invalid},
+    command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
     course::{Bearing, Pause},
     store::{self, Placed},
     types::Seller,
@@ -82,7 +82,8 @@ impl Service for Invoices {
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         let context = ApplyContext::new(change, 0, None)?;
-        context.bearing
+        context
+            .bearing
             .course
             .map_or(Ok(()), |_| context.pause(Pause::Restore))
     }
@@ -183,7 +184,9 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             Order::Send { invoice, to } => self.with(&invoice, |context, it| context.send(it, to)),
             Order::MarkSent { invoice } => self.with(&invoice, Self::mark_sent),
             Order::Remind { invoice } => self.with(&invoice, Self::remind),
-            Order::Pay(request) => self.with(&request.invoice, |context, it| context.pay(it, &request)),
+            Order::Pay(request) => {
+                self.with(&request.invoice, |context, it| context.pay(it, &request))
+            }
             Order::Refund(request) => {
                 self.with(&request.invoice, |context, it| context.refund(it, &request))
             }

@@ -172,9 +172,11 @@ impl Charging<'_> {
         let mutant = context.mutant;
         let place = self.place;
         let charge = self.charge.clone();
-        let verdict = context.tables.read(Consistency::Linearizable, move |tables| {
-            check(tables, place, &charge, Bearing::read(tables, now, mutant)?)
-        });
+        let verdict = context
+            .tables
+            .read(Consistency::Linearizable, move |tables| {
+                check(tables, place, &charge, Bearing::read(tables, now, mutant)?)
+            });
         verdict
             .await
             .map_err(|error| Setback::Unknown(error.to_string()))

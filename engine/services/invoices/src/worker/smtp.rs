@@ -155,10 +155,7 @@ impl Mailer {
         }
         talk.ask("DATA", '3').await?;
         talk.ask(&format!("{message}."), '2').await?;
-        let _ = self
-            .host
-            .timeout(QUIT_TIMEOUT, talk.ask("QUIT", '2'))
-            .await;
+        let _ = self.host.timeout(QUIT_TIMEOUT, talk.ask("QUIT", '2')).await;
         Ok(())
     }
 

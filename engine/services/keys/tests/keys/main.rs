@@ -2,8 +2,8 @@
 
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
 use holdfast_keys::{
-    ApiKey, Command, KeyId, KeyRecord, Keys, MAX_ENDED, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES,
-    MAX_SCOPES, NewKey, Outcome, KeysError, query,
+    ApiKey, Command, KeyId, KeyRecord, Keys, KeysError, MAX_ENDED, MAX_KEYS, MAX_NAME_BYTES,
+    MAX_SCOPE_BYTES, MAX_SCOPES, NewKey, Outcome, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{

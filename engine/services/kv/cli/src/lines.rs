@@ -111,7 +111,9 @@ impl Import {
             match put(&client, batch).await {
                 Ok(at) => revision = Some(at),
                 // The node's limits are lower than the usual ones.
-                Err(error) if error.problem_kind() == Some(ProblemKind::TooLarge) && batch.len() > 1 => {
+                Err(error)
+                    if error.problem_kind() == Some(ProblemKind::TooLarge) && batch.len() > 1 =>
+                {
                     most_bytes = batch.iter().map(weight).sum::<usize>() / 2;
                     continue;
                 }

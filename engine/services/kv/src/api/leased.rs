@@ -57,7 +57,9 @@ impl KvApi {
         let (etcd, caller) = (etcd(call), Caller::of_identity(identity));
         let compare = conditions.iter().map(condition).collect();
         async move {
-            etcd.admit(&caller, Op::Put(&put)).await.map_err(to_problem)?;
+            etcd.admit(&caller, Op::Put(&put))
+                .await
+                .map_err(to_problem)?;
             etcd.check_versions().await.map_err(to_problem)?;
             let txn = etcd::TxnRequest {
                 compare,
@@ -65,7 +67,8 @@ impl KvApi {
                 failure: Vec::new(),
             };
             let order = Order::encode(&Who::Node, &Action::Txn, &txn.encode_to_vec());
-            let applied = Applied::decode(self.propose(session, order).await?).map_err(to_problem)?;
+            let applied =
+                Applied::decode(self.propose(session, order).await?).map_err(to_problem)?;
             let answer = read::<etcd::TxnResponse>(&applied.answer);
             let Some(step) = answer.map_err(|error| unexpected(&error))?.responses.pop() else {
                 return Err(precondition_failed().with("revision", applied.revision));

@@ -3,7 +3,7 @@
 use super::types::Key;
 use crate::etcd::{Etcd, serve::Caller};
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult, Problem, ProblemKind as P, Scope, Typed,
+    Answer, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed,
     backend::{COMMAND, READ},
     call::cut,
     operations,

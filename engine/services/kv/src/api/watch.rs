@@ -379,7 +379,9 @@ impl Watcher {
         let mut piece = Bytes::from(piece);
         while !piece.is_empty() {
             let next = piece.split_to(piece.len().min(PIECE_BYTES));
-            let sent = self.host.timeout(self.write_timeout, self.pieces.send(next));
+            let sent = self
+                .host
+                .timeout(self.write_timeout, self.pieces.send(next));
             sent.await.map_err(|_| End::Gone)??;
         }
         self.sent_at = self.host.now();

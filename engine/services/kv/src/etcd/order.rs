@@ -274,7 +274,12 @@ impl Kv {
             Need::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
             Need::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
             Need::Lease(id) => {
-                let mut keys = self.metadata.leases.get(id).into_iter().flat_map(|l| &l.keys);
+                let mut keys = self
+                    .metadata
+                    .leases
+                    .get(id)
+                    .into_iter()
+                    .flat_map(|l| &l.keys);
                 keys.all(|key| covers(PermissionType::WRITE, &crate::KeyRange::key(key.clone())))
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{read, tables};
 use crate::journal::id_of;
-use holdfast_api::{RequestContext, Consistency, Problem};
+use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_host::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};

@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, Command, Journal, Named, Naming, names, naming},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -397,7 +397,10 @@ pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) 
     }
 }
 
-async fn get_account(asked: RequestContext<'_>, request: AccountRequest) -> HandlerResult<AccountReply> {
+async fn get_account(
+    asked: RequestContext<'_>,
+    request: AccountRequest,
+) -> HandlerResult<AccountReply> {
     let Some(at) = moment("at", request.at.as_deref())? else {
         let account = account_of(&asked, &request.id, request.consistency);
         return account.await.map(Answer::from);
@@ -444,7 +447,10 @@ impl Position for AccountPosition {
     const LIST: u8 = 13;
 }
 
-async fn accounts(asked: RequestContext<'_>, request: AccountsRequest) -> HandlerResult<AccountsReply> {
+async fn accounts(
+    asked: RequestContext<'_>,
+    request: AccountsRequest,
+) -> HandlerResult<AccountsReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let from = from.map_or(0, |AccountPosition(last)| last + 1);
     let filter = QueryFilter {

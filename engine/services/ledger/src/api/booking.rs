@@ -3,9 +3,9 @@
 use super::{accounts::balance, create, ledger, read, refused, tables};
 use crate::{
     Change, Mutant,
-    journal::{DAY, Description, Journal, Named, JournalError, described, names},
+    journal::{DAY, Description, Journal, JournalError, Named, described, names},
 };
-use holdfast_api::{RequestContext, Consistency, Problem, ProblemKind as P};
+use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};
 use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -204,7 +204,11 @@ pub(super) fn refused_words(what: &str, rejection: &JournalError) -> Problem {
 }
 
 /// Builds the problem for a rejected transfer, alone or in a transaction. `name` tells which.
-pub(super) async fn refused_cause(asked: &RequestContext<'_>, name: &str, cause: &Cause) -> Problem {
+pub(super) async fn refused_cause(
+    asked: &RequestContext<'_>,
+    name: &str,
+    cause: &Cause,
+) -> Problem {
     let Cause { transfer, status } = cause;
     let accounts = [transfer.debit_account_id, transfer.credit_account_id];
     let known = tables(asked, Consistency::Stale, move |reader| {

@@ -7,7 +7,7 @@ use super::{
     transfers::{PAGE, TransferKind, TransferReply, Transfers},
 };
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult,
+    Answer, HandlerResult, RequestContext,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -73,7 +73,10 @@ operations! {
         show: show_changes;
 }
 
-async fn changes(asked: RequestContext<'_>, request: ChangesRequest) -> HandlerResult<ChangesReply> {
+async fn changes(
+    asked: RequestContext<'_>,
+    request: ChangesRequest,
+) -> HandlerResult<ChangesReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let after = moment("after", request.after.as_deref())?.unwrap_or(0);
     let after = from.map_or(after, |ChangePosition(last)| last.max(after));

@@ -7,7 +7,7 @@ use super::{
     transactions::{PostingReply, TransactionReply},
 };
 use crate::journal::{Class, chart};
-use holdfast_api::{RequestContext, Consistency, Problem};
+use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_ledger::Account;
 use iso_currency::Currency;
 use schemars::JsonSchema;
@@ -183,7 +183,11 @@ impl Export {
     }
 
     /// Writes what the accounts must have after the last transaction, which has the date `latest`.
-    pub async fn balances(&self, asked: &RequestContext<'_>, latest: u32) -> Result<String, Problem> {
+    pub async fn balances(
+        &self,
+        asked: &RequestContext<'_>,
+        latest: u32,
+    ) -> Result<String, Problem> {
         let sums = sums(asked, 0, Some(self.until)).await?;
         let sums = sums
             .accounts

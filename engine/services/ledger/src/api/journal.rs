@@ -9,7 +9,7 @@ use super::{
     transactions::TransactionReply,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, list_request, operations,
+    Answer, Consistency, HandlerResult, Problem, RequestContext, list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
 };
@@ -144,7 +144,10 @@ operations! {
         show: |reply| reply.text.clone();
 }
 
-async fn journal(asked: RequestContext<'_>, request: JournalRequest) -> HandlerResult<JournalReply> {
+async fn journal(
+    asked: RequestContext<'_>,
+    request: JournalRequest,
+) -> HandlerResult<JournalReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let since = moment("from", request.from.as_deref())?.unwrap_or(0);
     let from = from.map_or(since, |JournalPosition(from)| from.max(since));
@@ -200,7 +203,10 @@ impl Position for ExportPosition {
     const LIST: u8 = 16;
 }
 
-async fn export_journal(asked: RequestContext<'_>, request: ExportRequest) -> HandlerResult<ExportReply> {
+async fn export_journal(
+    asked: RequestContext<'_>,
+    request: ExportRequest,
+) -> HandlerResult<ExportReply> {
     let cursor = request.cursor.as_deref();
     let cursor = cursor.map(ExportPosition::of_cursor).transpose()?;
     let at = cursor.as_ref().map(|position| position.until);

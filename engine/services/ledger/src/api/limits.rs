@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, names},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, operations,
+    Answer, Consistency, HandlerResult, Problem, RequestContext, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::BalanceLimits;

@@ -48,7 +48,7 @@ pub use transfers::{
 use crate::{Change, LedgerHandle, Whole, journal::DAY};
 use bytes::Bytes;
 use holdfast_api::{
-    RequestContext, Consistency, Problem, ProblemKind as P, Scope,
+    Consistency, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{READ, unread},
     table::Service,
     time, typed_paths,

@@ -10,11 +10,11 @@ use super::{
     tables,
 };
 use crate::journal::{
-    Class, Command, DAY, Description, Journal, Moved, Named, JournalError, chart, closed_until, moved,
-    names,
+    Class, Command, DAY, Description, Journal, JournalError, Moved, Named, chart, closed_until,
+    moved, names,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::{Transfer, TransferStatus};

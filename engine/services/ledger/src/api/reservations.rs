@@ -7,7 +7,7 @@ use super::{
     transfers::{TransferReply, event_of},
 };
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult,
+    Answer, HandlerResult, RequestContext,
     call::cut,
     operations,
     page::{ListRequest, PageRequest, Position},
@@ -51,7 +51,10 @@ operations! {
         show: show_reservations;
 }
 
-async fn reservations(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<ReservationsReply> {
+async fn reservations(
+    asked: RequestContext<'_>,
+    request: ListRequest,
+) -> HandlerResult<ReservationsReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let from = from.map_or(0, |ReservationPosition(last)| last + 1);
     let found = read(&asked, request.consistency, move |ledger| {

@@ -9,7 +9,7 @@ use super::{
     transfers::{PAGE, TransferKind, kind},
 };
 use holdfast_api::{
-    Answer, RequestContext, HandlerResult,
+    Answer, HandlerResult, RequestContext,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
@@ -124,7 +124,10 @@ operations! {
         show: show_statement;
 }
 
-async fn statement(asked: RequestContext<'_>, request: StatementRequest) -> HandlerResult<StatementReply> {
+async fn statement(
+    asked: RequestContext<'_>,
+    request: StatementRequest,
+) -> HandlerResult<StatementReply> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let after = from.map_or(0, |EntryPosition(last)| last + 1);
     let since = moment("from", request.from.as_deref())?.unwrap_or(0);

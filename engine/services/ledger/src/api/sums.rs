@@ -1,7 +1,7 @@
 //! All accounts with their sums, now or as they were.
 
 use super::{accounts::as_of, read};
-use holdfast_api::{RequestContext, Consistency, Problem, ProblemKind as P};
+use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_ledger::{Account, QueryFilter};
 
 /// Most accounts in a report.
@@ -23,7 +23,11 @@ pub(super) struct Sums {
 ///
 /// # Errors
 /// If there are too many accounts.
-pub(super) async fn sums(asked: &RequestContext<'_>, ledger: u32, at: Option<u64>) -> Result<Sums, Problem> {
+pub(super) async fn sums(
+    asked: &RequestContext<'_>,
+    ledger: u32,
+    at: Option<u64>,
+) -> Result<Sums, Problem> {
     let found = read(asked, Consistency::Linearizable, move |books| {
         let newest = books.query_transfers(&QueryFilter {
             limit: 1,

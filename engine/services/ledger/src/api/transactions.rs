@@ -16,7 +16,7 @@ use crate::{
     journal::{DAY, Description, described},
 };
 use holdfast_api::{
-    RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -439,7 +439,10 @@ pub struct ReverseRequest {
     pub id: String,
 }
 
-async fn reverse(asked: RequestContext<'_>, request: ReverseRequest) -> HandlerResult<TransactionReply> {
+async fn reverse(
+    asked: RequestContext<'_>,
+    request: ReverseRequest,
+) -> HandlerResult<TransactionReply> {
     let found = transaction(&asked, &request.id, Consistency::Linearizable);
     let (original, events) = found.await?;
     let is_blind = planted!(ledger(&asked)?.mutant, ReversedAgain);

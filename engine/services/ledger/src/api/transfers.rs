@@ -8,7 +8,7 @@ use super::{
 };
 use crate::Change;
 use holdfast_api::{
-    Answer, RequestContext, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -386,7 +386,10 @@ pub struct Transferred {
     pub at: String,
 }
 
-async fn transfers(asked: RequestContext<'_>, request: TransfersRequest) -> HandlerResult<TransfersReply> {
+async fn transfers(
+    asked: RequestContext<'_>,
+    request: TransfersRequest,
+) -> HandlerResult<TransfersReply> {
     let count = request.transfers.len();
     if count == 0 || count > MAX_RESULTS {
         let detail = format!("`transfers` must have 1 to {MAX_RESULTS} items, got {count}");

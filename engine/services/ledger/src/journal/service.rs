@@ -98,7 +98,10 @@ fn name_account(
     Ok(())
 }
 
-fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, Fault<JournalError>> {
+fn describe(
+    change: &mut Change<'_>,
+    new: &Description,
+) -> Result<Option<u32>, Fault<JournalError>> {
     change.concerns(format!("transaction {}", new.name));
     let closed = closed_until(**change)?.filter(|closed| {
         let is_inside = new.day.is_some_and(|day| day <= *closed);
@@ -121,7 +124,9 @@ fn describe(change: &mut Change<'_>, new: &Description) -> Result<Option<u32>, F
             () if new.day.is_some_and(|new| new != day) => "date",
             () => return Ok(closed),
         };
-        return Err(Fault::Refused(JournalError::OtherTransaction(different.into())));
+        return Err(Fault::Refused(JournalError::OtherTransaction(
+            different.into(),
+        )));
     }
     if let Some(day) = closed {
         return Err(Fault::Refused(JournalError::Closed(day)));

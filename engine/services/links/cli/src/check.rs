@@ -9,7 +9,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_links::{
-    CheckJob, Command, Links, LinksSection, MAX_STARTS, NewJob, Outcome, LinksError, ReportError,
+    CheckJob, Command, Links, LinksError, LinksSection, MAX_STARTS, NewJob, Outcome, ReportError,
     ReportStream, Status, Verdict,
     address::whole,
     folder::{Folder, Served},

@@ -2,10 +2,10 @@
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod check;
+mod check_options;
 pub mod credentials;
 mod options;
 mod talk;
-mod check_options;
 
 pub use check::{LocalChecker, StartChecker};
 pub use options::completed;

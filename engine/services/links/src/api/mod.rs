@@ -9,7 +9,7 @@ pub use table::SERVICE;
 pub use types::{EventDetail, JobEvent, JobReply, JobsReply, NewJobRequest, ResultsReply};
 
 use crate::{
-    CheckJob, Command, InvalidJobId, JobId, Links, NewJob, Outcome, LinksError, Status, Verdict,
+    CheckJob, Command, InvalidJobId, JobId, Links, LinksError, NewJob, Outcome, Status, Verdict,
     query::{self, Filter, MAX_PAGE},
     time,
 };

@@ -5,7 +5,7 @@ use crate::{
     ml,
     wire::Message,
 };
-use holdfast_tensor::{DataType, Signature, Spec, ModelError};
+use holdfast_tensor::{DataType, ModelError, Signature, Spec};
 use std::{
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
@@ -96,7 +96,11 @@ fn declared(value: Message) -> Result<Known, ModelError> {
 /// Returns what a node's outputs are, for the operators that converters put at the end of a model.
 ///
 /// `counts` has the number of elements of each initializer.
-fn infer(node: &Node, input: Known, counts: &BTreeMap<&str, i64>) -> Result<Vec<Known>, ModelError> {
+fn infer(
+    node: &Node,
+    input: Known,
+    counts: &BTreeMap<&str, i64>,
+) -> Result<Vec<Known>, ModelError> {
     const FLOAT: Option<DataType> = Some(DataType::F32);
     let rows = match input.shape.as_deref() {
         Some([_]) => 1,

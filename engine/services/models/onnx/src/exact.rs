@@ -10,7 +10,7 @@ use crate::{
     values,
 };
 use fearless_simd::Level;
-use holdfast_tensor::{Data, Failed, Model, Runtime, Signature, Spec, Tensor, ModelError};
+use holdfast_tensor::{Data, Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
 
 /// The most elements that the load makes up for the inputs of a trial run.
 const MAX_TRIAL_ELEMENTS: usize = 1 << 20;

@@ -6,7 +6,7 @@ use crate::{
     foreign, values,
     wire::{self, Message, broken},
 };
-use holdfast_tensor::{Data, DataType, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
 /// The domain of the classical operators.
@@ -330,7 +330,9 @@ impl<'a> Node<'a> {
                 return Ok(list);
             }
         }
-        Err(ModelError::Malformed(format!("one of {names:?} is required")))
+        Err(ModelError::Malformed(format!(
+            "one of {names:?} is required"
+        )))
     }
 
     /// Returns a list as integers.

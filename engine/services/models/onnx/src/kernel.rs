@@ -8,7 +8,7 @@ use crate::{
     values,
 };
 use fearless_simd::Level;
-use holdfast_tensor::{DataType, Tensor, ModelError};
+use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::borrow::Cow;
 
 /// What holds for all nodes of a model.

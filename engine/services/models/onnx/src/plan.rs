@@ -7,7 +7,7 @@ use crate::{
     kernel::{malformed, unsupported},
     ml, ops,
 };
-use holdfast_tensor::{DataType, Tensor, ModelError};
+use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
 /// The nanoseconds that a step takes before it touches any element.

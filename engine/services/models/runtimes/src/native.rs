@@ -4,7 +4,7 @@ mod values;
 
 use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
 use holdfast_onnx::{Description, describe};
-use holdfast_tensor::{Failed, Model, Runtime, Signature, Spec, Tensor, ModelError};
+use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
 use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool};
 use std::sync::Arc;
 
@@ -60,7 +60,9 @@ impl Runtime for Rten {
 
     fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
         let description = describe(file)?;
-        let network = guarded(NAME, ModelError::Unsupported, || self.prepare(file, description))?;
+        let network = guarded(NAME, ModelError::Unsupported, || {
+            self.prepare(file, description)
+        })?;
         Ok(Box::new(network))
     }
 }

@@ -7,7 +7,7 @@ pub use library::switch_telemetry_off;
 
 use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
 use holdfast_onnx::{Description, describe};
-use holdfast_tensor::{Failed, Model, Runtime, Signature, Tensor, ModelError};
+use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Tensor};
 use ort::{ErrorCode, environment::Environment, logging::LogLevel, session::Session};
 use std::path::Path;
 

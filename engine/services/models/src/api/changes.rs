@@ -7,7 +7,7 @@ use crate::{
     record::check_alias,
 };
 use holdfast_api::{
-    Answer, RequestContext, Problem, Typed, operations,
+    Answer, Problem, RequestContext, Typed, operations,
     table::{Operation, Reply},
     units::{parse_bytes, parse_duration},
 };

@@ -3,7 +3,7 @@
 use super::{Named, OF_READS, READS};
 use crate::{Model, Server, Version, VersionStats, record::no_model};
 use holdfast_api::{
-    Answer, RequestContext, Carrying, Consistency, Problem, Typed,
+    Answer, Carrying, Consistency, Problem, RequestContext, Typed,
     call::cut,
     operations,
     page::{ListRequest, Page, PageRequest, Position},

@@ -11,6 +11,6 @@ mod tensor;
 
 pub use compat::*;
 pub use half::{bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
-pub use model::{Failed, Model, Runtime, ModelError};
+pub use model::{Failed, Model, ModelError, Runtime};
 pub use signature::{Mismatch, Named, Signature, Spec};
 pub use tensor::{Data, DataType, Tensor};

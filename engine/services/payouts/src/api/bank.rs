@@ -14,7 +14,7 @@ use crate::{
     worker,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, Problem, ProblemKind, operations,
+    Answer, Consistency, Problem, ProblemKind, RequestContext, operations,
     page::{ListRequest, Page},
     show::columns,
     table::Reply,
@@ -92,7 +92,10 @@ async fn rows<T: Send + 'static>(
     Ok((found.into_iter().map(|(_, item)| item).collect(), next))
 }
 
-async fn files(asked: RequestContext<'_>, request: ListRequest) -> Result<Answer<Page<File>>, Problem> {
+async fn files(
+    asked: RequestContext<'_>,
+    request: ListRequest,
+) -> Result<Answer<Page<File>>, Problem> {
     let sql = "SELECT place, body FROM payouts_files WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
     rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
         FileRow::from_row(row).map(FileRow::view)
@@ -101,7 +104,10 @@ async fn files(asked: RequestContext<'_>, request: ListRequest) -> Result<Answer
     .map(Page::answer)
 }
 
-async fn file(asked: RequestContext<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+async fn file(
+    asked: RequestContext<'_>,
+    FileName { file }: FileName,
+) -> Result<Answer<File>, Problem> {
     read(asked.backend, Consistency::Linearizable, move |tables| {
         Ok(store::find_file(tables, &file)?.view())
     })
@@ -164,7 +170,10 @@ async fn change_file(asked: RequestContext<'_>, order: Order) -> Result<Answer<F
     Ok(Answer::from(file).replayed(is_replayed))
 }
 
-async fn take(asked: RequestContext<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+async fn take(
+    asked: RequestContext<'_>,
+    FileName { file }: FileName,
+) -> Result<Answer<File>, Problem> {
     let unreserved = match &outside(asked.parts).books {
         Some(books) => worker::unreserved_in_file(asked.backend, &**books, file.clone()).await?,
         None => BTreeSet::new(),

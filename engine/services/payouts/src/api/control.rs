@@ -11,7 +11,9 @@ use crate::{
     types::{File, FileState},
     worker,
 };
-use holdfast_api::{Answer, RequestContext, Backend, Consistency, Problem, operations, table::Reply};
+use holdfast_api::{
+    Answer, Backend, Consistency, Problem, RequestContext, operations, table::Reply,
+};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

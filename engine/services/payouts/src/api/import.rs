@@ -310,9 +310,9 @@ impl Checked {
                 known.map_or_else(|| planner.plan(&spec).map(Ok), |place| Ok(Err(place)))
             });
             match separated(planned)? {
-                Err(invalid_rows) if self.faults.len() < MAX_FAULTS => {
-                    self.faults.push(format!("row {row}: {}", invalid_rows.words()))
-                }
+                Err(invalid_rows) if self.faults.len() < MAX_FAULTS => self
+                    .faults
+                    .push(format!("row {row}: {}", invalid_rows.words())),
                 Err(_) => {}
                 Ok(Err(place)) => {
                     self.known += 1;

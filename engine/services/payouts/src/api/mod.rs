@@ -33,7 +33,7 @@ use crate::{
     Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
 };
 use holdfast_api::{
-    RequestContext, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope, Typed,
+    Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
     backend::{COMMAND, READ},
     page::Position,
     table::{Operation, Path, Reply, Service, joined},

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Books,
-    command::{Applied, Order, Targets, PayoutSpec, invalid},
+    command::{Applied, Order, PayoutSpec, Targets, invalid},
     course::DAY,
     ids::SPAN,
     proposer::{Proposer, now, read},
@@ -19,7 +19,7 @@ use crate::{
     view,
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, Problem, list_request, operations,
+    Answer, Consistency, Problem, RequestContext, list_request, operations,
     page::{Page, Position},
     table::Reply,
 };
@@ -167,7 +167,11 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
 }
 
 /// Checks the members of a payout, apart from its payee.
-pub(super) fn checked(mut spec: PayoutSpec, books: &dyn Books, now: i64) -> Result<PayoutSpec, String> {
+pub(super) fn checked(
+    mut spec: PayoutSpec,
+    books: &dyn Books,
+    now: i64,
+) -> Result<PayoutSpec, String> {
     tidy("reference", &mut spec.reference, tidy_text)?;
     spec.reference.take_if(|text| text.is_empty());
     spec.id.as_deref().map(check_id).transpose()?;
@@ -253,7 +257,10 @@ fn payout_spec(request: CreateRequest, currency: Currency) -> Result<PayoutSpec,
     })
 }
 
-async fn create(asked: RequestContext<'_>, request: CreateRequest) -> Result<Answer<Payout>, Problem> {
+async fn create(
+    asked: RequestContext<'_>,
+    request: CreateRequest,
+) -> Result<Answer<Payout>, Problem> {
     let (books, backend) = (books(asked.parts)?, asked.backend);
     let currency = match request.currency {
         Some(currency) => currency,
@@ -410,7 +417,10 @@ fn page(
     ))
 }
 
-async fn list(asked: RequestContext<'_>, request: ListPayouts) -> Result<Answer<Page<Payout>>, Problem> {
+async fn list(
+    asked: RequestContext<'_>,
+    request: ListPayouts,
+) -> Result<Answer<Page<Payout>>, Problem> {
     let wanted = request.page::<AtRow>(PAGE)?;
     let before = wanted.from.map_or(i64::MAX, |from| from.0);
     let (items, next) = read(asked.backend, request.consistency, move |tables| {
@@ -423,7 +433,10 @@ async fn list(asked: RequestContext<'_>, request: ListPayouts) -> Result<Answer<
     )))
 }
 
-async fn events(asked: RequestContext<'_>, request: EventsRequest) -> Result<Answer<Page<Event>>, Problem> {
+async fn events(
+    asked: RequestContext<'_>,
+    request: EventsRequest,
+) -> Result<Answer<Page<Event>>, Problem> {
     let first = i64::from(request.after);
     let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| -> Result<_, SqlError> {
         Ok(view::events(tables, from.map_or(first, |from| from.0), limit, |_| true)?.0)

@@ -9,7 +9,7 @@ use crate::{
     types::{Account, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook, check_id},
 };
 use holdfast_api::{
-    Answer, RequestContext, Consistency, Problem, Scope, Typed, operations,
+    Answer, Consistency, Problem, RequestContext, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show::columns,
     table::{Operation, Reply},
@@ -82,7 +82,10 @@ async fn set<R: Record>(asked: RequestContext<'_>, record: R) -> Result<Answer<R
     put(&asked, record, R::default(), Timetable::default()).await
 }
 
-async fn set_account(asked: RequestContext<'_>, mut account: Account) -> Result<Answer<Account>, Problem> {
+async fn set_account(
+    asked: RequestContext<'_>,
+    mut account: Account,
+) -> Result<Answer<Account>, Problem> {
     books(asked.parts)?;
     account.tidy().map_err(Problem::bad_request)?;
     let is_in_euros = account
@@ -107,7 +110,10 @@ async fn set_account(asked: RequestContext<'_>, mut account: Account) -> Result<
     .await
 }
 
-async fn set_webhook(asked: RequestContext<'_>, webhook: Webhook) -> Result<Answer<Webhook>, Problem> {
+async fn set_webhook(
+    asked: RequestContext<'_>,
+    webhook: Webhook,
+) -> Result<Answer<Webhook>, Problem> {
     let mut random = [0; 32];
     asked
         .backend
@@ -179,7 +185,10 @@ async fn set_rail(asked: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>,
     put(&asked, rail, before, timetable).await
 }
 
-async fn get<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<R>, Problem> {
+async fn get<R: Record>(
+    asked: RequestContext<'_>,
+    Named { id }: Named,
+) -> Result<Answer<R>, Problem> {
     read(asked.backend, Consistency::Linearizable, move |tables| {
         found::<R>(tables, &id)
     })
@@ -201,7 +210,10 @@ async fn list<R: Record>(
     Ok(Page::answer((records, next)))
 }
 
-async fn delete<R: Record>(asked: RequestContext<'_>, Named { id }: Named) -> Result<Answer<()>, Problem> {
+async fn delete<R: Record>(
+    asked: RequestContext<'_>,
+    Named { id }: Named,
+) -> Result<Answer<()>, Problem> {
     let (_, is_replayed) = proposer(&asked)
         .carry(
             Order::Remove {

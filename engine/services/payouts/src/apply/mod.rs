@@ -15,7 +15,7 @@ mod restore;
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Done, Order, CommandError, Targets, conflict, not_found},
+    command::{Applied, Command, CommandError, Done, Order, Targets, conflict, not_found},
     course::Course,
     ids,
     plan::Planner,
@@ -74,7 +74,8 @@ impl Service for Payouts {
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
-        let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+        let mut context =
+            ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
         if context.planner.rails.is_empty() {
             return Ok(());
         }
@@ -184,7 +185,10 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 defaults,
             } => self.put(&kind, &id, members, defaults).map(one),
             Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
-            Order::Create { wishes: specs, list } => self.create(specs, list),
+            Order::Create {
+                wishes: specs,
+                list,
+            } => self.create(specs, list),
             Order::Approve(targets @ Targets::List { .. }) => {
                 self.each(targets, Self::approve_in_list)
             }

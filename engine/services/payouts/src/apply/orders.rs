@@ -3,7 +3,7 @@
 use super::{AT_ONCE, ApplyContext};
 use crate::{
     Mutant,
-    command::{Applied, Done, Targets, PayoutSpec, conflict, not_found, separated},
+    command::{Applied, Done, PayoutSpec, Targets, conflict, not_found, separated},
     fact::{News, Refused},
     health,
     ids::{self, SPAN},

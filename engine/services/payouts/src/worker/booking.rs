@@ -1,6 +1,6 @@
 //! Books the entries in their order, thousands at a time.
 
-use super::{Books, WorkerContext, Movement, Phase, again_if, words};
+use super::{Books, Movement, Phase, WorkerContext, again_if, words};
 use crate::{
     command::Order,
     course::Course,

@@ -1,6 +1,6 @@
 //! The parts of the [check](crate::check) that happen outside the tables: enabling it, and looking up reservations.
 
-use super::{Books, WorkerContext, ReservationState};
+use super::{Books, ReservationState, WorkerContext};
 use crate::{
     command::{Order, Reservations},
     course::Course,

@@ -24,7 +24,9 @@ const FILES_AT_ONCE: i64 = 50;
 
 pub(super) async fn run(context: WorkerContext) {
     let schedule = context.on_leader("payouts-dispatch");
-    context.run(schedule, SUBJECT, &mut Dispatch(&context)).await;
+    context
+        .run(schedule, SUBJECT, &mut Dispatch(&context))
+        .await;
 }
 
 struct Dispatch<'a>(&'a WorkerContext);
@@ -120,9 +122,15 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     .await?;
     let mut count = 0;
     for terms in &departing {
-        count += cut(&context.proposer(), &*context.books, terms, now, context.mutant)
-            .await?
-            .count;
+        count += cut(
+            &context.proposer(),
+            &*context.books,
+            terms,
+            now,
+            context.mutant,
+        )
+        .await?
+        .count;
     }
     if has_tick {
         count += context

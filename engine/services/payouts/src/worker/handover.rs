@@ -5,7 +5,7 @@
 //! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
 //! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
 
-use super::{BREATH, WorkerContext, LOOK, again_if, drop::Place, unreserved_in_file, words};
+use super::{BREATH, LOOK, WorkerContext, again_if, drop::Place, unreserved_in_file, words};
 use crate::{
     Mutant,
     command::Order,

@@ -1,6 +1,6 @@
 //! Posts events to webhooks: at least once, and those of one payout in their order. Each webhook has a place in the list of events.
 
-use super::{WorkerContext, LOOK, Owned, again_if, words};
+use super::{LOOK, Owned, WorkerContext, again_if, words};
 use crate::{
     command::Order,
     ids,

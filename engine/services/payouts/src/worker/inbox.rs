@@ -3,7 +3,7 @@
 //! A whole file is first renamed into a folder of ours, since the bank may write the next one under the same name. It leaves that folder
 //! only when all its facts are in the log.
 
-use super::{WorkerContext, LOOK, drop::Place, words};
+use super::{LOOK, WorkerContext, drop::Place, words};
 use crate::{
     Mutant,
     formats::{self, Heard},

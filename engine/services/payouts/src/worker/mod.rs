@@ -277,7 +277,10 @@ impl Starter {
                 tasks.push(host.spawn("payouts-outbox", task));
             }
             if let Some(inbox) = open(&place.inbox) {
-                tasks.push(host.spawn("payouts-inbox", inbox::run(context.clone(), instance, inbox)));
+                tasks.push(host.spawn(
+                    "payouts-inbox",
+                    inbox::run(context.clone(), instance, inbox),
+                ));
             }
         }
         self.tasks = tasks.into_iter().map(Owned).collect();

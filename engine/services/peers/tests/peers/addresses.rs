@@ -40,7 +40,9 @@ fn addresses(home: &DhtHandle) -> Vec<SocketAddr> {
 /// Starts unrelated nodes that know the host only by its first address.
 fn other_nodes(world: &World, home: &DhtHandle) -> DhtHandle {
     let other_nodes = world.network(OTHER_NODES, false);
-    other_nodes.join(vec![addresses(home)[0]]).expect("they run");
+    other_nodes
+        .join(vec![addresses(home)[0]])
+        .expect("they run");
     world.wait_for("the host knows strangers", || async {
         let status = home.status().await.expect("it runs");
         status.nodes[0].families[0].table.good >= 8

@@ -282,7 +282,9 @@ impl Import<'_> {
                 self.written.created += reply.created;
                 self.written.replaced += reply.replaced;
             }
-            Err(error) if error.problem_kind() == Some(ProblemKind::TooLarge) && places.len() == 1 => {
+            Err(error)
+                if error.problem_kind() == Some(ProblemKind::TooLarge) && places.len() == 1 =>
+            {
                 self.refuse(&places[0], &error.to_string())
             }
             Err(error) => {

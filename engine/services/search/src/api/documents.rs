@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
 use crate::handle::SearchError;
 use holdfast_api::{
-    RequestContext, HandlerResult, Problem, ProblemKind, operations,
+    HandlerResult, Problem, ProblemKind, RequestContext, operations,
     table::{Operation, Reply},
 };
 use holdfast_fulltext::{Action, Effect, Write, options::text_of};

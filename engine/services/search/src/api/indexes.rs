@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
 use crate::handle::{Reach, SearchError};
 use holdfast_api::{
-    RequestContext, HandlerResult,
+    HandlerResult, RequestContext,
     call::decode,
     operations, show,
     table::{Operation, Reply},
@@ -126,7 +126,10 @@ operations! {
         .verb("drop", &[]);
 }
 
-async fn handle_show(asked: RequestContext<'_>, request: IndexRequest) -> HandlerResult<IndexReply> {
+async fn handle_show(
+    asked: RequestContext<'_>,
+    request: IndexRequest,
+) -> HandlerResult<IndexReply> {
     Ok(IndexReply::named(reach(&asked)?, &request.index)
         .await?
         .into())

@@ -11,7 +11,7 @@ pub use documents::{
     WritesRequest,
 };
 use holdfast_api::{
-    RequestContext, Problem, ProblemKind as P, Scope, backend::READ, table::Service, typed_paths,
+    Problem, ProblemKind as P, RequestContext, Scope, backend::READ, table::Service, typed_paths,
 };
 pub use indexes::{
     Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,

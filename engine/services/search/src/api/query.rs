@@ -7,7 +7,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_api::{
-    RequestContext, Consistency, HandlerResult, Problem, ProblemKind, operations, table::Operation,
+    Consistency, HandlerResult, Problem, ProblemKind, RequestContext, operations, table::Operation,
 };
 use holdfast_fulltext::{
     Asking, By, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing, Page,

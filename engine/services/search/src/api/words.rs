@@ -1,7 +1,7 @@
 //! Completes and corrects the words of queries.
 
 use super::{Facet, OF_READS, READS, listed, reach};
-use holdfast_api::{RequestContext, HandlerResult, operations, table::Operation};
+use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_fulltext::{
     Error, Field, Kind, View,
     lucene::{Query, Test},
@@ -49,7 +49,10 @@ operations! {
         show: show_complete;
 }
 
-async fn complete(asked: RequestContext<'_>, request: CompleteRequest) -> HandlerResult<CompleteReply> {
+async fn complete(
+    asked: RequestContext<'_>,
+    request: CompleteRequest,
+) -> HandlerResult<CompleteReply> {
     let reach = reach(&asked)?;
     let view = reach.view(&request.index, None).await?;
     Ok(CompleteReply {

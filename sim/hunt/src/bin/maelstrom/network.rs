@@ -459,7 +459,11 @@ impl Drop for Network {
 }
 
 impl Node {
-    fn start(settings: &Settings, number: u32, outputs: &Sender<NodeOutput>) -> Result<Node, String> {
+    fn start(
+        settings: &Settings,
+        number: u32,
+        outputs: &Sender<NodeOutput>,
+    ) -> Result<Node, String> {
         let mut process = Command::new(&settings.program)
             .args(&settings.arguments)
             .stdin(Stdio::piped())

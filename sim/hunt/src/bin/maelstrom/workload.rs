@@ -187,7 +187,9 @@ fn unique(operations: &[Operation]) -> Result<String, String> {
 
 /// Checks that every node ends up with all acknowledged elements, and has no element that was never added.
 fn set(operations: &[Operation], field: &str, read: &str) -> Result<String, String> {
-    let added = operations.iter().filter(|one| !one.request[field].is_null());
+    let added = operations
+        .iter()
+        .filter(|one| !one.request[field].is_null());
     let added: BTreeMap<String, bool> = added
         .map(|one| {
             (

@@ -10,8 +10,8 @@ use holdfast_kademlia::krpc::{
 };
 use holdfast_kademlia::peers::SAMPLE_LIMIT;
 use holdfast_kademlia::{
-    Event, Finished, Id, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES, MAX_REPLACEMENTS, MAX_UNDER_WAY,
-    Nanos, Node, Outbox, Refused, Request, Sibling,
+    Event, Finished, Id, LookupId, MAX_PATHS, MAX_PEERS, MAX_REFRESHES, MAX_REPLACEMENTS,
+    MAX_UNDER_WAY, Nanos, Node, Outbox, Refused, Request, Sibling,
 };
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};

@@ -171,10 +171,7 @@ fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
 fn assert_refused(cases: &[(&str, &str, &str)]) {
     for (text, start, end) in cases {
         let error = sheet::read(text.as_bytes()).expect_err(text).to_string();
-        assert!(
-            error.starts_with(start) && error.ends_with(end),
-            "{error}"
-        );
+        assert!(error.starts_with(start) && error.ends_with(end), "{error}");
     }
 }
 

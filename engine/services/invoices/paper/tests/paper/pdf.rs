@@ -193,7 +193,9 @@ fn awkward_texts_are_printed_in_full_and_within_the_margins() {
     );
     assert_eq!(all.matches("fills").count(), 200);
     assert_eq!(all.matches("Legalese").count(), 2000);
-    let boxes = scratch.run("pdftotext -bbox in.pdf -").expect("it ran before");
+    let boxes = scratch
+        .run("pdftotext -bbox in.pdf -")
+        .expect("it ran before");
     for (edge, limit) in [("xMax=\"", 540.0), ("yMax=\"", 820.0)] {
         for rest in boxes.split(edge).skip(1) {
             let (value, _) = rest.split_once('"').expect("a closing quote");

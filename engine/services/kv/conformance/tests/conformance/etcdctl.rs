@@ -1,6 +1,6 @@
 //! etcdctl 3.5 and 3.4, unchanged, against three members.
 
-use crate::server::{TIMEOUT, Program, Server, distributed};
+use crate::server::{Program, Server, TIMEOUT, distributed};
 use holdfast_fixtures::skip;
 use serde_json::Value;
 use std::{

@@ -69,7 +69,10 @@ impl Etcd {
 
     async fn until_used(&self) {
         let mut pending_work = self.parts.pulse.pending_work();
-        let used = pending_work.wait_for(|pending_work| pending_work.0).await.map(drop);
+        let used = pending_work
+            .wait_for(|pending_work| pending_work.0)
+            .await
+            .map(drop);
         used.expect("the pulse is held here");
     }
 

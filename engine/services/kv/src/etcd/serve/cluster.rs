@@ -13,7 +13,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};
-use holdfast_replica::{GroupCommand, MembershipError, MemberRole, MemberStatus, meet};
+use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, meet};
 
 /// The number of times that a request looks whether something that it has begun is over, [`RETRY`] apart.
 const LOOKS: usize = 40;
@@ -155,10 +155,7 @@ impl Etcd {
         }
         let mut answering = 0;
         for member in voters.iter().filter(|member| member.id != node) {
-            let met = host.timeout(
-                VERSION_TIMEOUT,
-                meet(host, own, member.id, &member.address),
-            );
+            let met = host.timeout(VERSION_TIMEOUT, meet(host, own, member.id, &member.address));
             answering += usize::from(member.id == own || matches!(met.await, Ok(Ok(_))));
         }
         match voters.len() {

@@ -1,8 +1,8 @@
 //! Answers etcd's methods on a node. [`grpc`] and [`gateway`] bring the requests, as protobuf.
 
 mod auth;
-mod caller;
 mod background;
+mod caller;
 mod cluster;
 pub(crate) mod gateway;
 mod grpc;

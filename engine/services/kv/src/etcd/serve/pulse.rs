@@ -95,10 +95,12 @@ impl Pulse {
         let (store, metadata) = (state.machine(), &state.machine().metadata);
         if metadata.is_used {
             *locked(&self.users) = metadata.users.clone();
-            self.is_locked.store(metadata.users.is_on, Ordering::Relaxed);
+            self.is_locked
+                .store(metadata.users.is_on, Ordering::Relaxed);
             self.is_extended.store(true, Ordering::Relaxed);
             let pending_work = (true, metadata.leases.last_stamp(), metadata.floor);
-            (self.pending_work).send_if_modified(|known| std::mem::replace(known, pending_work) != pending_work);
+            (self.pending_work)
+                .send_if_modified(|known| std::mem::replace(known, pending_work) != pending_work);
         }
         self.revision.store(store.revision(), Ordering::Release);
     }

@@ -1,7 +1,7 @@
 //! Writes sealed changes into files.
 
 use super::{
-    Older, Sealed, LatestFiles,
+    LatestFiles, Older, Sealed,
     run::{Courtesy, Draft, Kind, Run, Span, names_in},
     tidy,
 };

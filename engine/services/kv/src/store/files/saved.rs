@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     EtcdMutant, Kv, snapshot,
-    store::{Metadata, Counts},
+    store::{Counts, Metadata},
 };
 use bytes::Bytes;
 use holdfast_host::Disk;

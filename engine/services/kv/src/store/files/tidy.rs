@@ -172,7 +172,10 @@ fn merge_keys(
     let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
     let (mut merged, mut sieve) = (Merged::new(cursors?), Sieve::new(store, span));
     let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
-    let room = (entries.min(store.counts.versions).max(1), &latest.room.cache);
+    let room = (
+        entries.min(store.counts.versions).max(1),
+        &latest.room.cache,
+    );
     let name = latest.name(Kind::Keys, span);
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
         let mut courtesy = Courtesy::default();

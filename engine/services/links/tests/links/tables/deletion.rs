@@ -1,7 +1,7 @@
 //! A deleted job is out of sight at once, and its rows go in pieces.
 
 use crate::tables::world::{Answer, Web, World, run};
-use holdfast_links::{Command, JobOptions, NewJob, Outcome, LinksError, Status, query};
+use holdfast_links::{Command, JobOptions, LinksError, NewJob, Outcome, Status, query};
 
 const START: &str = "http://site.test/";
 /// What one command removes at most.

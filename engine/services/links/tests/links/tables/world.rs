@@ -2,8 +2,8 @@
 
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
 use holdfast_links::{
-    CheckJob, Checked, Command, Found, FoundTarget, JobId, LinkResult, Links, MAX_REDIRECTS,
-    Onward, Outcome, Redirect, LinksError, Task, Timings, Verdict, query,
+    CheckJob, Checked, Command, Found, FoundTarget, JobId, LinkResult, Links, LinksError,
+    MAX_REDIRECTS, Onward, Outcome, Redirect, Task, Timings, Verdict, query,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{End, Reader, Services, SqlError, Tables, TablesOptions};

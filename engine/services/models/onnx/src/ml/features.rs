@@ -7,7 +7,7 @@ use crate::{
     layout,
     values::{self, floats, from_floats, ints, orders, singles, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
 /// Checks that an attribute has one value for all columns, or one for each.

@@ -11,7 +11,7 @@ use crate::{
     values,
 };
 use holdfast_planted::planted;
-use holdfast_tensor::{DataType, Tensor, ModelError};
+use holdfast_tensor::{DataType, ModelError, Tensor};
 
 /// The trees that are walked in step.
 const GROUP: usize = 8;

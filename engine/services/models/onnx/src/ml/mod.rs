@@ -10,7 +10,7 @@ mod trees;
 pub use scores::logistic;
 
 use crate::{budget::Fault, file::Node, kernel::Builder};
-use holdfast_tensor::{Data, Tensor, ModelError};
+use holdfast_tensor::{Data, ModelError, Tensor};
 
 /// Returns the function that loads an operator.
 pub fn find(operator: &str) -> Option<Builder> {

@@ -7,7 +7,7 @@ use crate::{
     layout, ops,
     values::{from_floats, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::f64::consts::{PI, SQRT_2};
 
 /// The logistic function.

@@ -7,7 +7,7 @@ use crate::{
     kernel::{Built, Call, Kernel, Site, Types, malformed},
     values::floats,
 };
-use holdfast_tensor::{DataType, Tensor, ModelError};
+use holdfast_tensor::{DataType, ModelError, Tensor};
 
 /// The most rounds of the search for probabilities.
 const MAX_ROUNDS: usize = 100;

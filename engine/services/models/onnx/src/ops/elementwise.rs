@@ -8,7 +8,7 @@ use crate::{
     ml::logistic,
     values::{self, floats, from_floats, from_ints, ints, tensor},
 };
-use holdfast_tensor::{Data, DataType, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::{
     borrow::Cow,
     cmp::Ordering,

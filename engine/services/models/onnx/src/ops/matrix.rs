@@ -9,7 +9,7 @@ use crate::{
     values::{floats, from_floats, from_ints, ints, tensor},
 };
 use fearless_simd::dispatch;
-use holdfast_tensor::{Data, DataType, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::borrow::Cow;
 
 /// The rows, the shared dimension and the columns of a product.

@@ -2,7 +2,7 @@
 
 use crate::{cases, writer::*};
 use holdfast_onnx::{Exact, describe};
-use holdfast_tensor::{Data, Runtime, Tensor, ModelError};
+use holdfast_tensor::{Data, ModelError, Runtime, Tensor};
 
 fn error_of(file: &[u8]) -> ModelError {
     Exact::default().load(file).err().expect("a refusal")
@@ -55,7 +55,10 @@ fn a_model_that_cannot_run_is_described() {
     assert_eq!(said.operators[1], ("ai.onnx.ml.CastMap".into(), "0".into()));
     let (operator, node) = said.operators[0].clone();
     assert_eq!((&*operator, &*node), ("If", "`choice`"));
-    assert_eq!(error_of(&file.concat()), ModelError::Operator { operator, node });
+    assert_eq!(
+        error_of(&file.concat()),
+        ModelError::Operator { operator, node }
+    );
 }
 
 #[test]

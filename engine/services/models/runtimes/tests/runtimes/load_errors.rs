@@ -3,7 +3,7 @@
 use crate::files::{field, input, model, node, number, output, unary};
 use crate::{list, onnxruntime, runtimes};
 use holdfast_runtimes::Rten;
-use holdfast_tensor::{Data, DataType, Runtime, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Runtime};
 
 fn lacks(operator: &str, node: &str) -> Option<ModelError> {
     let (operator, node) = (operator.to_owned(), node.to_owned());

@@ -6,8 +6,8 @@
 
 mod files;
 mod library;
-mod references;
 mod load_errors;
+mod references;
 mod types;
 
 use holdfast_runtimes::{OnnxRuntime, Rten};

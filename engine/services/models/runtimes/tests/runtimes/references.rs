@@ -2,7 +2,7 @@
 
 use crate::{list, onnxruntime, runtimes};
 use holdfast_runtimes::Rten;
-use holdfast_tensor::{Data, DataType, Model, Runtime, Spec, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, Model, ModelError, Runtime, Spec, Tensor};
 use serde_json::Value;
 use std::{fs, thread};
 

@@ -3,7 +3,7 @@
 use crate::files::{field, input, model, node, number, output, unary};
 use crate::{list, onnxruntime, runtimes};
 use holdfast_runtimes::Rten;
-use holdfast_tensor::{Data, DataType, Runtime, Tensor, ModelError};
+use holdfast_tensor::{Data, DataType, ModelError, Runtime, Tensor};
 
 #[test]
 fn every_type_comes_back_or_is_refused_at_load() {
@@ -13,7 +13,10 @@ fn every_type_comes_back_or_is_refused_at_load() {
         for &datatype in DataType::ALL {
             let model = runtime.load(&unary("Identity", datatype));
             if runtime.name() == "rten" && beyond_rten.contains(&datatype) {
-                assert!(matches!(model, Err(ModelError::Unsupported(_))), "{datatype}");
+                assert!(
+                    matches!(model, Err(ModelError::Unsupported(_))),
+                    "{datatype}"
+                );
                 continue;
             }
             let some = match datatype {

@@ -242,7 +242,9 @@ impl<'a> Columns<'a> {
             return Err(self.column_error(alternative, format!("makes it ambiguous whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
         }
         if role == Net && has_vat || role == Gross && is_payroll {
-            return Err(self.column_error(amount, format!("may be the amount before taxes: {ADVICE}")));
+            return Err(
+                self.column_error(amount, format!("may be the amount before taxes: {ADVICE}"))
+            );
         }
         self.amount = amount;
         Ok(())

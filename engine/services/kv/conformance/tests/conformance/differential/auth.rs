@@ -110,8 +110,10 @@ impl Pair {
     }
 
     async fn manage_user(&mut self) {
-        let (name, role): (String, String) =
-            (self.generator.pick(&USERS).into(), self.generator.pick(&ROLES).into());
+        let (name, role): (String, String) = (
+            self.generator.pick(&USERS).into(),
+            self.generator.pick(&ROLES).into(),
+        );
         let password = self.password().into();
         match self.generator.below(20) {
             0..5 => {

@@ -165,7 +165,9 @@ impl Generator {
     pub fn put(&mut self) -> PutRequest {
         let (key, ignore_value, ignore_lease) = (self.key(), self.one_in(12), self.one_in(12));
         PutRequest {
-            value: self.seldom(if ignore_value { 8 } else { 1 }, |generator| generator.value(&key)),
+            value: self.seldom(if ignore_value { 8 } else { 1 }, |generator| {
+                generator.value(&key)
+            }),
             key,
             lease: self.seldom(if ignore_lease { 10 } else { 5 }, Generator::lease),
             prev_kv: self.one_in(2),

@@ -67,7 +67,9 @@ impl Pair {
         self.operations += 1;
         self.compare(&(call.method, request), &etcd, &ours);
         match etcd.as_mut().map(Reply::header) {
-            Ok(Some(header)) => self.generator.revision = self.generator.revision.max(header.revision),
+            Ok(Some(header)) => {
+                self.generator.revision = self.generator.revision.max(header.revision)
+            }
             Ok(None) => {}
             Err(status) => drop(self.errors.insert(status.message.clone())),
         }

@@ -123,7 +123,9 @@ fn request(generator: &mut Generator) -> WatchCreateRequest {
 impl Pair {
     /// Nothing is compacted during a round: etcd looks up previous values only when it sends an event.
     pub(super) async fn watch(&mut self) {
-        let requests: Vec<_> = (0..WATCHERS).map(|_| request(&mut self.generator)).collect();
+        let requests: Vec<_> = (0..WATCHERS)
+            .map(|_| request(&mut self.generator))
+            .collect();
         let (mut etcd, mut ours) = (
             self.create(0, &requests).await,
             self.create(1, &requests).await,
