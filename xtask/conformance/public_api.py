@@ -6,7 +6,7 @@ Each directory holds the rustdoc JSON of all library crates. Items are matched b
 and type aliases, so moving or renaming an item is compatible as long as its old path still leads to it.
 
 Not compared: lifetime parameters, values of constants and discriminants, macro rules, auto traits of opaque return
-types, and items that are hidden or have no importable path.
+types, and items that have no importable path. Hidden items count, because renamed items keep hidden aliases.
 
 Exit code: 0 if compatible, 1 if not, 2 for unusable input.
 """

@@ -252,7 +252,7 @@ mod tests {
             ),
             (
                 "limti=3",
-                "unknown query parameter `limti` (supported: limit, only)",
+                "unknown query parameter `limti` (supported: limit, only, ",
             ),
             ("only=%ff", "is not valid UTF-8"),
             ("id=8", "unknown query parameter `id`"),

@@ -147,7 +147,7 @@ impl Identity {
         u64::from_str_radix(&self.folder, 16).unwrap_or(0)
     }
 
-    /// Returns the [data ID](holdfast_replica::Members::cluster_id), or zero if it is unknown.
+    /// Returns the [data ID](holdfast_replica::Members::data_id), or zero if it is unknown.
     #[doc(hidden)]
     pub fn data_id(&self) -> u64 {
         u64::from_str_radix(&self.birth, 16).unwrap_or(0)

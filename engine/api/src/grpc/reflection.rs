@@ -68,7 +68,7 @@ impl Reflection {
             Query::File(name) => self.files.get(name),
             Query::Symbol(name) => self.symbols.get(name),
         };
-        let found = found.ok_or_else(|| Status::not_found("there is nothing of this name"))?;
+        let found = found.ok_or_else(|| Status::not_found("file or symbol not found"))?;
         Ok(Resolved::File(found.to_vec()))
     }
 }
@@ -132,7 +132,7 @@ macro_rules! reflection {
                         Some(Q::FileContainingExtension(_) | Q::AllExtensionNumbersOfType(_)) => {
                             Query::Extensions
                         }
-                        None => return Err(Status::invalid_argument("nothing is asked for")),
+                        None => return Err(Status::invalid_argument("the request is empty")),
                     };
                     let response = match all.answer(&query) {
                         Ok(Resolved::File(file)) => A::FileDescriptorResponse(FileDescriptorResponse {

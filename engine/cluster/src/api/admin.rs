@@ -29,7 +29,7 @@ impl State {
             Some(_) => Some(self.digest_of_tables().await?),
             None => None,
         };
-        let cluster_id = self.replica.disk().standing().borrow().birth;
+        let data_id = self.replica.disk().standing().borrow().birth;
         let status = StatusReply {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.about.cluster.clone(),
@@ -55,9 +55,9 @@ impl State {
             tables_digest: tables_digest.map(|digest| format!("{digest:016x}")),
             failed: self.backend.failure(),
             groups: self.group_replies().await,
-            data_id: match cluster_id {
+            data_id: match data_id {
                 0 => String::new(),
-                cluster_id => format!("{cluster_id:016x}"),
+                data_id => format!("{data_id:016x}"),
             },
             bytes: store.size().bytes,
             alarms: self.maintenance.read(None).await.alarms(),

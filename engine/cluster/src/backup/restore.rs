@@ -164,10 +164,10 @@ fn fill(
         )?;
         groups.insert(name.clone(), record);
     }
-    let (cluster_id, directory) = (target.birth.max(1), replica_of(data_dir));
+    let (data_id, directory) = (target.birth.max(1), replica_of(data_dir));
     let main = Restored {
         groups,
-        ..restored(keys, &head.main, cluster_id)
+        ..restored(keys, &head.main, data_id)
     };
     main.write(
         disk,
@@ -176,7 +176,7 @@ fn fill(
         &directory.join(STAGING_FILE),
     )?;
     Identity::new(&name, cluster, node, [node])
-        .with_data_id(cluster_id)
+        .with_data_id(data_id)
         .write(disk, data_dir)?;
     disk.remove(&data_dir.join(RESTORING))?;
     Ok(disk.sync_dir(data_dir)?)
@@ -209,14 +209,14 @@ fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> 
     parts.try_for_each(|part| clear(disk, &data_dir.join(part)))
 }
 
-fn restored<S>(machine: S, position: &Place, cluster_id: u64) -> Restored<S> {
+fn restored<S>(machine: S, position: &Place, data_id: u64) -> Restored<S> {
     Restored {
         machine,
         index: position.index,
         term: position.term,
         time: position.time,
         on_disk: position.on_disk,
-        birth: cluster_id,
+        birth: data_id,
         groups: BTreeMap::new(),
     }
 }

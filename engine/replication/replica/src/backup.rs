@@ -46,7 +46,7 @@ pub struct Restored<S> {
     pub time: u64,
     /// The index of the last entry for the disk state machine.
     pub on_disk: Index,
-    /// A new [cluster id](crate::Members::cluster_id), which keeps members of the source cluster from connecting.
+    /// A new [data id](crate::Members::data_id), which keeps members of the source cluster from connecting.
     pub birth: u64,
     /// The additional groups, if this is the first group.
     pub groups: BTreeMap<String, GroupRecord>,

@@ -16,8 +16,8 @@ pub use crate::start::SameClusterCheck as Kin;
 
 impl Members {
     #[doc(hidden)]
-    #[deprecated(note = "renamed to `cluster_id`")]
+    #[deprecated(note = "renamed to `data_id`")]
     pub fn birth(&self) -> u64 {
-        self.cluster_id()
+        self.data_id()
     }
 }

@@ -38,7 +38,7 @@ pub struct Standing {
     pub is_upgraded: bool,
     /// Whether this replica is the only member.
     pub is_alone: bool,
-    /// The [cluster id](crate::Members::cluster_id), or zero while it is unknown.
+    /// The [data id](crate::Members::data_id), or zero while it is unknown.
     pub birth: u64,
 }
 

@@ -177,7 +177,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             mut disk_machine,
             observer,
             recovery,
-            birth: cluster_id,
+            birth: data_id,
             folder,
             is_settled,
             has_begun,
@@ -278,11 +278,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
             false => now.saturating_add(SETTLING),
         };
         let last = Arc::new(Last::default());
-        let cluster_id = match replica.state().members().cluster_id() {
-            0 => cluster_id,
+        let data_id = match replica.state().members().data_id() {
+            0 => data_id,
             known => known,
         };
-        let cluster_id = Arc::new(AtomicU64::new(cluster_id));
+        let data_id = Arc::new(AtomicU64::new(data_id));
         let link = Link {
             group: 0,
             idle: None,
@@ -295,10 +295,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             id: config.settings.raft.id,
             initial_members: Arc::new(config.settings.raft.membership.voters.clone()),
             recovery,
-            cluster_id: if planted!(config.settings.mutant, BirthNotTold) {
+            data_id: if planted!(config.settings.mutant, BirthNotTold) {
                 Arc::default()
             } else {
-                cluster_id.clone()
+                data_id.clone()
             },
             directory_id: folder,
             directory_ids: DirectoryIds::default(),
@@ -322,7 +322,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 idle: Some(IDLE),
                 cluster: beside.port.link().cluster,
                 recovery: beside.port.link().recovery,
-                cluster_id: beside.port.link().cluster_id.clone(),
+                data_id: beside.port.link().data_id.clone(),
                 directory_id: beside.port.link().directory_id,
                 directory_ids: beside.port.link().directory_ids.clone(),
                 ..link
@@ -438,7 +438,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             started_at: now,
             settled_at,
             last,
-            cluster_id,
+            data_id,
             contradicted: None,
             is_new,
             starts_again: starts_again.clone(),
@@ -534,8 +534,8 @@ struct Driver<S> {
     /// The end of [`SETTLING`].
     settled_at: Moment,
     last: Arc<Last>,
-    /// The cluster id, or zero while it is unknown.
-    cluster_id: Arc<AtomicU64>,
+    /// The data id, or zero while it is unknown.
+    data_id: Arc<AtomicU64>,
     /// The index of a locally committed entry that conflicts with the leader's log.
     contradicted: Option<Index>,
     /// Whether the replica started without any data.

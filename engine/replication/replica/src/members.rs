@@ -39,7 +39,7 @@ pub enum GroupCommand {
     },
     /// Records that the leader has verified that every member supports membership changes.
     AllAble,
-    /// Sets the cluster id, unless one is already set.
+    /// Sets the data id, unless one is already set.
     Mark {
         /// A random nonzero id.
         birth: u64,
@@ -117,10 +117,10 @@ struct MemberSpec {
 pub struct Members {
     specs: BTreeMap<NodeId, MemberSpec>,
     is_able: bool,
-    /// The cluster id. In snapshots, this and the following fields are appended after the others, where version 1
+    /// The data id. In snapshots, this and the following fields are appended after the others, where version 1
     /// ignores them.
     #[serde(skip)]
-    cluster_id: u64,
+    data_id: u64,
     /// The additional groups, by name.
     #[serde(skip)]
     groups: BTreeMap<String, GroupRecord>,
@@ -146,13 +146,13 @@ pub(crate) enum Step {
 impl Members {
     /// Creates the members of a group that is bootstrapped from restored data at entry `index`.
     pub(crate) fn restored(
-        cluster_id: u64,
+        data_id: u64,
         groups: BTreeMap<String, GroupRecord>,
         index: Index,
     ) -> Self {
         Members {
             is_able: true,
-            cluster_id,
+            data_id,
             groups,
             changed: index,
             ..Members::default()
@@ -165,10 +165,10 @@ impl Members {
         self.is_able = true;
     }
 
-    /// Returns the cluster id: a random number assigned by the first leader, or zero before then. It distinguishes two
+    /// Returns the data id: a random number assigned by the first leader, or zero before then. It distinguishes two
     /// clusters with the same name and initial members.
-    pub fn cluster_id(&self) -> u64 {
-        self.cluster_id
+    pub fn data_id(&self) -> u64 {
+        self.data_id
     }
 
     /// Returns the cluster's additional groups, by name.
@@ -199,11 +199,11 @@ impl Members {
     }
 
     pub(crate) fn encode(&self, out: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        let known = (self.cluster_id, &self.groups, &self.folders);
+        let known = (self.data_id, &self.groups, &self.folders);
         let later = (known, self.changed, self.followed);
         match later {
             _ if *self == Members::default() => Ok(out),
-            (_, 0, 0) if self.cluster_id == 0 => postcard::to_extend(self, out),
+            (_, 0, 0) if self.data_id == 0 => postcard::to_extend(self, out),
             later => postcard::to_extend(&(self, later), out),
         }
     }
@@ -215,7 +215,7 @@ impl Members {
         let (mut members, rest) = postcard::take_from_bytes::<Members>(bytes)?;
         if !rest.is_empty() {
             let (known, changed, followed) = postcard::from_bytes(rest)?;
-            (members.cluster_id, members.groups, members.folders) = known;
+            (members.data_id, members.groups, members.folders) = known;
             (members.changed, members.followed) = (changed, followed);
         }
         Ok(members)
@@ -256,9 +256,9 @@ impl Members {
                 self.is_able = true;
                 return Ok(());
             }
-            GroupCommand::Mark { birth: cluster_id } => {
-                if self.cluster_id == 0 {
-                    self.cluster_id = cluster_id;
+            GroupCommand::Mark { birth: data_id } => {
+                if self.data_id == 0 {
+                    self.data_id = data_id;
                 }
                 return Ok(());
             }
@@ -555,11 +555,11 @@ mod tests {
     }
 
     #[test]
-    fn data_keep_their_cluster_id_and_their_groups() {
+    fn data_keep_their_data_id_and_their_groups() {
         let (mut members, group) = (able(), three());
-        for cluster_id in [7, 8] {
-            let marked = members.apply(GroupCommand::Mark { birth: cluster_id }, &group, 1);
-            assert_eq!((marked, members.cluster_id()), (Ok(()), 7));
+        for data_id in [7, 8] {
+            let marked = members.apply(GroupCommand::Mark { birth: data_id }, &group, 1);
+            assert_eq!((marked, members.data_id()), (Ok(()), 7));
         }
         let found = |initial_members| GroupCommand::Found {
             name: "ledger".to_owned(),

@@ -26,7 +26,7 @@ pub enum Mutant {
     SuspendedTimeNotCounted,
     /// M11: a leader assumes that members it has never contacted support membership changes.
     AbleUnasked,
-    /// M12: a replica sends no cluster id, so it accepts data from another cluster with the same name and initial
+    /// M12: a replica sends no data id, so it accepts data from another cluster with the same name and initial
     /// members.
     BirthNotTold,
     /// M13: a replica sends no data directory id, so a replaced directory can rejoin.

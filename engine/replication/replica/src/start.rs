@@ -59,7 +59,7 @@ pub struct Extras<S> {
     pub observer: Option<Arc<dyn Observer<S>>>,
     /// The id of the data's last recovery. Peers with a different id are rejected, because their logs have diverged.
     pub recovery: RecoveryId,
-    /// The [cluster id](crate::Members::cluster_id) saved by a previous run, or zero if none was saved. The log also
+    /// The [data id](crate::Members::data_id) saved by a previous run, or zero if none was saved. The log also
     /// contains it, but it may not be applied until after the replica has connected to its peers.
     pub birth: u64,
     /// The random id of the node's data directory, or zero if it has none. Once the cluster has recorded it, any other

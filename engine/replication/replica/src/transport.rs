@@ -59,7 +59,7 @@ const ACKNOWLEDGED: u8 = 2;
 const NO_MEMBER: u8 = 4;
 /// The response byte for a caller from a different group. It is followed by these little-endian fields: the group's
 /// identity (8 bytes), the number of initial members (1), the initial members (8 each), the last recovery id (8), the
-/// replica's state (1), the term and index of its last entry (8 each), and the cluster id (8).
+/// replica's state (1), the term and index of its last entry (8 each), and the data id (8).
 const OTHER_GROUP: u8 = 3;
 /// Minimum interval between log messages about the same rejected peer.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -109,8 +109,8 @@ pub(crate) struct Link {
     pub initial_members: Arc<Vec<NodeId>>,
     /// The id of the group's last recovery.
     pub recovery: RecoveryId,
-    /// The [cluster id](crate::Members::cluster_id), or zero while it is unknown.
-    pub cluster_id: Arc<AtomicU64>,
+    /// The [data id](crate::Members::data_id), or zero while it is unknown.
+    pub data_id: Arc<AtomicU64>,
     /// The id of this node's data directory. `directory_ids` has the known ids of all members.
     pub directory_id: u64,
     pub directory_ids: DirectoryIds,
@@ -448,10 +448,10 @@ impl Sender {
         let mut buffer = Vec::new();
         let mut seen = 0;
         let mut waiting: Option<Moment> = None;
-        let born = self.link.cluster_id.load(Ordering::Relaxed);
+        let born = self.link.data_id.load(Ordering::Relaxed);
         let result = loop {
-            if next.is_none() && self.link.cluster_id.load(Ordering::Relaxed) != born {
-                // The cluster id is now known. Reconnect to include it in the handshake.
+            if next.is_none() && self.link.data_id.load(Ordering::Relaxed) != born {
+                // The data id is now known. Reconnect to include it in the handshake.
                 return self.take_leave(write, reader).await;
             }
             let message = match next.take() {
@@ -568,7 +568,7 @@ impl Link {
             cluster,
             from: self.id,
             to: peer,
-            cluster_id: self.cluster_id.load(Ordering::Relaxed),
+            data_id: self.data_id.load(Ordering::Relaxed),
             group: self.group,
             directory_id: self.directory_id,
             expected: self.directory_ids.of(peer),
@@ -585,9 +585,9 @@ impl Link {
         hello.to == self.id && !differ(hello.expected, self.directory_id)
     }
 
-    /// Returns true if this cluster id belongs to a different cluster.
-    fn is_foreign(&self, cluster_id: u64) -> bool {
-        differ(self.cluster_id.load(Ordering::Relaxed), cluster_id)
+    /// Returns true if this data id belongs to a different cluster.
+    fn is_foreign(&self, data_id: u64) -> bool {
+        differ(self.data_id.load(Ordering::Relaxed), data_id)
     }
 
     /// Returns a description of this replica's group.
@@ -601,7 +601,7 @@ impl Link {
             is_waiting: false,
             is_alone: self.standing.borrow().is_alone,
             last: self.last.get(),
-            birth: self.cluster_id.load(Ordering::Relaxed),
+            birth: self.data_id.load(Ordering::Relaxed),
             version: DATA_VERSION,
         }
     }

@@ -29,9 +29,9 @@ pub struct Hello {
     pub from: NodeId,
     /// The intended recipient's node id.
     pub to: NodeId,
-    /// The caller's [cluster id](crate::Members::cluster_id), or zero if it is unknown. In that case the frame ends before
+    /// The caller's [data id](crate::Members::data_id), or zero if it is unknown. In that case the frame ends before
     /// this field, as in version 1. No member of a cluster that has an id runs version 1.
-    pub cluster_id: u64,
+    pub data_id: u64,
     /// The number of the requested group. The first group is 0.
     pub group: u64,
     /// The caller's data directory id.
@@ -44,12 +44,7 @@ impl Hello {
     /// Appends the frame to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let names = (self.cluster, self.from, self.to);
-        let later = (
-            self.cluster_id,
-            self.group,
-            self.directory_id,
-            self.expected,
-        );
+        let later = (self.data_id, self.group, self.directory_id, self.expected);
         match later {
             (0, 0, ..) => encode(&names, out),
             later => encode(&(names, later), out),
@@ -58,14 +53,13 @@ impl Hello {
 
     /// Decodes a frame's body. See [`decode`].
     pub fn decode(header: &[u8; HEADER_BYTES], body: &[u8]) -> Result<Hello, FrameError> {
-        let ((cluster, from, to), (cluster_id, group, directory_id, expected)) =
-            decode(header, body)
-                .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
+        let ((cluster, from, to), (data_id, group, directory_id, expected)) = decode(header, body)
+            .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
         Ok(Hello {
             cluster,
             from,
             to,
-            cluster_id,
+            data_id,
             group,
             directory_id,
             expected,
@@ -230,7 +224,7 @@ mod tests {
 
     #[test]
     fn frames_round_trip_and_damage_is_seen() {
-        for (cluster_id, group, directory_id) in
+        for (data_id, group, directory_id) in
             [(0, 0, 0), (u64::MAX, 0, 5), (u64::MAX, u64::MAX, u64::MAX)]
         {
             // The longest there is.
@@ -238,7 +232,7 @@ mod tests {
                 cluster: u64::MAX,
                 from: u64::MAX,
                 to: u64::MAX - 1,
-                cluster_id,
+                data_id,
                 group,
                 directory_id,
                 expected: directory_id,

@@ -84,8 +84,8 @@ fn a_write_replaces_what_its_author_has_read() {
     assert_eq!(get(&engine, "a/b").0, "with a slash\n");
     for (key, context, told) in [
         ("other", &*context, "of another key"),
-        ("cart", &context[1..], "damaged"),
-        ("cart", "", "damaged"),
+        ("cart", &context[1..], "corrupt"),
+        ("cart", "", "corrupt"),
     ] {
         let refused = engine.refused(&["clocks", "put", key, "x", "--context", context]);
         assert!(

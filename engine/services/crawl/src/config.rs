@@ -1,7 +1,7 @@
 use holdfast_api::units;
 use serde::Deserialize;
 
-/// The `[crawl]` section. The crawler's name, CA certificates, timeouts and allowed addresses are configured in
+/// `[crawl]`. The crawler's name, CA certificates, timeouts and allowed addresses are configured in
 /// `[links]`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use std::{collections::BTreeMap, fmt, path::PathBuf, str::FromStr, time::Duration};
 use url::Url;
 
-/// The `[links]` section.
+/// `[links]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LinksSection {

@@ -2,7 +2,7 @@ use holdfast_api::units;
 use serde::Deserialize;
 use std::{path::PathBuf, time::Duration};
 
-/// The `[models]` section.
+/// `[models]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ModelsSection {

@@ -32,13 +32,13 @@ pub struct PayoutsSection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DropSection {
-    /// As in [`PayoutsSection`].
+    /// This account's `payouts.outbox`.
     pub outbox: Option<String>,
-    /// As in [`PayoutsSection`].
+    /// This account's `payouts.inbox`.
     pub inbox: Option<String>,
-    /// As in [`PayoutsSection`].
+    /// This account's `payouts.user`.
     pub user: Option<String>,
-    /// As in [`PayoutsSection`].
+    /// This account's `payouts.password`.
     pub password: Option<Password>,
 }
 

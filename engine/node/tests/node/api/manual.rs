@@ -124,7 +124,8 @@ fn default(section: &str, debug: &str, key: &Key) -> Option<String> {
             .into_iter()
             .filter(|(_, unit)| bytes > 0 && bytes.is_multiple_of(*unit));
         candidates.extend(units.map(|(name, unit)| format!("\"{}{name}\"", bytes / unit)));
-        let duration = parse_duration(&value.replace("0ns", "0s")).ok();
+        candidates.extend((value == "0ns").then(|| "\"0s\"".to_owned()));
+        let duration = parse_duration(value).ok();
         candidates.extend(duration.map(|duration| format!("\"{}\"", format_duration(duration))));
     }
     candidates.extend([value.to_owned(), format!("\"{}\"", value.to_lowercase())]);

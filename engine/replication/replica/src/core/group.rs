@@ -175,16 +175,16 @@ impl<S: StateMachine> Replica<S> {
         is_vacant && (self.state.applied() >= self.directory_ids_until || is_hasty)
     }
 
-    /// Proposes a cluster id if the data has none yet, using this incarnation's random id.
+    /// Proposes a data id if the data has none yet, using this incarnation's random id.
     fn mark_data(&mut self, now: Nanos) {
         let members = self.state.members();
-        // Additional groups use the first group's cluster id.
-        let is_known = members.cluster_id() != 0 || members.followed() != 0;
+        // Additional groups use the first group's data id.
+        let is_known = members.data_id() != 0 || members.followed() != 0;
         let is_done = is_known || self.marked == self.raft.term();
         if !is_done {
             self.marked = self.raft.term();
-            let cluster_id = self.origin.max(1);
-            let _ = self.propose_change(now, 0, &GroupCommand::Mark { birth: cluster_id });
+            let data_id = self.origin.max(1);
+            let _ = self.propose_change(now, 0, &GroupCommand::Mark { birth: data_id });
         }
     }
 

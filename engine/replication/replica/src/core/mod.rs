@@ -171,7 +171,7 @@ pub struct Replica<S> {
     next_directory_id_request: Nanos,
     /// The time at which each directory id was last proposed.
     directory_ids_proposed_at: BTreeMap<(NodeId, u64), Nanos>,
-    /// The last term in which this replica proposed a cluster id.
+    /// The last term in which this replica proposed a data id.
     marked: Term,
     /// While a removal is pending: this leader's term, and its last heartbeat round before the removal became due.
     removal: Option<(Term, u64)>,

@@ -29,9 +29,8 @@ impl<S: StateMachine> Driver<S> {
                 for (peer, address) in members.addresses() {
                     self.outboxes.note(peer, address);
                 }
-                if members.cluster_id() != 0 {
-                    self.cluster_id
-                        .store(members.cluster_id(), Ordering::Relaxed);
+                if members.data_id() != 0 {
+                    self.data_id.store(members.data_id(), Ordering::Relaxed);
                 }
                 if self.followed.is_none() {
                     self.port.set_directory_ids(members.folders());
@@ -176,7 +175,7 @@ impl<S: StateMachine> Driver<S> {
             is_upgraded: self.replica.state().members().is_able()
                 || raft.configuration().is_alone(raft.id()),
             is_alone: raft.configuration().is_alone(raft.id()),
-            birth: self.cluster_id.load(Ordering::Relaxed),
+            birth: self.data_id.load(Ordering::Relaxed),
         }
     }
 

@@ -156,7 +156,7 @@ impl Gossip {
     pub(super) fn is_for(&self, hello: &Hello, callable: &Callable) -> bool {
         let link = &self.0.link;
         hello.cluster == link.cluster ^ GOSSIP
-            && !link.is_foreign(hello.cluster_id)
+            && !link.is_foreign(hello.data_id)
             && link.is_meant(hello)
             && !link.is_replaced(hello)
             && callable.has(hello.from)

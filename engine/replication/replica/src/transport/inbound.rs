@@ -50,7 +50,7 @@ pub(super) async fn receive(
     if gossip.is_for(&hello, callable) {
         return gossip.receive(stream).await;
     }
-    let is_other = hello.cluster != link.cluster || link.is_foreign(hello.cluster_id);
+    let is_other = hello.cluster != link.cluster || link.is_foreign(hello.data_id);
     let mut first = None;
     if !is_other && link.is_meant(&hello) && link.is_replaced(&hello) {
         first = first_message(link, &mut stream, &mut body).await;
@@ -157,7 +157,7 @@ fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
         () if link.is_replaced(hello) => {
             "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
         }
-        () if link.is_foreign(hello.cluster_id) => {
+        () if link.is_foreign(hello.data_id) => {
             "the caller has the data of another cluster with the same name and initial members"
         }
         () if hello.cluster == link.cluster => {

@@ -51,7 +51,7 @@ pub struct Met {
     /// The term and index of the last log entry. While the replica is waiting, this is the last entry before the
     /// recovery.
     pub last: (Term, Index),
-    /// The replica's [cluster id](crate::Members::cluster_id), or zero if it is unknown.
+    /// The replica's [data id](crate::Members::data_id), or zero if it is unknown.
     pub birth: u64,
     /// The replica's [data version](DATA_VERSION), or 0 for versions before 4, which do not report it.
     pub version: u32,
@@ -91,7 +91,7 @@ impl Met {
         let state = stream.read_u8().await.unwrap_or(0);
         let term = stream.read_u64_le().await.unwrap_or(0);
         let index = stream.read_u64_le().await.unwrap_or(0);
-        let cluster_id = stream.read_u64_le().await.unwrap_or(0);
+        let data_id = stream.read_u64_le().await.unwrap_or(0);
         let version = stream.read_u8().await.unwrap_or(0).into();
         Ok(Met {
             group,
@@ -102,7 +102,7 @@ impl Met {
             is_waiting: state & IS_WAITING != 0,
             is_alone: state & IS_ALONE != 0,
             last: (term, index),
-            birth: cluster_id,
+            birth: data_id,
             version,
         })
     }
@@ -117,7 +117,7 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
         cluster: ASKING,
         from,
         to,
-        cluster_id: 0,
+        data_id: 0,
         group: 0,
         directory_id: 0,
         expected: 0,

@@ -17,7 +17,7 @@ fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<Arrival>)
         id: 1,
         initial_members: Arc::new(vec![1, 2, 3]),
         recovery: RecoveryId::default(),
-        cluster_id: Arc::default(),
+        data_id: Arc::default(),
         directory_id: 0,
         directory_ids: DirectoryIds::default(),
         standing: watch::channel(Standing::default()).1,
@@ -332,27 +332,27 @@ fn a_cluster_of_another_name_is_no_recovery_of_this_one() {
 }
 
 #[test]
-fn data_with_another_cluster_id_are_rejected() {
+fn data_with_another_data_id_are_rejected() {
     let runtime = Runtime::new().expect("a runtime");
     let (own, _arrived) = link(&runtime, LONG);
-    let born = |cluster_id| Link {
-        cluster_id: Arc::new(AtomicU64::new(cluster_id)),
+    let born = |data_id| Link {
+        data_id: Arc::new(AtomicU64::new(data_id)),
         ..own.clone()
     };
     runtime.block_on(async {
-        for (cluster_id, caller, expected) in [
+        for (data_id, caller, expected) in [
             (8, 9, OTHER_GROUP),
             (8, 8, ACKNOWLEDGED),
             (8, 0, ACKNOWLEDGED),
             (0, 9, ACKNOWLEDGED),
         ] {
-            let address = open(&born(cluster_id)).await;
+            let address = open(&born(data_id)).await;
             let mut stream = call(&born(caller), address, 2).await;
             let answer = stream.read_u8().await.expect("an answer");
-            assert_eq!(answer, expected, "{caller} calls {cluster_id}");
+            assert_eq!(answer, expected, "{caller} calls {data_id}");
             if answer == OTHER_GROUP {
                 let met = Met::read(&mut stream).await.expect("a group");
-                assert_eq!(met.birth, cluster_id);
+                assert_eq!(met.birth, data_id);
                 assert!(!born(caller).is_related(&met));
             }
         }
@@ -402,7 +402,7 @@ fn an_unknown_folder_is_believed_if_it_leads_and_not_otherwise() {
     let runtime = Runtime::new().expect("a runtime");
     let (link, mut arrived) = link(&runtime, LONG);
     let link = Link {
-        cluster_id: Arc::new(AtomicU64::new(9)),
+        data_id: Arc::new(AtomicU64::new(9)),
         ..link
     };
     link.directory_ids.set(&BTreeMap::from([(2, 50)]));

@@ -347,7 +347,10 @@ fn largest(folder: &Path) -> (PathBuf, Vec<u8>) {
     loop {
         let files = std::fs::read_dir(folder).expect("a folder");
         let files = files.map(|file| file.expect("an entry").path());
-        let segments = files.filter(|file| file.to_string_lossy().contains("/segment-"));
+        // A file that is still being written has an extension.
+        let segments = files.filter(|file| {
+            file.to_string_lossy().contains("/segment-") && file.extension().is_none()
+        });
         let read = segments.filter_map(|file| Some((file.clone(), std::fs::read(file).ok()?)));
         match read.max_by_key(|(_, bytes)| bytes.len()) {
             Some(found) if found.1.len() > 1 << 20 => return found,

@@ -174,7 +174,7 @@ fn a_bad_row_stops_the_job_or_gets_its_reason() {
         "d,2.5,4,,m,3,\"column `n`: 2.5 is not an integer",
         "e,300,5,,m,3,column `n`: 300 is out of range",
         "f,6,6,6,m,3,",
-        "g,7,7,,m,3,\"found 3 values",
+        "g,7,7,,m,3,\"the row has 3 values",
     ];
     assert!(
         text.lines()
