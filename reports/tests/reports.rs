@@ -200,9 +200,9 @@ fn the_page_says_what_it_must() {
     for needed in [
         "<title>raft-kv, fast lane, seed 123</title>",
         "cargo xtask simulate raft-kv --lane fast --seed 123",
-        "<b>linearizability broke</b> at 12.345678 s on &#60;/script&#62;&#60;img",
-        "Should hold: every answer fits one order of all operations",
-        "events left out, too many</dt><dd>12",
+        "<b>linearizability violated</b> at 12.345678 s on &#60;/script&#62;&#60;img",
+        "Property: every response fits one order of all operations",
+        "events omitted</dt><dd>12",
         "000000000000007b",
         "How to read this",
         "<tr><th>term</th></tr><tr><td>4</td></tr>",

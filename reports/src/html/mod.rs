@@ -117,37 +117,35 @@ fn seconds(failure: &Failure) -> f64 {
 fn property_meaning(property: &str) -> Option<&'static str> {
     Some(match property {
         "election-safety" => "a term has one leader at most",
-        "leader-completeness" => "who is elected has every entry that was committed before",
+        "leader-completeness" => "an elected leader has every committed entry",
         "log-matching" => {
             "an entry of one index and term is the same in every log, and so is all before it"
         }
         "state-machine-safety" => "all nodes apply the same entry at an index",
-        "monotonic-commit" => "while a node runs, its term and its commit index never fall",
+        "monotonic-commit" => "while a node runs, its term and its commit index never decrease",
         "commit-in-own-term" => {
             "a leader commits by counting copies of entries of its own term only"
         }
-        "durable-promise" => {
-            "a vote or an acknowledgement leaves a node after what it promises is on its disk"
-        }
-        "acknowledged-prefix" => "what a follower acknowledges is what its leader has there",
-        "hard-state-atomicity" => "a start finds a term and a vote that were written together",
+        "durable-promise" => "a vote or an acknowledgement is sent only after its state is durable",
+        "acknowledged-prefix" => "an acknowledged prefix matches the leader's log",
+        "hard-state-atomicity" => "term and vote are recovered atomically",
         "read-recency" => {
-            "a linearizable read sees everything that was committed when it was asked"
+            "a linearizable read sees everything that was committed when it was requested"
         }
         "linearizability" | "witness" | "real-time-order" => {
-            "every answer fits one order of all operations, in which none comes before another that had ended when \
+            "every response fits one order of all operations, in which none comes before another that had ended when \
              it began"
         }
-        "exactly-once" => "a command that is retried is carried out once",
-        "model" => "every answer is the one that a simple model of the store gives",
+        "exactly-once" => "a command that is retried is applied once",
+        "model" => "every response is the one that a simple model of the store gives",
         "lease" => "while a leader holds a lease, no other can be elected",
         "elected-by-quorum" => "a leader has the votes of a quorum in its own term",
         "committed-in-every-quorum" => "every majority of voters has each committed entry",
         "durable-commit" => "the stored commit index is never ahead of the stored log",
-        "watch" => "a watch tells every change once and in order",
+        "watch" => "a watch delivers every change once and in order",
         "equal-state" => "nodes that have applied the same entries are equal",
-        "convergence" => "after the last fault all nodes come to have applied the same entries",
-        "liveness" => "after the last fault one node leads and every client is answered",
+        "convergence" => "after the last fault all nodes eventually apply the same entries",
+        "liveness" => "after the last fault a leader is elected and every client gets a response",
         "recovery" => "a node starts again after any crash",
         "storage" => "storage fails only when a disk does",
         "no-panic" => "nothing panics",
@@ -170,14 +168,14 @@ fn counts(page: &Page<'_>) -> Vec<(&'static str, String)> {
             format!("{} ms", three_digits(record.cpu_ns as f64 / 1e6)),
         ),
         ("messages", grouped(record.messages)),
-        ("operations answered", grouped(record.operations)),
+        ("completed operations", grouped(record.operations)),
         ("outcome unknown", grouped(record.unknown)),
         ("faults", grouped(injected(&record.faults))),
         ("events on this page", grouped(timeline.events.len() as u64)),
         ("trace hash", record.trace_hash.clone()),
     ];
     if timeline.dropped > 0 {
-        items.push(("events left out, too many", grouped(timeline.dropped)));
+        items.push(("events omitted", grouped(timeline.dropped)));
     }
     items
 }

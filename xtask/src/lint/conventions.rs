@@ -42,8 +42,8 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
             }
         }
         for file in files(root, Path::new(directory), &["Cargo.toml"])? {
-            // Tests build this client separately, with the versions in its own lock file.
-            if !file.starts_with("fixtures/etcd-client") {
+            // These are workspaces of their own, with their own lock files.
+            if !file.starts_with("fixtures/etcd-client") && !file.starts_with("xtask/proto") {
                 findings.extend(manifest(&file, &read(root, &file)?));
             }
         }

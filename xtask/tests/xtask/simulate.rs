@@ -126,7 +126,7 @@ fn a_run_ends_with_what_somebody_new_wants_to_know() {
     assert!(run.file("good-fast-seed-0.html").exists());
     assert!(
         page.contains(
-            "<li><b>good</b>, nothing happens. Looked for: good things, lost writes</li>"
+            "<li><b>good</b>, nothing happens. Checks for: good things, lost writes</li>"
         )
     );
 }

@@ -258,6 +258,14 @@ fn damaged(test: &str, nodes: usize) -> Option<Damaged> {
                     .all(|one| one.status == TransferStatus::Created)
             );
         }
+
+        // A lagging node's largest file is an old snapshot, which is deleted unread. Queries go through the log, so these make
+        // the last node catch up and replace that snapshot.
+        let mut last = client_of(&host, ports[ports.len() - 1], 99).await;
+        let absent: Vec<u128> = (1_000_000..1_008_189).collect();
+        for _ in 0..18 {
+            last.lookup_transfers(&absent).await.expect("it is served");
+        }
     });
     let folder = nodes.last()?.folder().join("groups/ledger/books");
     let (file, whole) = largest(&folder);
@@ -347,10 +355,7 @@ fn largest(folder: &Path) -> (PathBuf, Vec<u8>) {
     loop {
         let files = std::fs::read_dir(folder).expect("a folder");
         let files = files.map(|file| file.expect("an entry").path());
-        // A file that is still being written has an extension.
-        let segments = files.filter(|file| {
-            file.to_string_lossy().contains("/segment-") && file.extension().is_none()
-        });
+        let segments = files.filter(|file| file.to_string_lossy().contains("/segment-"));
         let read = segments.filter_map(|file| Some((file.clone(), std::fs::read(file).ok()?)));
         match read.max_by_key(|(_, bytes)| bytes.len()) {
             Some(found) if found.1.len() > 1 << 20 => return found,
