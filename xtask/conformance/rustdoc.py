@@ -212,7 +212,8 @@ class Printer:
         if item.crate not in self.workspace.roots:
             return item.path + angled(arguments)
         self.mentioned.add(item)
-        return self.workspace.names.get(item, item.name) + angled(arguments)
+        # Users cannot spell the name of a type that has no importable path, so it may be renamed.
+        return self.workspace.names.get(item, "<unnameable>") + angled(arguments)
 
     def arguments(self, arguments: Json) -> list[str]:
         if not arguments:

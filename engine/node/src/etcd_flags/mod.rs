@@ -3,8 +3,6 @@
 
 pub mod members;
 mod settings;
-#[cfg(test)]
-mod tests;
 
 pub use holdfast_etcd_flags::{Asked, Flags, help, version};
 pub use settings::Settings;

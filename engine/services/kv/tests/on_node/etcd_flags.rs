@@ -1,8 +1,5 @@
-use super::{members, settings::Settings};
-use crate::{
-    config::{NodeConfig, Setting},
-    joining::Remembered,
-};
+//! The translation of etcd's flags into a node's configuration.
+
 use holdfast_etcd_flags::{
     file,
     flags::{Asked, Flags, duration},
@@ -10,6 +7,11 @@ use holdfast_etcd_flags::{
     table::{Class, FLAGS},
 };
 use holdfast_kv::member_id;
+use holdfast_node::{
+    config::{NodeConfig, Setting},
+    etcd_flags::{Settings, members},
+    joining::Remembered,
+};
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// Reads a line as a shell would: words with `=` before the first flag are variables.
@@ -235,7 +237,7 @@ fn a_file_says_what_flags_say() {
 fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let names: BTreeSet<&str> = FLAGS.iter().map(|flag| flag.name).collect();
     assert_eq!(names.len(), FLAGS.len());
-    let (manual, help) = (include_str!("../../../services/kv/flags/README.md"), help());
+    let (manual, help) = (include_str!("../../flags/README.md"), help());
     for flag in FLAGS {
         let heading = match flag.class {
             Class::Taken(_) => "Supported",
