@@ -1,6 +1,8 @@
-//! The check that runs before money leaves: when an attempt begins, when it is put into a file, and when that file is handed over.
+//! The final check before funds are sent. It runs when an attempt is created, when it is put into a file, and when that
+//! file is handed over.
 //!
-//! This module only reads. [`apply`](crate::apply) holds an attempt that fails the check, until an operator approves or cancels it.
+//! This module is read-only. [`apply`](crate::apply) holds an attempt that fails the check until an operator approves
+//! or cancels it.
 
 use crate::{
     command::PayoutSpec,
@@ -11,9 +13,9 @@ use crate::{
 use holdfast_tables::{Reader, SqlError};
 use serde::{Deserialize, Serialize};
 
-/// Payouts that arrive fewer days apart than this are not taken for a recurring payment.
+/// Payouts that arrive fewer days apart than this are not treated as a recurring payment.
 const MIN_RECURRENCE_DAYS: i64 = 5;
-/// A reference with this many digits is taken for the number of a bill.
+/// A reference with at least this many digits is treated as a bill number.
 const MIN_BILL_DIGITS: usize = 4;
 
 /// The reason why an attempt is held. An approval waives it for that attempt.
@@ -32,7 +34,8 @@ pub(crate) enum Hold {
     NotReserved,
 }
 
-/// Returns the reasons why an attempt must not leave, each with its explanation. Reservations are in the ledger, so the caller checks them.
+/// Returns the reasons why an attempt must not be sent, each with an explanation. The caller checks reservations, which
+/// are in the ledger.
 pub(crate) fn failures(
     tables: Reader<'_>,
     attempt: &Attempt,
@@ -107,7 +110,7 @@ fn changed_recipient(
     )))
 }
 
-/// An attempt that exists or is planned, as the duplicate check needs it.
+/// An existing or planned attempt, as input to the duplicate check.
 pub(crate) struct Candidate<'a> {
     /// The attempt's id, or `i64::MAX` if it is only planned.
     pub id: i64,
@@ -116,7 +119,8 @@ pub(crate) struct Candidate<'a> {
     pub ordered: &'a Ordered,
 }
 
-/// Returns the key under which payouts with the same account, amount and reference are indexed. It is stored, so it must not change.
+/// Returns the index key for payouts with the same account, amount and reference. It is persisted, so it must not
+/// change.
 pub(crate) fn bill_key(spec: &PayoutSpec, payee: &Payee) -> Option<String> {
     let mut reference = spec.reference.as_ref()?.to_ascii_lowercase();
     reference.retain(|letter| letter.is_ascii_alphanumeric() || !letter.is_ascii());
@@ -128,7 +132,7 @@ pub(crate) fn bill_key(spec: &PayoutSpec, payee: &Payee) -> Option<String> {
     ]))
 }
 
-/// Names another payout that pays the same bill. Of two that have not left, only the later one is the duplicate.
+/// Describes another payout for the same bill, if any. Of two unsent payouts, only the later one is the duplicate.
 pub(crate) fn duplicate(
     tables: Reader<'_>,
     candidate: &Candidate<'_>,
@@ -168,7 +172,8 @@ pub(crate) fn duplicate(
     Ok(None)
 }
 
-/// Tells a duplicate from a recurring payment such as rent, for two payouts with the same account, amount and reference.
+/// Distinguishes a duplicate from a recurring payment such as rent, given two payouts with the same account, amount and
+/// reference.
 fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64) -> bool {
     let is_new_run =
         first.list.is_some() && second.spec.run.is_some() && second.spec.run != first.spec.run;

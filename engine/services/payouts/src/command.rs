@@ -1,4 +1,4 @@
-//! The commands of the log, their outcomes and their errors.
+//! Replicated log commands, their outcomes and their errors.
 
 use crate::{
     fact::Fact,
@@ -14,10 +14,10 @@ use std::collections::BTreeSet;
 pub use holdfast_tables::rejection::CommandError;
 pub(crate) use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
 
-/// An order, with the time and the timetable of the node that proposed it.
+/// An operation, with the time and the timetable of the node that proposed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
-    /// Seconds since 1970.
+    /// Unix time in seconds.
     pub now: i64,
     /// The API key of the client.
     pub actor: String,
@@ -29,7 +29,7 @@ pub struct Command {
     pub bytes: Bytes,
 }
 
-/// Writes a member as a text of JSON, so that it can grow behind defaults.
+/// Serializes a field as a JSON string, so that it can gain new fields with defaults.
 mod as_json {
     use super::{Deserialize, DeserializeOwned, Deserializer, Serialize, Serializer, de, ser};
 
@@ -44,7 +44,7 @@ mod as_json {
     }
 }
 
-/// A payout as a client wants it, with checked members.
+/// A payout as requested by a client, with validated fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayoutSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,7 +53,7 @@ pub struct PayoutSpec {
     pub currency: Currency,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<String>,
-    /// The details. In a command they are empty if there is a recipient.
+    /// The bank details. Empty in a command if `recipient` is set.
     pub payee: Payee,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reference: Option<String>,
@@ -67,16 +67,16 @@ pub struct PayoutSpec {
     pub on: Option<Date>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrive_by: Option<Date>,
-    /// The name of the import that has ordered it.
+    /// The name of the payment run that created the payout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
 }
 
-/// A change of the tables. Clients name payouts and files by their ids, and the worker by their places.
+/// A mutation of the tables. Clients identify payouts and files by id, and the worker by row id.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Order {
-    /// Sets members of a record. A new one also gets `defaults`.
+    /// Sets fields of a record. A new record also gets `defaults`.
     Put {
         kind: String,
         id: String,
@@ -87,7 +87,7 @@ pub enum Order {
         kind: String,
         id: String,
     },
-    /// Orders payouts. A part of a list names that, and the number of its rows that follow.
+    /// Creates payouts. For a chunk of a list, `list` holds the list id and the number of remaining rows.
     Create {
         wishes: Vec<PayoutSpec>,
         list: Option<(String, usize)>,
@@ -115,17 +115,17 @@ pub enum Order {
         #[serde(default)]
         reservations: Reservations,
     },
-    /// Fixes the bytes of a file. The first such command counts.
+    /// Stores the content of a file. The first such command wins.
     Written {
         file: i64,
         name: String,
     },
-    /// A copy of a file lies ready under this token. The first such command of a round counts.
+    /// Records that a copy of a file is staged under `token`. The first such command of a round wins.
     Staged {
         file: i64,
         round: u32,
         token: String,
-        /// Its attempts whose reservations were closed.
+        /// The file's attempts whose reservations were closed.
         #[serde(default)]
         unreserved: BTreeSet<i64>,
     },
@@ -133,7 +133,7 @@ pub enum Order {
         file: i64,
         token: String,
     },
-    /// A client takes a file to the bank.
+    /// Hands a file to a client for manual upload.
     Take {
         file: String,
         #[serde(default)]
@@ -143,60 +143,61 @@ pub enum Order {
         file: String,
         verdict: FileVerdict,
     },
-    /// The ledger has answered the entries behind `after`, up to `through`. `refused` has its statuses for those that it has not booked.
+    /// Records the ledger's results for the entries after `after`, up to `through`. `refused` holds the statuses of
+    /// rejected entries.
     Booked {
         after: i64,
         through: i64,
         refused: Vec<(i64, String)>,
     },
-    /// The ledger has lost entries.
+    /// Rebooks all entries, because the ledger has lost some.
     BookAgain,
-    /// Some facts of the answer with this name.
+    /// Applies a chunk of facts from the named bank response file.
     Facts {
         name: String,
         facts: Vec<Fact>,
     },
-    /// All facts of an answer are in the log.
+    /// Records that all facts of a bank response file are in the log.
     Answered(Answer),
-    /// Matches a line to attempts or a file, or books it to an account of the ledger.
+    /// Matches a line to attempts or a file, or books it to a ledger account.
     Assign {
         line: String,
         to: Vec<String>,
         ledger_account: Option<String>,
     },
-    /// Closes a finding, or all.
+    /// Closes one finding, or all of them.
     Dismiss {
         finding: Option<i64>,
     },
-    /// A webhook has had all events up to this one.
+    /// Records that all events up to `through` were delivered to a webhook.
     Delivered {
         webhook: String,
         through: i64,
     },
-    /// Notes the time, and settles ACH payouts whose day is over.
+    /// Records the time, and settles ACH payouts whose settlement day has passed.
     Tick,
     Pause,
     /// Pauses as a restore does, after a recovery that may have lost commands.
     Recovered,
     Resume,
-    /// Makes later commands run the [check](crate::check). It is proposed only when every member knows it. Until then, all replicas
-    /// ignore the fields that the check has added to other commands.
+    /// Enables the [check](crate::check) for later commands. Proposed only once every member supports it. Until then,
+    /// all replicas ignore the fields that the check adds to other commands.
     EnableChecks,
 }
 
-/// The ids of attempts, by the state in which the proposer has found their reservations in the ledger.
+/// Attempt ids, grouped by the state of their ledger reservations as seen by the proposer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Reservations {
     pub open: BTreeSet<i64>,
     pub closed: BTreeSet<i64>,
 }
 
-/// One payout, or a part of a list.
+/// One payout, or a chunk of a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Targets {
     Payout(String),
-    /// Some of those behind the place `after`.
+    /// The next chunk of the list's payouts, after the row id `after`.
     List {
         list: String,
         after: i64,
@@ -206,11 +207,11 @@ pub enum Targets {
 /// The result of a command.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Done {
-    /// The place of the last payout or file that it has looked at.
+    /// The row id of the last payout or file processed.
     pub place: i64,
-    /// The number of things that it did, or 0 if it was a repetition.
+    /// The number of items changed, or 0 for a repeated command.
     pub count: u32,
-    /// The number of things that it could not do.
+    /// The number of items that could not be processed.
     pub left: u32,
 }
 

@@ -1,5 +1,5 @@
-//! The service's own state, and its brake. Money cannot be called back, so no file leaves after a clock has jumped or a backup was
-//! restored, until an operator has looked.
+//! Service-wide state and the safety interlock. Payments are irreversible, so after a clock jump or a restore no file
+//! is sent until an operator resumes payouts.
 
 use crate::{
     Payouts,
@@ -13,9 +13,9 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{CallError, Change, Reader, SqlError, TablesHandle};
 use serde::{Deserialize, Serialize};
 
-/// The seconds of a day.
+/// Seconds per day.
 pub(crate) const DAY: i64 = 86_400;
-/// The most time by which a clock may be ahead of the last one that a leader has noted, and behind it.
+/// The maximum time by which a clock may be ahead of, and behind, the last time recorded by a leader.
 const AHEAD: i64 = 10 * DAY;
 const BEHIND: i64 = 2 * DAY;
 const KIND: &str = "course";
@@ -23,18 +23,18 @@ const KIND: &str = "course";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Course {
-    /// The time that a leader has last noted, from the first payout on.
+    /// The last time recorded by a leader. Set from the first payout on.
     pub seen: Option<i64>,
     pub is_paused: bool,
-    /// The tables were restored, and payouts have not resumed since.
+    /// Whether the tables were restored and payouts have not resumed since.
     pub is_restored: bool,
-    /// They were restored at any time.
+    /// Whether the tables were ever restored.
     pub was_restored: bool,
-    /// The last entry that the ledger has answered.
+    /// The last entry that the ledger has processed.
     pub booked: i64,
-    /// The number of ACH trace numbers that were given.
+    /// The number of ACH trace numbers assigned.
     pub traces: i64,
-    /// Every member can apply the [check](crate::check), so commands do.
+    /// Whether commands run the [check](crate::check). Set once every member supports it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_checks: bool,
 }
@@ -53,12 +53,12 @@ impl Course {
             .is_some_and(|seen| !(seen - BEHIND..=seen + AHEAD).contains(&now))
     }
 
-    /// Returns true if a leader should note the time.
+    /// Returns true if the leader should record the current time.
     pub fn is_stale(&self, now: i64) -> bool {
         self.seen.is_some_and(|seen| now >= seen + DAY) && !self.is_clock_suspect(now)
     }
 
-    /// Returns the reason why no file leaves, with the remedy.
+    /// Returns the reason why payouts are paused, with the remedy.
     pub fn brake(&self, now: i64) -> Option<String> {
         let cause = match self.seen {
             _ if self.is_restored => {
@@ -77,7 +77,8 @@ impl Course {
     }
 }
 
-/// Pauses payouts as a restore does, if there are any. The node calls it after a recovery, before it starts the worker.
+/// Pauses payouts as a restore does, if the service is in use. The node calls this after a recovery, before it starts
+/// the worker.
 pub fn pause_after_recovery<'a>(
     host: &'a Host,
     tables: &'a TablesHandle,

@@ -1,24 +1,24 @@
-//! The things that banks say, whatever the format. Each may come twice, late, or before an earlier one.
+//! Format-independent facts from bank responses. Each may arrive twice, late or out of order.
 
 use crate::types::{Payee, Reason, RecallState};
 use holdfast_money::{Currency, Date};
 use serde::{Deserialize, Serialize};
 
-/// One thing that a bank says.
+/// One fact reported by a bank.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fact {
-    /// News of one attempt.
+    /// A status for one attempt.
     Attempt {
         about: About,
         news: News,
     },
-    /// News of all attempts in the file with this id that have no end yet.
+    /// A status for all unfinished attempts in the file with this id.
     File {
         id: String,
         news: News,
     },
-    /// The recipient's bank wants other details. `other` is a change that cannot be made here.
+    /// The recipient's bank requests corrected details. `other` is a change that cannot be applied automatically.
     Corrected {
         about: About,
         corrected: Payee,
@@ -30,14 +30,14 @@ pub enum Fact {
         reason: Reason,
     },
     Line(Line),
-    /// The balances of a statement, behind its lines.
+    /// The balances of a statement. They follow its lines.
     Balances(Balances),
-    /// Something for a person to read.
+    /// A message that needs manual review.
     Odd(String),
 }
 
 impl Fact {
-    /// Returns the first end-to-end id that it names.
+    /// Returns the first end-to-end id that the fact refers to.
     pub fn end_to_end(&self) -> Option<&str> {
         match self {
             Fact::Attempt { about, .. }
@@ -49,21 +49,21 @@ impl Fact {
     }
 }
 
-/// The references by which a bank names an attempt.
+/// The references by which a bank identifies an attempt.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct About {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end_to_end: Option<String>,
-    /// The id of its file, which is enough for a file with one payout.
+    /// The file id, which is sufficient if the file has a single payout.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ach: Option<AchEntry>,
-    /// The attempt's amount, if the bank repeats it.
+    /// The attempt's amount, if the bank echoes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub amount: Option<i64>,
-    /// The amount that a return brings back.
+    /// The returned amount.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned: Option<(i64, Currency)>,
 }
@@ -79,7 +79,7 @@ pub struct AchEntry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum News {
-    /// The bank has the order.
+    /// The bank has received the order.
     Received,
     Accepted,
     /// Our account was debited.
@@ -90,7 +90,7 @@ pub enum News {
     Returned(Refused),
 }
 
-/// The reason for a rejection or a return, and its consequence.
+/// The reason for a rejection or a return, and its classification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
     pub reason: Reason,
@@ -98,7 +98,7 @@ pub struct Refused {
 }
 
 impl Refused {
-    /// One without a code or a consequence.
+    /// Creates a reason with no code and no specific cause.
     pub fn words(text: impl Into<String>) -> Refused {
         Refused {
             reason: Reason::words(text),
@@ -112,11 +112,11 @@ impl Refused {
 pub enum Cause {
     /// The account cannot be paid.
     Account,
-    /// Another rail may do it.
+    /// The payment may succeed on another rail.
     Rail,
-    /// The same rail may do it later.
+    /// The payment may succeed later on the same rail.
     Timing,
-    /// The bank has had the order before, and may pay that one.
+    /// The bank already received the order, and may pay the original.
     Duplicate,
     #[default]
     Other,
@@ -125,25 +125,25 @@ pub enum Cause {
 /// A booking in a statement or a notification.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Line {
-    /// A hash that is the same whenever the booking comes.
+    /// A hash that stays the same each time the booking is reported.
     pub id: String,
-    /// Our account, as the bank names it.
+    /// Our account, as identified by the bank.
     pub account: String,
     pub date: Date,
-    /// Negative if money went out.
+    /// Negative for a debit.
     pub amount: i64,
     pub currency: Currency,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_notification: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_charge: bool,
-    /// The reason, if the bank calls it a return.
+    /// The reason, if the bank marks the line as a return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returned: Option<Refused>,
-    /// The end-to-end ids that it names.
+    /// The end-to-end ids that the line refers to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ends: Vec<String>,
-    /// The id of the file that it names.
+    /// The id of the file that the line refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -166,7 +166,7 @@ pub struct Balances {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Balance {
     pub amount: i64,
-    /// The statement's day and number, by which statements are put in order.
+    /// The statement's date and sequence number, used to order statements.
     pub date: Date,
     pub sequence: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! Finds what is stuck. Everything that waits has a time by which it is to be over, and this is where those are read.
+//! Detects stuck work. Every waiting item has a deadline, and this module checks them.
 
 use crate::{
     WorkerFailures,
@@ -12,22 +12,22 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 
-/// The seconds that the node's own work may take, and those for which a webhook may be behind.
+/// The seconds allowed for the node's own work, and the seconds by which a webhook may lag.
 const SLOW: i64 = 60;
 const SLOW_HOOK: i64 = 300;
-/// The most held payouts that are named.
+/// The maximum number of held payouts reported.
 const MAX_HOLDS: i64 = 10;
 
-/// The work that is not done.
+/// The outstanding work.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// The numbers of entries, files, findings and lines that wait, up to 10,000 each.
+    /// The numbers of pending entries, files, findings and lines, each capped at 10,000.
     pub waiting: Vec<(&'static str, u64)>,
-    /// The things that need a person, each with its remedy, the most urgent first.
+    /// The problems that need an operator, each with its remedy, most urgent first.
     pub troubles: Vec<String>,
 }
 
-/// Reads the work that is not done, as this node has it.
+/// Reads the backlog from this node's local state.
 pub fn backlog<'a>(
     host: &Host,
     tables: &'a TablesHandle,
@@ -117,7 +117,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
     })
 }
 
-/// Says why an attempt is held, and which commands end that.
+/// Describes why an attempt is held, and which commands end the hold.
 pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<String, SqlError> {
     let name = attempt.end_to_end();
     let reason: String =
@@ -141,7 +141,7 @@ pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<Str
 }
 
 fn of_holds(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
-    // An attempt whose file has reached the bank all the same keeps its note until the bank responds.
+    // If a held attempt's file reached the bank anyway, the attempt keeps its note until the bank responds.
     let sql = "SELECT a.id FROM payouts_records r CROSS JOIN payouts_attempts a ON a.id = CAST(r.id AS INTEGER) \
                WHERE r.kind = ?1 AND a.status NOT IN (4, 5) LIMIT ?2";
     let ids: Vec<i64> = tables.all(sql, params![kind::HELD, MAX_HOLDS], |row| row.get(0))?;
@@ -178,7 +178,7 @@ fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
     Ok(warnings)
 }
 
-/// Finds the attempt with this status on a rail that has been due for longest, between two times.
+/// Finds the longest-overdue attempt with this status on a rail, among those due in the given range.
 fn overdue(
     tables: Reader<'_>,
     terms: &Terms,
@@ -215,7 +215,7 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
              resolve`. The payout is not retried until then"),
         });
     }
-    // Only the days that statements cover can lack a line.
+    // A line can only be missing on days that statements cover.
     let statements: Statements =
         store::note(tables, kind::STATEMENTS, &terms.account.id)?.unwrap_or_default();
     if let Some((first, last)) = statements.opening.zip(statements.closing) {

@@ -1,24 +1,25 @@
-//! The ids by which banks and the ledger know a payout. All follow from its own id, and none may ever be made otherwise.
+//! The ids that identify a payout to banks and the ledger. All are derived from the payout id, and the derivation must
+//! never change.
 
 use data_encoding::BASE32HEX_NOPAD as BASE32;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// The attempts of a payout have the ids from this many times its place on.
+/// The number of attempt ids per payout. They start at the payout's row id times this value.
 pub(crate) const SPAN: i64 = 16;
-/// An end-to-end id has at most 35 characters, and the attempt takes up to four.
+/// An end-to-end id has at most 35 characters, and the attempt suffix takes up to four.
 const MAX_CODE: usize = 31;
 
-/// Writes a number as 26 digits and capitals, which sort as the numbers do.
+/// Encodes a number as 26 digits and upper-case letters, preserving sort order.
 pub(crate) fn letters(number: u128) -> String {
     BASE32.encode(&number.to_be_bytes())
 }
 
-/// Hashes some texts into an id.
+/// Hashes strings into an id.
 pub(crate) fn hashed(parts: &[&str]) -> String {
     letters(xxh3_128(parts.join("\0").as_bytes()))
 }
 
-/// Returns a payout's code: its id in capitals, or a hash of it if banks would not take it.
+/// Returns a payout's code: its id in upper case, or a hash of it if banks would not accept it.
 pub(crate) fn code(id: &str) -> String {
     let id = id.to_ascii_uppercase();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
@@ -28,8 +29,9 @@ pub(crate) fn code(id: &str) -> String {
     }
 }
 
-/// Returns true if an id with the same code as a known one means the same payout. Generated ids, as in base 62, may differ only in letter
-/// case. One with a space was written by a person, and may come again in all capitals or all lower case.
+/// Returns true if an id with the same code as `known` refers to the same payout. Distinct generated ids, such as base
+/// 62 ones, may differ only in case. An id with a space was typed by hand, and may be resubmitted in all upper or all
+/// lower case.
 pub(crate) fn is_repetition(known: &str, id: &str) -> bool {
     let is_folded = id == known.to_ascii_lowercase() || id == known.to_ascii_uppercase();
     id == known || id.contains(' ') && is_folded
@@ -48,17 +50,17 @@ pub(crate) fn split_end_to_end(text: &str) -> Option<(String, i64)> {
     Some((code.to_owned(), number))
 }
 
-/// Returns the 15 characters that name an attempt in an ACH file: its id, and a check that it is of this payout.
+/// Returns the 15 characters that identify an attempt in an ACH file: its id, and a checksum of the payout's code.
 pub(crate) fn ach_id(code: &str, attempt: i64) -> String {
     format!("{attempt:09X}{:06X}", xxh3_64(code.as_bytes()) >> 40)
 }
 
-/// Returns the attempt that such a text may name.
+/// Extracts the attempt id from an ACH id, without verifying the checksum.
 pub(crate) fn attempt_of_ach_id(text: &str) -> Option<i64> {
     i64::from_str_radix(text.get(..9).filter(|_| text.len() == 15)?, 16).ok()
 }
 
-/// Names the attempt in an ACH entry by what stays when its payout is ordered again at another place.
+/// Returns a key for the attempt in an ACH entry that stays the same if its payout is recreated with another row id.
 pub(crate) fn ach_name(ach_id: &str, amount: i64) -> Option<String> {
     let number = attempt_of_ach_id(ach_id)? % SPAN;
     Some(format!("{} {number} {amount}", &ach_id[9..]))

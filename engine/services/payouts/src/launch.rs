@@ -1,4 +1,4 @@
-//! Starts the worker of payouts.
+//! Starts the payouts worker.
 
 use crate::{Outside, PayoutsSection, Worker, api::SERVICE, lifecycle::lifecycle};
 use holdfast_api::launch::{

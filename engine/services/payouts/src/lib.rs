@@ -1,18 +1,19 @@
-//! Payouts that leave once, whatever fails.
+//! Payouts that are sent exactly once, despite failures.
 //!
-//! [`Payouts`] is a service of tables. A payout has one or more *attempts*, each on one *rail*. An attempt is reserved in the ledger, put
-//! into a *file*, and handed to the bank. The bank's answers become *facts*, which may come in any order and any number of times. The
-//! [`Worker`] does all that happens outside the tables.
+//! [`Payouts`] is a table service. A payout has one or more *attempts*, each on one *rail*. An attempt is reserved in
+//! the ledger, put into a *file*, and handed to the bank. Bank responses are parsed into *facts*, which may arrive in
+//! any order and any number of times. The [`Worker`] performs all side effects outside the tables.
 //!
-//! These hold after every command:
-//! - A payout gets another attempt only if the bank or an operator has said that all earlier ones have failed. Silence never says so.
+//! These invariants hold after every command:
+//! - A payout gets another attempt only if the bank or an operator has reported that all earlier ones failed. A missing
+//!   response never counts as a failure.
 //! - An attempt is in at most one file, and only after the ledger has confirmed its reservation.
-//! - An attempt that fails the final check does not leave until an operator has approved it.
+//! - An attempt that fails the final check is not sent until an operator approves it.
 //! - The bytes of a file never change.
-//! - Each line of a statement is booked once: against payouts, or into suspense.
+//! - Each statement line is booked once: against payouts, or into suspense.
 //!
-//! [`api`] has the operations for clients. Formats and calendars are in the crates `holdfast-nacha`, `holdfast-iso20022` and
-//! `holdfast-banking`.
+//! [`api`] contains the client operations. Formats and calendars are in the crates `holdfast-nacha`,
+//! `holdfast-iso20022` and `holdfast-banking`.
 
 pub mod api;
 mod apply;

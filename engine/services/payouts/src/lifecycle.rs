@@ -9,7 +9,7 @@ use holdfast_api::{
 use holdfast_host::BoxFuture;
 use std::sync::Arc;
 
-/// Returns the hooks that report the backlog of a node that works on payouts, and the errors of its worker.
+/// Returns the hooks that report a node's payout backlog and its worker's errors.
 pub(crate) fn lifecycle(backend: Arc<Backend>, errors: WorkerFailures) -> Arc<dyn Lifecycle> {
     Arc::new(Monitor { backend, errors })
 }

@@ -4,37 +4,37 @@ use crate::{
 };
 use holdfast_tables::{Change, Schema, Service, SqlError};
 
-/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+/// A planted bug for testing the simulator. Has an effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// P1: an attempt without an answer counts as failed, and another rail is tried.
+    /// P1: an attempt without a bank response counts as failed, and another rail is tried.
     SilenceIsFailure,
-    /// P2: a return that comes again is taken again.
+    /// P2: a duplicate return is booked again.
     ReturnAgain,
-    /// P3: a file goes straight into the outbox, so it goes there again if that was not noted.
+    /// P3: a file is written directly to the outbox, so it is delivered again if the delivery was not recorded.
     HandedInOneStep,
     /// P4: an attempt can be sent before the ledger has confirmed its reservation.
     SentUnreserved,
-    /// P5: the latest status report wins, even if it is older than what is known.
+    /// P5: the last status report received wins, even if it is stale.
     LatestReportWins,
     /// P6: an ACH return is matched by its amount.
     ReturnByAmount,
     /// P7: the rejection of a duplicate fails the original.
     DuplicateFails,
-    /// P8: a line of a statement that comes again is booked again.
+    /// P8: a duplicate statement line is booked again.
     LineAgain,
-    /// P9: an answer leaves the inbox although it may not be in the log.
+    /// P9: a bank response is moved out of the inbox before it is in the log.
     AnswerMovedFirst,
     /// P10: a payout can be cancelled while it is in a file.
     CancelledInFile,
     /// P11: a file is dated without regard to bank holidays.
     HolidaysIgnored,
-    /// P12: a payout's maker may approve it.
+    /// P12: a payout's creator may approve it.
     MakerApproves,
 }
 
 impl Mutant {
-    /// Every bug.
+    /// All planted bugs.
     pub const ALL: [Mutant; 12] = [
         Mutant::SilenceIsFailure,
         Mutant::ReturnAgain,
@@ -51,7 +51,7 @@ impl Mutant {
     ];
 }
 
-/// A planted bug in the check before money leaves. Has an effect only where debug assertions are on.
+/// A planted bug in the final check before funds are sent. Has an effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CheckMutant {

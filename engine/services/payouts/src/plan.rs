@@ -1,4 +1,5 @@
-//! Decides whether a payout can be made, on which rail, and who must approve it. It only reads, so a whole list can be checked first.
+//! Decides whether a payout can be made, on which rail, and who must approve it. Read-only, so a whole list can be
+//! validated first.
 
 use crate::{
     command::{Applied, PayoutSpec, conflict, invalid, not_found},
@@ -11,17 +12,17 @@ use crate::{
 use holdfast_money::Date;
 use holdfast_tables::{Reader, SqlError};
 
-/// The most characters of the text in an ACH entry.
+/// The maximum length of the text in an ACH entry, in characters.
 const ACH_REFERENCE: usize = 80;
 
-/// The way of one attempt.
+/// The route and approval requirements of one attempt.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub payee: Payee,
     pub rail: String,
     pub fee: i64,
     pub slot: Slot,
-    /// The number of approvals, and the rules that want them.
+    /// The number of approvals required, and the rules that require them.
     pub needs: u32,
     pub rules: Vec<String>,
 }
@@ -31,7 +32,7 @@ pub(crate) struct Planner<'a> {
     pub rails: Rails,
     pub rules: Vec<Rule>,
     pub timetable: Timetable,
-    /// Any account may be blocked.
+    /// Whether any notice exists, so that an account may be blocked.
     pub has_notices: bool,
     /// See [`Course::has_checks`].
     pub has_checks: bool,
@@ -49,7 +50,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Returns the place of the payout that was ordered with this id before. Refuses an id that another payout has.
+    /// Returns the row id of the existing payout with this id. Fails if the id belongs to a different payout.
     pub fn known(&self, spec: &PayoutSpec) -> Applied<Option<i64>> {
         let Some(id) = &spec.id else { return Ok(None) };
         let Some(place) = store::place_of(self.tables, &ids::code(id))? else {
@@ -85,7 +86,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Plans an attempt that a client asks for.
+    /// Plans an attempt requested by a client.
     pub fn plan(&self, spec: &PayoutSpec) -> Applied<Plan> {
         let payee = match &spec.recipient {
             Some(id) => {
@@ -129,7 +130,7 @@ impl<'a> Planner<'a> {
         Ok(plan)
     }
 
-    /// Chooses a rail other than those to avoid.
+    /// Chooses a rail that is not in `avoided`.
     pub fn route(&self, spec: &PayoutSpec, payee: Payee, avoided: &[&str]) -> Applied<Plan> {
         if let Some(rail) = spec
             .rail
@@ -140,7 +141,7 @@ impl<'a> Planner<'a> {
                 "rail `{rail}` not found: `engine payouts rails` lists the rails"
             )));
         }
-        // The test rail pays nobody, so it must not stand in for a real one.
+        // The test rail moves no money, so it must not substitute for a real one.
         let is_real = |terms: &Terms| terms.scheme != Scheme::Test;
         let has_real = self.rails.values().any(is_real);
         let offered = self.rails.values().filter(|terms| match &spec.rail {

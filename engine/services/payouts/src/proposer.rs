@@ -16,15 +16,15 @@ use holdfast_money::Date;
 use holdfast_tables::{Caller, Reader};
 use std::collections::BTreeSet;
 
-/// The most faults of an answer that are told.
+/// The maximum number of errors reported for a bank response.
 const MAX_FAULTS: usize = 20;
 
-/// Returns the seconds since 1970.
+/// Returns the Unix time in seconds.
 pub(crate) fn now(host: &Host) -> i64 {
     (host.unix_time().as_nanos() / 1_000_000_000).cast_signed()
 }
 
-/// Reads the tables. An error becomes a problem.
+/// Reads the tables, converting errors to `Problem`.
 pub(crate) async fn read<T: Send + 'static>(
     backend: &Backend,
     consistency: Consistency,
@@ -52,7 +52,7 @@ impl<'a> Proposer<'a> {
         }
     }
 
-    /// The same for a request with several commands, which cannot share an `Idempotency-Key`.
+    /// Drops the `Idempotency-Key`, which the commands of a multi-command request cannot share.
     pub fn in_parts(mut self) -> Self {
         self.caller
             .iter_mut()
@@ -60,7 +60,7 @@ impl<'a> Proposer<'a> {
         self
     }
 
-    /// The same with the next departures of all rails, from now and from these days on.
+    /// Attaches the next departures of all rails, from now and from each of `days`.
     pub async fn timed(mut self, days: &BTreeSet<Date>) -> Result<Self, Problem> {
         let rails = self
             .backend
@@ -71,7 +71,8 @@ impl<'a> Proposer<'a> {
         Ok(self)
     }
 
-    /// Proposes an order with bytes. Returns its result, and whether an earlier request with the same key has done it.
+    /// Proposes a command with a byte payload. Returns its result, and whether it was replayed from an earlier request
+    /// with the same idempotency key.
     pub async fn carry(&self, order: Order, bytes: Vec<u8>) -> Result<(Done, bool), Problem> {
         let command = Command {
             now: now(&self.backend.host),
@@ -98,7 +99,7 @@ impl<'a> Proposer<'a> {
         Ok(self.carry(order, Vec::new()).await?.0)
     }
 
-    /// Brings the facts of an answer into the log. Doing that again changes nothing.
+    /// Proposes the facts of a bank response. Idempotent.
     pub async fn answer(
         self,
         id: String,
@@ -125,7 +126,8 @@ impl<'a> Proposer<'a> {
             faults,
             ..Answer::default()
         };
-        // In the order of their payouts, facts change few pages of the tables. Those of one payout keep their order, as do all that name none.
+        // Sorting facts by payout touches fewer table pages. The facts of one payout keep their order, as do those that
+        // refer to none.
         if facts.len() > AT_ONCE {
             facts.sort_by_cached_key(|fact| {
                 fact.end_to_end().map_or((true, String::new()), |end| {

@@ -1,6 +1,7 @@
-//! Rails at work: the terms of each scheme, whom a rail can pay, and its times.
+//! Rail logic: each scheme's terms, which payees a rail can pay, and its schedule.
 //!
-//! Only proposers look at calendars and time zones. A command brings the times along, so replicas of two versions decide alike.
+//! Only proposers consult calendars and time zones. Commands carry the resulting times, so replicas on different
+//! versions reach the same state.
 
 use crate::{
     Mutant, store,
@@ -13,13 +14,13 @@ use holdfast_tables::{Reader, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most records of a kind that every command reads.
+/// The maximum number of records per kind, for the kinds that every command reads.
 pub(crate) const MAX_RECORDS: usize = 100;
-/// The most payouts in a file.
+/// The maximum number of payouts in a file.
 pub(crate) const MAX_FILE_SIZE: u16 = 10_000;
-/// The time in which a bank is to answer an instant transfer, in seconds.
+/// The bank response timeout for an instant transfer, in seconds.
 const INSTANT_RESPONSE_TIMEOUT: i64 = 15 * 60;
-/// The banking days after the expected arrival in which a bank is to answer other transfers.
+/// The bank response timeout for other transfers, in banking days after the expected arrival.
 const RESPONSE_TIMEOUT_DAYS: u32 = 2;
 
 impl Scheme {
@@ -35,7 +36,7 @@ impl Scheme {
         matches!(self, Scheme::SepaInstant | Scheme::Instant | Scheme::Test)
     }
 
-    /// Returns its usual terms at an account in this currency.
+    /// Returns the scheme's default terms for an account in this currency.
     pub(crate) fn usual(self, currency: Currency) -> Rail {
         let new_york = (Calendar::FederalReserve, "America/New_York");
         let (calendar, zone) = match currency.code() {
@@ -85,7 +86,7 @@ impl Scheme {
 }
 
 impl Rail {
-    /// Returns its banking days and cut-offs.
+    /// Returns the rail's banking days and cut-offs.
     pub(crate) fn hours(&self) -> Hours {
         let has_batches = matches!(
             self.scheme,
@@ -107,7 +108,7 @@ impl Rail {
     }
 }
 
-/// A whole rail with its account. Amounts are minor units.
+/// A fully specified rail with its account. Amounts are in minor units.
 #[derive(Clone, Debug)]
 pub(crate) struct Terms {
     pub rail: Rail,
@@ -121,7 +122,7 @@ pub(crate) struct Terms {
     pub daily_limit: i64,
 }
 
-/// All rails, by their ids.
+/// All rails, keyed by id.
 pub(crate) type Rails = BTreeMap<String, Terms>;
 
 /// Reads all rails.
@@ -138,7 +139,7 @@ pub(crate) fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
 }
 
 impl Terms {
-    /// Joins a rail and its account, or says why they cannot work together.
+    /// Combines a rail and its account, or returns the reason why they are incompatible.
     pub fn of(rail: Rail, account: Account) -> Result<Terms, String> {
         let scheme = rail.scheme.ok_or("a rail needs a `scheme`")?;
         let currency = account.currency.ok_or("the account has no currency")?;
@@ -204,12 +205,12 @@ impl Terms {
         self.rail.enabled != Some(false)
     }
 
-    /// Returns the most payouts in one file.
+    /// Returns the maximum number of payouts in one file.
     pub fn file_size(&self) -> usize {
         self.rail.file_size.map_or(1, usize::from)
     }
 
-    /// Says why it cannot carry a payout.
+    /// Returns the reason why the rail cannot send a payout, if any.
     pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
         let (scheme, most) = (self.scheme, self.max_amount.min(self.daily_limit));
         let iban = payee.iban.as_deref();
@@ -245,7 +246,7 @@ impl Terms {
         Some(words.to_owned())
     }
 
-    /// Returns the times of a file that is cut now.
+    /// Returns the schedule of a file created now.
     pub fn leaving(&self, now: i64, mutant: Option<Mutant>) -> Leaving {
         let mut hours = self.rail.hours();
         if planted!(mutant, HolidaysIgnored) {
@@ -269,17 +270,17 @@ impl Terms {
     }
 }
 
-/// The times of a file.
+/// The schedule of a file.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Leaving {
-    /// The banking day whose cut-off it meets.
+    /// The banking day whose cut-off the file meets.
     pub day: Date,
     pub arrives: Date,
-    /// The time at the bank.
+    /// The bank's local date and time.
     pub local: (Date, TimeOfDay),
-    /// The seconds after its handover by which the bank is to have answered. ACH counts as settled then.
+    /// The bank response timeout, in seconds after handover. ACH counts as settled when it expires.
     pub patience: i64,
-    /// The departure and the arrival of payouts that the daily limit holds back.
+    /// The departure time and arrival date of payouts deferred by the daily limit.
     pub next_day: (i64, Date),
 }
 
@@ -290,7 +291,7 @@ pub struct Slot {
     pub arrives: Date,
 }
 
-/// The next departures of all rails: from now on under day 0, and from the days on which payouts are to be paid.
+/// The next departures of all rails, keyed by requested execution day. Day 0 means from now.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Timetable(BTreeMap<String, BTreeMap<i64, Slot>>);
 
@@ -317,7 +318,7 @@ impl Timetable {
         Timetable(rails.map(slots).collect())
     }
 
-    /// Returns the first departure on or after a day. Without that day, it is the next one.
+    /// Returns the first departure on or after `day`, or the next departure if the timetable lacks that day.
     pub fn slot(&self, rail: &str, day: i64) -> Option<Slot> {
         let slots = self.0.get(rail)?;
         slots.get(&day).or(slots.get(&0)).copied()

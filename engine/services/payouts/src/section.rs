@@ -1,4 +1,4 @@
-//! The section `[payouts]` of a node's configuration.
+//! The `[payouts]` section of a node's configuration.
 
 use serde::Deserialize;
 use std::{collections::BTreeMap, fmt};
@@ -68,7 +68,8 @@ impl Default for PayoutsSection {
 }
 
 impl PayoutsSection {
-    /// Lists all drops with their accounts. The first, without an account, serves all others.
+    /// Lists all outbox and inbox settings with their account ids. The first has no id, and is the default for all
+    /// other accounts.
     pub(crate) fn drops(&self) -> Vec<(Option<String>, DropSection)> {
         let PayoutsSection {
             outbox,
@@ -91,13 +92,13 @@ impl PayoutsSection {
         all
     }
 
-    /// Returns true if it names an outbox or an inbox that the node is to use.
+    /// Returns true if payouts are enabled and an outbox or an inbox is configured.
     pub fn has_drop(&self) -> bool {
         let mut drops = self.drops().into_iter();
         self.enabled && drops.any(|(_, drop)| drop.outbox.or(drop.inbox).is_some())
     }
 
-    /// Tells what cannot work, naming the key.
+    /// Validates the section. Returns an error message that names the invalid key, if any.
     pub fn fault(&self) -> Option<String> {
         let drops = self.drops();
         let bare = |place: &Option<String>| Some(place.as_ref()?.trim_end_matches('/').to_owned());

@@ -1,4 +1,4 @@
-//! Payouts and events as clients see them.
+//! Builds the API views of payouts and events.
 
 use crate::{
     ids::SPAN,
@@ -36,7 +36,7 @@ fn attempt(tables: Reader<'_>, it: Attempt, currency: Currency) -> Result<Attemp
     })
 }
 
-/// Reads a payout with only the attempt that counts.
+/// Reads a payout with only its current attempt.
 pub(crate) fn brief(tables: Reader<'_>, counting: Attempt) -> Result<Payout, SqlError> {
     let ordered = store::ordered(tables, counting.place())?;
     let payee = counting.payee(&ordered).clone();
@@ -58,7 +58,7 @@ pub(crate) fn brief(tables: Reader<'_>, counting: Attempt) -> Result<Payout, Sql
     })
 }
 
-/// Reads the payout at a place, with all attempts and their history.
+/// Reads the payout with this row id, with all attempts and their history.
 pub(crate) fn whole(tables: Reader<'_>, place: i64) -> Result<Payout, SqlError> {
     let attempts = store::attempts_of(tables, place)?;
     let counting = attempts
@@ -83,7 +83,7 @@ pub(crate) fn whole(tables: Reader<'_>, place: i64) -> Result<Payout, SqlError> 
     Ok(payout)
 }
 
-/// Looks at so many events behind one. Returns those with a wanted status, and the number of the last that it has looked at.
+/// Scans up to `limit` events after `after`. Returns those with a wanted status, and the last sequence number scanned.
 pub(crate) fn events(
     tables: Reader<'_>,
     after: i64,

@@ -1,9 +1,10 @@
-//! The numbers of accounts and banks.
+//! Validation of account numbers and bank identifiers.
 
 use crate::countries::is_country;
 use holdfast_money::{mod_97, text::is_invisible};
 
-/// The places of digits (`n`), letters (`a`) and either (`c`) after an IBAN's check digits. The last sign holds for the rest.
+/// Per-country patterns for the characters after an IBAN's check digits: digit (`n`), letter (`a`) or either (`c`). The
+/// last symbol repeats.
 const PATTERNS: [(&str, &str); 12] = [
     (
         "n",
@@ -22,10 +23,10 @@ const PATTERNS: [(&str, &str); 12] = [
     ("nnnnnnc", "UA"),
 ];
 
-/// Checks an IBAN, also by the rules of its country, and returns it in capitals without spaces.
+/// Validates an IBAN, including country-specific rules, and returns it in upper case without spaces.
 ///
 /// # Errors
-/// A message that names the cause.
+/// Returns a message describing the cause.
 pub fn iban(text: &str) -> Result<String, String> {
     let iban = holdfast_money::iban(text)?;
     let (country, account) = (&iban[..2], &iban.as_bytes()[4..]);
@@ -51,7 +52,7 @@ pub fn iban(text: &str) -> Result<String, String> {
     Ok(iban)
 }
 
-/// Applies the check that all banks of a country share. `account` has the country's length and pattern.
+/// Verifies the national check digits. `account` must already match the country's length and pattern.
 fn fits_national_check(country: &str, account: &[u8]) -> bool {
     match country {
         "BE" => mod_97(account[..10].iter().copied())
@@ -73,7 +74,7 @@ fn fits_national_check(country: &str, account: &[u8]) -> bool {
             account[8..10] == [digit(&account[..8]), digit(&account[10..])]
         }
         "IT" | "SM" => {
-            // The values of A to Z, and of 0 to 9, in odd places.
+            // Values of A to Z, and of 0 to 9, at odd positions.
             const ODD: &[u8] = b"BAFHJNPRTVCESULDGIMOQKWZYX";
             let value = |(at, c): (usize, &u8)| {
                 let plain = c - if c.is_ascii_digit() { b'0' } else { b'A' };
@@ -107,10 +108,10 @@ fn weighted(digits: &[u8], weights: &[u32]) -> u32 {
         .sum()
 }
 
-/// Checks a BIC (ISO 9362), and returns it in capitals without spaces.
+/// Validates a BIC (ISO 9362) and returns it in upper case without spaces.
 ///
 /// # Errors
-/// A message that names the cause.
+/// Returns a message describing the cause.
 pub fn bic(text: &str) -> Result<String, String> {
     let bic = compact(text);
     let cause = if !bic.bytes().all(|c| c.is_ascii_alphanumeric()) {
@@ -128,10 +129,10 @@ pub fn bic(text: &str) -> Result<String, String> {
     Err(format!("`{text}` is not a valid BIC: {cause}"))
 }
 
-/// Checks the routing number of a US bank, and returns its nine digits.
+/// Validates a US routing number and returns its nine digits.
 ///
 /// # Errors
-/// A message that names the cause.
+/// Returns a message describing the cause.
 pub fn routing(text: &str) -> Result<String, String> {
     let number = compact(text);
     let digits = number.as_bytes();
@@ -151,10 +152,10 @@ pub fn routing(text: &str) -> Result<String, String> {
     Err(format!("`{text}` is not a valid routing number: {cause}"))
 }
 
-/// Checks the number of a US account, and returns it in capitals without spaces and hyphens.
+/// Validates a US account number and returns it in upper case without spaces or hyphens.
 ///
 /// # Errors
-/// A message that names the cause.
+/// Returns a message describing the cause.
 pub fn account_number(text: &str) -> Result<String, String> {
     let number = compact(text);
     let cause = if is_scientific(text) {
@@ -177,10 +178,11 @@ pub fn account_number(text: &str) -> Result<String, String> {
     Err(format!("`{text}` is not a valid account number: {cause}"))
 }
 
-/// The cause for a number such as `1.23457E+11`.
+/// The error text for a number such as `1.23457E+11`.
 pub(crate) const LOST_DIGITS: &str = "a spreadsheet converted it to scientific notation, which loses digits: format the column as text, and enter it again";
 
-/// Returns true for a number such as `1.23457E+11`. `12E45` may be a real number of an account or an invoice.
+/// Returns true for scientific notation such as `1.23457E+11`, but not for `12E45`, which may be an account or invoice
+/// number.
 pub(crate) fn is_scientific(text: &str) -> bool {
     let only = |part: &str, signs: &str| {
         part.ends_with(|c: char| c.is_ascii_digit())

@@ -1,4 +1,4 @@
-//! The days on which payment systems are closed.
+//! Business day calendars of payment systems.
 
 use holdfast_money::Date;
 use schemars::JsonSchema;

@@ -1,9 +1,9 @@
-//! Countries, and their place in SEPA.
+//! Country codes and SEPA membership.
 
 use holdfast_money::text::{Vocabulary, key};
 use std::sync::LazyLock;
 
-/// The codes of ISO 3166, and XK for Kosovo.
+/// ISO 3166 codes, plus XK for Kosovo.
 const CODES: &str = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ CA CC CD CF CG CH \
     CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR GA GB GD GE GF GG GH GI GL GM GN \
     GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI \
@@ -13,7 +13,7 @@ const CODES: &str = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE
 /// The European Economic Area. Overseas regions have the IBANs of their country.
 const EEA: &str =
     "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IS IT LI LT LU LV MT NL NO PL PT RO SE SI SK";
-/// The other countries of SEPA. Jersey, Guernsey and the Isle of Man have British IBANs.
+/// SEPA countries outside the EEA. Jersey, Guernsey and the Isle of Man use British IBANs.
 const REST_OF_SEPA: &str = "AD AL CH GB GI MC MD ME MK RS SM VA";
 
 static NAMES: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
@@ -79,10 +79,10 @@ static NAMES: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
     ])
 });
 
-/// Reads a country's code or a common name of it, and returns its two capitals of ISO 3166.
+/// Parses a country code or common country name and returns the upper-case ISO 3166 alpha-2 code.
 ///
 /// # Errors
-/// A message that quotes the text.
+/// Returns a message that quotes the input.
 pub fn country(text: &str) -> Result<String, String> {
     let code = text.trim().replace('.', "").to_ascii_uppercase();
     let found = is_country(&code)
@@ -93,7 +93,7 @@ pub fn country(text: &str) -> Result<String, String> {
     })
 }
 
-/// Returns true if SEPA transfers reach this IBAN, which must be in its normal form.
+/// Returns true if this IBAN, which must be normalized, is in SEPA.
 pub fn is_in_sepa(iban: &str) -> bool {
     is_among(iban, EEA) || needs_address(iban)
 }

@@ -1,4 +1,4 @@
-//! Cut-off times, and the departures of files that follow from them.
+//! Cut-off times and the resulting submission schedule for payment files.
 
 use crate::Calendar;
 use holdfast_money::Date;
@@ -7,13 +7,13 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{borrow::Cow, fmt, iter, str::FromStr};
 
-/// A time that is on the last [`Date`] or the day before in every zone. Later times count as this one.
+/// A timestamp that falls on the last [`Date`] or the day before in every zone. Later times are clamped to it.
 const LAST_TIME: u64 = 16_756_675_200;
 const MAX_LEAD: u32 = 24 * 60;
 const MAX_DAYS: u32 = 30;
 const MAX_HOLIDAYS: usize = 1_000;
 
-/// A time on a local clock, written as 16:45.
+/// A local time of day, formatted as 16:45.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TimeOfDay {
     /// The hour, from 0 to 23.
@@ -100,43 +100,43 @@ pub enum Flow {
     Continuous,
 }
 
-/// The days and times at which a bank takes files. Times are seconds since 1970 in UTC.
+/// The days and times at which a bank accepts files. Times are Unix timestamps in seconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hours {
     /// The banking days.
     pub calendar: Calendar,
-    /// Further days on which the bank is closed.
+    /// Additional days on which the bank is closed.
     pub holidays: Vec<Date>,
-    /// The bank's time zone, such as `Europe/Berlin`. An unknown one counts as UTC.
+    /// The bank's time zone, such as `Europe/Berlin`. An unknown zone is treated as UTC.
     pub zone: String,
-    /// The local cut-off times, in any order. Without any, files leave at once until the last second of a banking day.
+    /// Local cut-off times, in any order. If empty, files are sent immediately at any time on a banking day.
     pub cut_offs: Vec<TimeOfDay>,
-    /// The minutes by which a file leaves before its cut-off.
+    /// Minutes between sending a file and its cut-off.
     pub lead: u32,
-    /// The banking days from the day of the cut-off to the arrival of the money.
+    /// Settlement time, in banking days after the day of the cut-off.
     pub days: u32,
-    /// The rhythm of the files.
+    /// The schedule on which files are sent.
     pub flow: Flow,
 }
 
-/// The times of one file.
+/// The submission and settlement times of one file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Departure {
-    /// The time at which the file is written. It is never before the time that was asked for.
+    /// The time at which the file is written. Never earlier than the requested time.
     pub at: u64,
     /// The cut-off that the file meets.
     pub cut_off: u64,
     /// The local banking day of the cut-off.
     pub day: Date,
-    /// The day on which the money arrives.
+    /// The settlement date.
     pub arrives: Date,
 }
 
 impl Hours {
-    /// Checks the zone, the times and the limits.
+    /// Validates the time zone, the cut-off times and the limits.
     ///
     /// # Errors
-    /// A message that names the wrong value.
+    /// Returns a message that names the invalid value.
     pub fn check(&self) -> Result<(), String> {
         let Hours {
             zone, lead, days, ..
@@ -168,13 +168,13 @@ impl Hours {
         self.calendar.is_open(day) && !self.holidays.contains(&day)
     }
 
-    /// Returns the day so many banking days later. With 0 it is `day`, even if the bank is closed then.
+    /// Adds `banking_days` to `day`. With 0, returns `day` even if it is not a banking day.
     pub fn plus_days(&self, day: Date, banking_days: u32) -> Date {
         let later = self.open_days(day).filter(|open| *open > day);
         later.take(banking_days as usize).last().unwrap_or(day)
     }
 
-    /// Plans the first departure at or after `time`.
+    /// Returns the first scheduled departure at or after `time`.
     pub fn next(&self, time: u64) -> Departure {
         let (lead, flow) = match self.cut_offs[..] {
             [] => (0, Flow::Continuous),
@@ -192,7 +192,8 @@ impl Hours {
         }
     }
 
-    /// Returns the departure of a file that is written at `time`. It meets the first cut-off at or after `time`, whatever the lead.
+    /// Returns the departure of a file written at `time`. Uses the first cut-off at or after `time`, ignoring the lead
+    /// time.
     pub fn leaving(&self, time: u64) -> Departure {
         let (zone, today) = (self.time_zone(), self.local(time).0);
         let first_cut_off = |day: Date| {
@@ -224,7 +225,7 @@ impl Hours {
         }
     }
 
-    /// Returns the time of the local midnight with which a day begins.
+    /// Returns the timestamp of local midnight at the start of `day`.
     pub fn start_of(&self, day: Date) -> u64 {
         instant(&self.time_zone(), day, TimeOfDay::MIDNIGHT)
     }
@@ -251,7 +252,8 @@ impl Hours {
     }
 }
 
-/// Turns a local time into UTC. A time that the clocks skip moves forward by the gap, and one that they repeat counts the first time.
+/// Converts a local time to UTC. A time in a DST gap moves forward by the gap; an ambiguous time resolves to its first
+/// occurrence.
 fn instant(zone: &TimeZone, day: Date, clock: TimeOfDay) -> u64 {
     let (year, month, day) = day.parts();
     let local = civil::date(year, month, day).at(

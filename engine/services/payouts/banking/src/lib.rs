@@ -1,7 +1,7 @@
-//! Bank accounts, banking days, cut-off times, and lists of payments in CSV.
+//! Bank account validation, banking days, cut-off times and CSV payment lists.
 //!
-//! The checks of accounts return the normal form, or a message that quotes the input and names the cause. [`Hours`] plans when a file
-//! leaves for the bank, and [`list`] reads payments as people save them.
+//! The account validators return the normalized form, or a message that quotes the input and gives the cause. [`Hours`]
+//! schedules when a file is sent to the bank, and [`list`] parses user-supplied payment lists.
 
 pub mod list;
 

@@ -1,6 +1,6 @@
-//! Lists of payments in CSV or xlsx, as people save them.
+//! Parser for user-supplied payment lists in CSV or xlsx.
 //!
-//! Money leaves by such a file, so anything with two possible meanings is refused.
+//! These files move money, so any ambiguous input is rejected.
 
 mod columns;
 mod heuristics;
@@ -16,28 +16,28 @@ use rows::Reader;
 use std::collections::BTreeMap;
 use words::{Role, Word};
 
-/// The largest number of payments in a list.
+/// The maximum number of payments in a list.
 pub const MAX_ROWS: usize = 200_000;
 const MAX_ERRORS: usize = 20;
 
 /// One payment. It has an IBAN and a name, or a routing number, an account number and a name, or a stored recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// The row's number as a spreadsheet counts it.
+    /// The row number as shown in a spreadsheet.
     pub number: usize,
-    /// The payment's own id. No other row has it.
+    /// The payment id, unique within the list.
     pub id: Option<String>,
     /// The id of a stored recipient, if the row has no bank details.
     pub recipient: Option<String>,
     /// The recipient's name.
     pub name: Option<String>,
-    /// The IBAN, checked and in its normal form.
+    /// The validated, normalized IBAN.
     pub iban: Option<String>,
-    /// The BIC, checked and in its normal form.
+    /// The validated, normalized BIC.
     pub bic: Option<String>,
-    /// The US routing number, checked and in its normal form.
+    /// The validated, normalized US routing number.
     pub routing: Option<String>,
-    /// The US account number, checked and in its normal form.
+    /// The validated, normalized US account number.
     pub account: Option<String>,
     /// True for a savings account, and false for a checking account.
     pub savings: Option<bool>,
@@ -51,33 +51,34 @@ pub struct Row {
     pub town: Option<String>,
     /// The state or province.
     pub region: Option<String>,
-    /// The country's two letters of ISO 3166.
+    /// The ISO 3166 alpha-2 country code.
     pub country: Option<String>,
-    /// The amount in minor units. It is above 0.
+    /// The amount in minor units. Always positive.
     pub amount: i64,
     /// The amount's currency.
     pub currency: Currency,
-    /// The text for the recipient, with the invoice's number.
+    /// The remittance text, including the invoice number.
     pub reference: Option<String>,
-    /// The day of the payment.
+    /// The payment date.
     pub date: Option<Date>,
-    /// The rail that the row asks for, as it is written.
+    /// The requested rail, unparsed.
     pub rail: Option<String>,
 }
 
 /// The payments of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
-    /// The payments, of which there is at least one.
+    /// The payments. Never empty.
     pub rows: Vec<Row>,
-    /// The headers of the columns that were not read.
+    /// The headers of ignored columns.
     pub ignored: Vec<String>,
 }
 
-/// Reads a list. `usual` has the payer's currencies, which decide if the file names none or only a sign such as `$`.
+/// Parses a list. `usual` holds the payer's currencies, used if the file gives no currency or only a symbol such as
+/// `$`.
 ///
 /// # Errors
-/// One error for each faulty row, up to 20, or one for the whole file.
+/// Returns one error per invalid row, up to 20, or one for the whole file.
 pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
     read_with(bytes, usual, &Options::default())
 }
@@ -85,7 +86,7 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
 /// Like [`read`], with options that override detection.
 ///
 /// # Errors
-/// Those of [`read`], or the file contradicts an option.
+/// Fails like [`read`], or if the file contradicts an option.
 pub fn read_with(
     bytes: &[u8],
     usual: &[Currency],
@@ -145,7 +146,7 @@ pub fn read_with(
 enum Purpose {
     Payment,
     Total,
-    /// A single text, which is a heading, a footnote, or a recipient without the rest.
+    /// A single text cell: a heading, a footnote, or a recipient with no other fields.
     Text,
     /// A row with neither a recipient nor an amount, such as an unused row of a template.
     Blank,
@@ -189,7 +190,7 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
             _ => Purpose::Blank,
         };
     }
-    // `Total Energies` with a reference is a supplier, and `total-energies` is the id of one.
+    // `Total Energies` with a reference is a supplier, and `total-energies` is a supplier id.
     let is_label = |text: &str| Word::of(text) == Some(Word::Total);
     let is_id = texts(&[Recipient]).any(|id| !is_label(id) && !id.contains(' '));
     let has_details = is_id || texts(&[Id, Reference, Invoice, Date]).any(|text| !is_total(text));
@@ -200,8 +201,8 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
     }
 }
 
-/// Checks each total, which comes with the number of payments above it. It must be the sum of all payments, or of those since an
-/// earlier total, in one currency.
+/// Validates the total rows, each paired with the number of payments above it. A total must equal the sum, in one
+/// currency, of all payments or of those since an earlier total.
 fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> Vec<SheetError> {
     let sums = |rows: &[Row]| {
         let mut sums: BTreeMap<&str, (Currency, i64)> = BTreeMap::new();
@@ -274,7 +275,8 @@ fn repeated_ids(rows: &[Row]) -> Vec<SheetError> {
     twins.map(error).take(MAX_ERRORS).collect()
 }
 
-/// Refuses a row without a currency below a row that names another one, since the empty cell may mean "as above".
+/// Rejects a row with no currency below a row with a different explicit currency, since the empty cell may mean "as
+/// above".
 fn unclear_currencies<'a>(
     rows: &'a [Row],
     is_named: &'a [bool],

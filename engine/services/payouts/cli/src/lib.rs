@@ -1,4 +1,4 @@
-//! The commands of `engine payouts` that read or write files. The others are derived from the operations.
+//! The `engine payouts` commands that read or write files. The others are generated from the API operations.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 use bytes::Bytes;
@@ -184,7 +184,8 @@ async fn take(
         content(&id, host, connection).await?,
         Some(&*out).filter(|out| *out != Path::new("-")),
     );
-    // The file must count as sent only if it can be saved, and be saved only if it counts as sent. A file that has left is refused below.
+    // Mark the file as sent only if it can be saved, and save it only once it is marked as sent. A file that was
+    // already sent is rejected below.
     let mut saved = None;
     if file.state == FileState::Written {
         if target.is_some_and(exists) {

@@ -1,7 +1,8 @@
-//! Writes and reads the payment messages of ISO 20022.
+//! Reader and writer for ISO 20022 payment messages.
 //!
-//! [`write_order`], [`write_transfer`] and [`write_recall`] make the messages of a payer. [`read`] takes those and the bank's answers,
-//! in any version, and checks their counts, sums and balances. Amounts are whole numbers of their currency's minor unit.
+//! [`write_order`], [`write_transfer`] and [`write_recall`] generate the payer's messages. [`read`] parses those and
+//! the bank's responses, in any version, and validates their counts, sums and balances. Amounts are integers in the
+//! currency's minor unit.
 
 mod message;
 mod order;

@@ -1,28 +1,28 @@
-//! The contents of messages that were read.
+//! Parsed message types.
 
 use crate::{Money, Party};
 use holdfast_money::{Currency, Date};
 
-/// The reason why a message is refused.
+/// An error that causes a message to be rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}{}{path}: {rule}", if path.is_empty() { "" } else { ", " })]
 pub struct Fault {
-    /// The line, counted from 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// The element, such as `Stmt/Ntry[3]/Amt`. It is empty for a fault of the whole file.
+    /// The element path, such as `Stmt/Ntry[3]/Amt`. Empty if the error concerns the whole file.
     pub path: String,
-    /// The rule that is broken.
+    /// The violated rule.
     pub rule: String,
 }
 
-/// A message that passed all checks.
+/// A validated message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Its name without a version, such as `camt.053`.
+    /// The message name without its version, such as `camt.053`.
     pub name: String,
-    /// The id that its sender gave it.
+    /// The message id assigned by the sender.
     pub id: String,
-    /// Its contents.
+    /// The message contents.
     pub body: Body,
 }
 
@@ -31,30 +31,30 @@ pub struct Message {
 pub enum Body {
     /// The transfers of pain.001 or pacs.008.
     Payments(Vec<Payment>),
-    /// The statuses of pain.002 or pacs.002: first those of transactions, then of batches, then of groups.
+    /// The statuses of pain.002 or pacs.002, ordered by level: transaction, batch, group.
     Statuses(Vec<Status>),
     /// The returns of pacs.004.
     Returns(Vec<Return>),
-    /// The requests of camt.056.
+    /// The recall requests of camt.056.
     Recalls(Vec<Recalled>),
-    /// The answers of camt.029.
+    /// The recall responses of camt.029.
     Resolutions(Vec<Resolution>),
     /// The statements of camt.053, the notifications of camt.054 or the reports of camt.052.
     Statements(Vec<Statement>),
 }
 
-/// The references of the original payment. Placeholders such as `NOTPROVIDED` are left out.
+/// The references of the original payment. Placeholders such as `NOTPROVIDED` become `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Refs {
-    /// The id of its message (`MsgId`).
+    /// The message id (`MsgId`).
     pub message: Option<String>,
-    /// The id of its batch (`PmtInfId`).
+    /// The batch id (`PmtInfId`).
     pub batch: Option<String>,
-    /// The id between two neighbours on its way (`InstrId`).
+    /// The point-to-point id between two adjacent parties in the payment chain (`InstrId`).
     pub instruction: Option<String>,
-    /// The payer's id (`EndToEndId`).
+    /// The id assigned by the payer (`EndToEndId`).
     pub end_to_end: Option<String>,
-    /// The first bank's id (`TxId`).
+    /// The id assigned by the first bank (`TxId`).
     pub transaction: Option<String>,
     /// The unique end-to-end transaction reference, in lower case.
     pub uetr: Option<String>,
@@ -63,26 +63,26 @@ pub struct Refs {
 /// The reason for a status, a return, a recall or its rejection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reason {
-    /// The first code, of ISO or of the bank. [`reason`](crate::reason) explains the usual ones.
+    /// The first reason code, ISO or proprietary. [`reason`](crate::reason) explains the common ones.
     pub code: Option<String>,
-    /// The sender's own words.
+    /// Free text from the sender.
     pub text: Option<String>,
 }
 
 /// A credit transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Payment {
-    /// Its references.
+    /// The payment's references.
     pub refs: Refs,
-    /// The instructed amount, or the settled amount between banks.
+    /// The instructed amount, or the interbank settlement amount.
     pub money: Money,
-    /// The requested day, or the day of settlement between banks.
+    /// The requested execution date, or the interbank settlement date.
     pub date: Option<Date>,
     /// The payer.
     pub debtor: Party,
     /// The payee.
     pub creditor: Party,
-    /// The text and the structured references for the payee, joined by spaces.
+    /// The unstructured and structured remittance information, joined by spaces.
     pub text: String,
     /// The payment method, such as `TRF` or `CHK`.
     pub method: Option<String>,
@@ -90,17 +90,17 @@ pub struct Payment {
     pub service_level: Option<String>,
     /// The local instrument, such as `INST`.
     pub instrument: Option<String>,
-    /// The category of its purpose, such as `SALA`.
+    /// The category purpose, such as `SALA`.
     pub category: Option<String>,
-    /// Its purpose, such as `GDDS`.
+    /// The purpose code, such as `GDDS`.
     pub purpose: Option<String>,
-    /// The bearer of the charges, such as `SLEV` or `SHAR`.
+    /// The charge bearer, such as `SLEV` or `SHAR`.
     pub charge_bearer: Option<String>,
-    /// The payer's wish for one statement entry for the batch.
+    /// Whether the payer requests a single statement entry for the batch.
     pub batch_booking: Option<bool>,
 }
 
-/// The part of the original message that a status is about.
+/// The part of the original message to which a status applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// One payment.
@@ -115,32 +115,32 @@ pub enum Level {
 /// The status of a payment, a batch or a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// The part that it is about.
+    /// The level to which the status applies.
     pub level: Level,
-    /// The references, with those of the levels above.
+    /// The references, including those inherited from enclosing levels.
     pub refs: Refs,
     /// The name of the original message, such as `pain.001.001.09`.
     pub original_name: Option<String>,
     /// The status code, such as `ACSP`, `RJCT` or `PART`.
     pub code: String,
-    /// The reason. A rejection without one has that of the rejection above it.
+    /// The reason. A rejection without one inherits the reason of the enclosing rejection.
     pub reason: Reason,
     /// The amount of the original payment.
     pub money: Option<Money>,
 }
 
-/// A payment that came back.
+/// A returned payment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Return {
-    /// The return's own id.
+    /// The return id.
     pub id: Option<String>,
     /// The references of the original payment.
     pub refs: Refs,
-    /// The amount that came back.
+    /// The returned amount.
     pub returned: Money,
-    /// The amount that was paid.
+    /// The original amount.
     pub original: Option<Money>,
-    /// The day on which the return is settled.
+    /// The settlement date of the return.
     pub date: Option<Date>,
     /// The reason.
     pub reason: Reason,
@@ -151,7 +151,7 @@ pub struct Return {
 pub struct Recalled {
     /// The references of the original payment.
     pub refs: Refs,
-    /// The amount that was paid.
+    /// The original amount.
     pub money: Option<Money>,
     /// The reason.
     pub reason: Reason,
@@ -160,21 +160,21 @@ pub struct Recalled {
 /// The outcome of a recall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Verdict {
-    /// The payment is cancelled, or will come back.
+    /// The payment is cancelled or will be returned.
     Accepted,
-    /// The payment stands.
+    /// The recall was rejected, so the payment remains in effect.
     Refused,
-    /// Nothing is decided yet.
+    /// No decision has been made yet.
     #[default]
     Pending,
 }
 
-/// The answer to a recall.
+/// The response to a recall.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resolution {
     /// The references of the original payment.
     pub refs: Refs,
-    /// The id of the case that is answered (`RslvdCase/Id`): the [`Recall::id`](crate::Recall::id).
+    /// The id of the resolved case (`RslvdCase/Id`), which equals [`Recall::id`](crate::Recall::id).
     pub case: Option<String>,
     /// The outcome.
     pub verdict: Verdict,
@@ -185,19 +185,19 @@ pub struct Resolution {
 /// The entries of one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Statement {
-    /// The bank's id of the statement.
+    /// The statement id assigned by the bank.
     pub id: String,
-    /// Its electronic sequence number, or else the legal one.
+    /// The electronic sequence number, or else the legal sequence number.
     pub sequence: Option<u64>,
-    /// The page, if the statement comes in several messages.
+    /// The page number, if the statement spans several messages.
     pub page: Option<u32>,
     /// The IBAN or another id of the account.
     pub account: String,
     /// The currency of the account, or else of its balances.
     pub currency: Option<Currency>,
-    /// The booked balance at the start (`OPBD` or `PRCD`), unless it is an intermediate one.
+    /// The opening booked balance (`OPBD` or `PRCD`), unless it is intermediate.
     pub opening: Option<Balance>,
-    /// The booked balance at the end (`CLBD`), unless it is an intermediate one.
+    /// The closing booked balance (`CLBD`), unless it is intermediate.
     pub closing: Option<Balance>,
     /// The entries, booked or not.
     pub entries: Vec<Entry>,
@@ -208,49 +208,49 @@ pub struct Statement {
 pub struct Balance {
     /// The amount in minor units, negative if the account is overdrawn.
     pub amount: i64,
-    /// Its day.
+    /// The balance date.
     pub date: Date,
 }
 
-/// One movement on an account, which may stand for many payments.
+/// One movement on an account, which may cover many payments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The amount: positive for a credit, negative for a debit.
     pub money: Money,
-    /// The entry is final, not pending or for information.
+    /// Whether the entry is final, as opposed to pending or informational.
     pub is_booked: bool,
-    /// The entry undoes an earlier one. Its amount has its own sign all the same.
+    /// Whether the entry reverses an earlier one. The amount's sign still gives this entry's own direction.
     pub is_reversal: bool,
-    /// The bank transaction code says that this is a return, or all details do.
+    /// Whether the bank transaction code, or every detail, marks the entry as a return.
     pub is_return: bool,
-    /// The bank transaction code says that this is a fee.
+    /// Whether the bank transaction code marks the entry as a fee.
     pub is_charge: bool,
-    /// The booking date, or else the value date. A booked entry has one.
+    /// The booking date, or else the value date. Always set for a booked entry.
     pub date: Option<Date>,
     /// The bank's reference (`AcctSvcrRef`).
     pub reference: Option<String>,
-    /// The references of the batch that it books.
+    /// The references of the batch that the entry books.
     pub refs: Refs,
     /// The number of payments in that batch.
     pub count: Option<u64>,
     /// The bank's text (`AddtlNtryInf`).
     pub text: String,
-    /// The payments that the bank lists for it.
+    /// The individual payments that the bank lists for the entry.
     pub details: Vec<Detail>,
 }
 
 /// One payment of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Detail {
-    /// Its references.
+    /// The payment's references.
     pub refs: Refs,
     /// The bank's reference (`AcctSvcrRef`).
     pub reference: Option<String>,
     /// The signed amount, if the bank gives it in the entry's currency.
     pub amount: Option<i64>,
-    /// The name of the other party. In the return of a credit transfer, that is the first creditor.
+    /// The counterparty's name. For a returned credit transfer, this is the original creditor.
     pub name: Option<String>,
-    /// The account of the other party.
+    /// The counterparty's account.
     pub account: Option<String>,
     /// The remittance information and the bank's text, joined by spaces.
     pub text: String,

@@ -1,4 +1,4 @@
-//! Orders and recalls, as a payer gives them.
+//! Payment orders and recalls issued by a payer.
 
 use holdfast_money::{Currency, Date};
 
@@ -7,7 +7,7 @@ use holdfast_money::{Currency, Date};
 pub struct Money {
     /// The amount in minor units.
     pub amount: i64,
-    /// Its currency.
+    /// The currency.
     pub currency: Currency,
 }
 
@@ -31,7 +31,7 @@ pub struct Party {
 /// A structured postal address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Address {
-    /// The street with the building's number.
+    /// The street and building number.
     pub street: Option<String>,
     /// The postal code.
     pub postcode: Option<String>,
@@ -39,26 +39,26 @@ pub struct Address {
     pub town: String,
     /// The state or province.
     pub region: Option<String>,
-    /// The country's two letters in ISO 3166.
+    /// The ISO 3166 alpha-2 country code.
     pub country: String,
 }
 
 /// One credit transfer of an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transfer {
-    /// The reference that all banks pass on and quote: at most 35 characters.
+    /// The end-to-end id, which all banks pass on and quote. At most 35 characters.
     pub end_to_end: String,
-    /// The bits of the unique end-to-end transaction reference. [`uetr`] gives its written form.
+    /// The unique end-to-end transaction reference as raw bits. [`uetr`] formats it.
     pub uetr: Option<u128>,
-    /// The amount in minor units of the order's currency, above zero.
+    /// The amount in minor units of the order's currency. Must be positive.
     pub amount: i64,
     /// The payee.
     pub creditor: Party,
-    /// The text for the payee. A creditor reference of ISO 11649 is written as structured information.
+    /// The remittance text. An ISO 11649 creditor reference is written as structured information.
     pub text: Option<String>,
 }
 
-/// The scheme by which a bank is to pay.
+/// The payment scheme that the bank should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Service {
     /// SEPA Credit Transfer.
@@ -66,20 +66,20 @@ pub enum Service {
     Sepa,
     /// SEPA Instant Credit Transfer.
     SepaInstant,
-    /// An urgent payment with shared charges, as by Fedwire, T2 or Swift.
+    /// An urgent payment with shared charges, such as Fedwire, T2 or Swift.
     Wire,
-    /// An instant payment outside SEPA, as by FedNow or RTP.
+    /// An instant payment outside SEPA, such as FedNow or RTP.
     Instant,
 }
 
-/// Transfers from one account, on one day, by one service.
+/// Transfers that share a debtor account, execution date and service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The id of the message and of its one batch: at most 35 characters.
+    /// The id of the message and of its single batch. At most 35 characters.
     pub id: String,
-    /// The time of the message, in seconds since 1970.
+    /// The creation time, as a Unix timestamp in seconds.
     pub created: u64,
-    /// The day on which the bank is to pay.
+    /// The requested execution date.
     pub date: Date,
     /// The scheme.
     pub service: Service,
@@ -87,36 +87,36 @@ pub struct Order {
     pub currency: Currency,
     /// The payer.
     pub debtor: Party,
-    /// Asks for one statement entry for all transfers.
+    /// Whether to request a single statement entry for all transfers.
     pub batch_booking: bool,
-    /// The transfers: at least one.
+    /// The transfers. Must not be empty.
     pub transfers: Vec<Transfer>,
 }
 
-/// A request to cancel a transfer or to send it back.
+/// A request to cancel or return a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recall {
     /// The id of the message and of the case: at most 35 characters.
     pub id: String,
-    /// The time of the message, in seconds since 1970.
+    /// The creation time, as a Unix timestamp in seconds.
     pub created: u64,
     /// The payer.
     pub debtor: Party,
-    /// The id of the message that held the transfer.
+    /// The id of the message that contained the transfer.
     pub original_id: String,
     /// The name of that message: `pain.001.001.09` or `pacs.008.001.08`.
     pub original_name: &'static str,
-    /// The day of the transfer.
+    /// The date of the transfer.
     pub date: Date,
     /// The currency of the transfer.
     pub currency: Currency,
     /// The transfer.
     pub transfer: Transfer,
-    /// The reason's code, such as `DUPL`, `TECH`, `FRAD`, `CUST`, `AM09` or `AC03`.
+    /// The reason code, such as `DUPL`, `TECH`, `FRAD`, `CUST`, `AM09` or `AC03`.
     pub reason: String,
 }
 
-/// Writes 128 bits as a UUID of version 4, the form of a UETR. The version and the variant replace six of the bits.
+/// Formats 128 bits as a UETR (a version 4 UUID). The version and variant fields overwrite six of the bits.
 pub fn uetr(bits: u128) -> String {
     let bits = bits & !(0xf << 76 | 0b11 << 62) | 4 << 76 | 0b10 << 62;
     let mut text = format!("{bits:032x}");

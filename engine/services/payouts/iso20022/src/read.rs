@@ -1,4 +1,4 @@
-//! Reads messages of any version in one pass.
+//! Single-pass parser for messages of any version.
 
 mod answers;
 mod payments;
@@ -10,7 +10,8 @@ use crate::{Body, Fault, Message};
 use holdfast_xml::decode_lenient;
 use xml::{Element, Fate};
 
-/// The element below `Document`, and the name of its message. The oldest versions have that name as the element.
+/// Maps the child element of `Document` to its message name. The oldest versions use the message name as the element
+/// name.
 const MESSAGES: [(&str, &str); 10] = [
     ("CstmrCdtTrfInitn", "pain.001"),
     ("CstmrPmtStsRpt", "pain.002"),
@@ -24,16 +25,16 @@ const MESSAGES: [(&str, &str); 10] = [
     ("FIToFIPmtCxlReq", "camt.056"),
 ];
 
-/// Tells whether bytes begin like XML, in UTF-8 or UTF-16.
+/// Returns true if the bytes start like XML, in UTF-8 or UTF-16.
 pub fn is_xml(bytes: &[u8]) -> bool {
     let start = decode_lenient(&bytes[..bytes.len().min(1024)]);
     start.trim_start().starts_with('<')
 }
 
-/// Reads a message, with or without an envelope around it.
+/// Parses a message, with or without an enclosing envelope.
 ///
 /// # Errors
-/// The whole message is refused if it is damaged, or if a count, a sum or a balance is wrong.
+/// Rejects the whole message if it is malformed, or if a count, sum or balance is wrong.
 pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
     let mut reading = Reading::default();
     xml::parse(bytes, |element| reading.visit(element))?;
@@ -49,10 +50,10 @@ pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
     })
 }
 
-/// Lists all values of a message with their paths, in the order of the file. An attribute follows its element, as `Amt/@Ccy`.
+/// Lists all values of a message with their paths, in document order. An attribute follows its element, as `Amt/@Ccy`.
 ///
 /// # Errors
-/// The XML is damaged. Counts and sums are not checked.
+/// Fails if the XML is malformed. Counts and sums are not checked.
 pub fn fields(bytes: &[u8]) -> Result<Vec<(String, String)>, Fault> {
     let mut fields = Vec::new();
     xml::parse(bytes, |element| {
@@ -74,12 +75,13 @@ fn message_name(element: Element) -> Option<&'static str> {
     MESSAGES.into_iter().find(is_it).map(|(_, name)| name)
 }
 
-/// The reader of one kind of message.
+/// The parser for one message type.
 trait Collector {
-    /// Takes an element that has ended, at most four levels below the message's own. Drops it if it is read and may repeat.
+    /// Handles a closed element at most four levels below the message element. Drops repeatable elements once they are
+    /// parsed.
     fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault>;
 
-    /// Checks the totals, and gives up what was read.
+    /// Validates the totals and returns the parsed body.
     fn finish(&mut self, message: Element) -> Result<Body, Fault>;
 }
 
@@ -96,7 +98,7 @@ fn collector(name: &str) -> Box<dyn Collector> {
 
 #[derive(Default)]
 struct Reading {
-    /// The depth and the name of the message's element, with its reader, from the end of its first child.
+    /// The depth, name and collector of the current message element. Set once its first child is closed.
     current: Option<(usize, &'static str, Box<dyn Collector>)>,
     message: Option<Message>,
 }

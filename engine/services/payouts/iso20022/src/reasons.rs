@@ -1,17 +1,17 @@
-//! The usual reason codes of statuses, returns and recalls.
+//! Common reason codes for statuses, returns and recalls.
 
 use ReasonKind::{Account, Duplicate, Other, Rail, Timing};
 
-/// The class of a reason, which decides what a payer may do next.
+/// The class of a reason, which determines what the payer may do next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReasonKind {
     /// The payee's account is closed, blocked or wrong. It must not be paid again unchanged.
     Account,
     /// This rail cannot make the payment. After a rejection, another rail may.
     Rail,
-    /// The same rail may make the payment later.
+    /// The payment may succeed later on the same rail.
     Timing,
-    /// The bank has seen the payment or the message before, and may have paid the first one.
+    /// The bank has already received this payment or message, and may have executed the original.
     Duplicate,
     /// Any other reason.
     #[default]
@@ -23,11 +23,11 @@ pub enum ReasonKind {
 pub struct Meaning {
     /// A short explanation.
     pub words: &'static str,
-    /// Its class.
+    /// The reason's class.
     pub kind: ReasonKind,
 }
 
-/// Explains a reason code. Returns `None` for a rare code or a bank's own.
+/// Looks up a reason code. Returns `None` for rare or proprietary codes.
 pub fn reason(code: &str) -> Option<Meaning> {
     let code = code.trim();
     let mut known = REASONS.iter();

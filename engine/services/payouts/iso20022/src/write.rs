@@ -48,11 +48,12 @@ pub fn write_order(order: &Order) -> Vec<u8> {
     xml.out.take().into_bytes()
 }
 
-/// Writes the transfers of an order as a bank sends them to a clearing system: pacs.008.001.08. `TxId` repeats the end-to-end id.
+/// Writes an order's transfers as a bank-to-clearing-system message: pacs.008.001.08. `TxId` repeats the end-to-end id.
 pub fn write_transfer(order: &Order) -> Vec<u8> {
     let mut xml = Xml::new(order.service, order.currency);
     let (created, date) = (time(order.created), order.date.to_string());
-    // SEPA wants the day and the total in the header. The other schemes want the day in each transaction, and no total.
+    // SEPA requires the date and the total in the header. Other schemes require the date in each transaction, and no
+    // total.
     let is_sepa = xml.is_sepa();
     xml.document("pacs.008.001.08", "FIToFICstmrCdtTrf", |xml| {
         xml.group("GrpHdr", |xml| {
@@ -98,9 +99,10 @@ pub fn write_transfer(order: &Order) -> Vec<u8> {
     xml.out.take().into_bytes()
 }
 
-/// Writes a recall: camt.056.001.08. That of a pacs.008 goes from bank to bank, any other from the payer to its bank.
+/// Writes a recall: camt.056.001.08. The recall of a pacs.008 is bank-to-bank; any other goes from the payer to its
+/// bank.
 pub fn write_recall(recall: &Recall) -> Vec<u8> {
-    // A recall does not know its scheme, and the characters of SEPA pass in all.
+    // The scheme is unknown here, and the SEPA character set is valid in all schemes.
     let mut xml = Xml::new(Service::Sepa, recall.currency);
     let (debtor, transfer) = (&recall.debtor, &recall.transfer);
     let is_between_banks = recall.original_name.starts_with("pacs");
@@ -172,7 +174,7 @@ fn decimal(amount: i128, currency: Currency) -> String {
     digits
 }
 
-/// Writes a time in UTC with an offset, since Swift refuses `Z`.
+/// Formats a UTC time with a numeric offset, since Swift rejects `Z`.
 fn time(seconds: u64) -> String {
     let epoch = Date::new(1970, 1, 1).expect("a day of the calendar");
     let day = epoch.plus((seconds / SECONDS_PER_DAY) as i64);
@@ -180,7 +182,7 @@ fn time(seconds: u64) -> String {
     format!("{day}T{hour:02}:{minute:02}:{second:02}+00:00")
 }
 
-/// Removes the spaces from an IBAN, a BIC or a reference, and writes it in capitals.
+/// Removes whitespace from an IBAN, BIC or reference and converts it to upper case.
 fn compact(text: &str) -> String {
     let mut compact = text.to_ascii_uppercase();
     if !compact.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -189,14 +191,14 @@ fn compact(text: &str) -> String {
     compact
 }
 
-/// Returns the electronic form of a creditor reference of ISO 11649, if the text is one.
+/// Returns the electronic form of an ISO 11649 creditor reference, if the text is one.
 fn creditor_reference(text: &str) -> Option<String> {
     let start = text.trim_start().get(..2)?;
     let reference = start.eq_ignore_ascii_case("RF").then(|| compact(text))?;
     holdfast_money::is_creditor_reference(&reference).then_some(reference)
 }
 
-/// Replaces a character of ASCII by the nearest one in the EPC's basic Latin set.
+/// Maps an ASCII character to the closest one in the EPC basic Latin set.
 fn sepa_character(c: char) -> char {
     match c {
         '/' | '-' | '?' | ':' | '(' | ')' | '.' | ',' | '\'' | '+' | ' ' => c,
@@ -220,7 +222,7 @@ fn cut(text: &str, length: usize) -> &str {
     end.map_or(text, |(end, _)| &text[..end]).trim_end()
 }
 
-/// A message that is being written. Its methods take a path such as `Id/IBAN`, and write nothing for an empty value.
+/// A message writer. Its methods take a path such as `Id/IBAN`, and write nothing for an empty value.
 struct Xml {
     out: Writer,
     service: Service,
@@ -230,7 +232,7 @@ struct Xml {
 impl Xml {
     fn new(service: Service, currency: Currency) -> Xml {
         let mut style = Style::COMPACT;
-        // Control characters, and the others that XML forbids, are left out.
+        // Drop control characters and other characters that XML forbids.
         style.escape = |c| matches!(c, ..' ' | '\u{fffe}' | '\u{ffff}').then_some("");
         Xml {
             out: Writer::with_declaration(style),
@@ -261,7 +263,7 @@ impl Xml {
         self.out.group(path, |xml| xml.characters(value));
     }
 
-    /// Writes a reference. It is not respelled, since answers are matched by it.
+    /// Writes a reference without transliteration, since responses are matched by it.
     fn id(&mut self, path: &str, id: &str) {
         let id = cut(id.trim(), 35);
         self.leaf(path, if id.is_empty() { NOT_PROVIDED } else { id });
@@ -271,7 +273,7 @@ impl Xml {
         self.leaf(path, &compact(code.unwrap_or_default()));
     }
 
-    /// Writes a text for people in the characters of the scheme.
+    /// Writes free text in the scheme's character set.
     fn text(&mut self, path: &str, text: &str, length: usize) {
         let mut text = latin(text);
         if self.is_sepa() && text.chars().any(|c| sepa_character(c) != c) {
@@ -337,7 +339,7 @@ impl Xml {
         });
     }
 
-    /// Writes an account's id, which is never cut: a shorter one might be another account.
+    /// Writes an account id. It is never truncated, since a shorter id might identify another account.
     fn account(&mut self, path: &str, party: &Party) {
         self.group(path, |xml| match (&party.iban, &party.account) {
             (Some(iban), _) if !iban.trim().is_empty() => xml.code("Id/IBAN", Some(iban)),

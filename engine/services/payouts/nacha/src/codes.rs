@@ -1,4 +1,4 @@
-//! Routing numbers, account numbers, transaction codes, and the codes of returns and changes.
+//! Routing numbers, account numbers, transaction codes, and return and change codes.
 
 use crate::record::is_digits;
 
@@ -7,11 +7,11 @@ use crate::record::is_digits;
 pub struct Reason {
     /// A short phrase in lower case, such as `the account is closed`.
     pub meaning: &'static str,
-    /// True if the account must not be paid again until its details change.
+    /// Whether the account must not be paid again until its details change.
     pub account_is_unusable: bool,
 }
 
-/// Tells whether a text is a routing number: nine digits, not all zero, with the right check digit.
+/// Returns true for a valid routing number: nine digits, not all zero, with a correct check digit.
 pub fn is_routing_number(text: &str) -> bool {
     let weighted = text.bytes().zip([3, 7, 1].into_iter().cycle());
     let products = weighted.map(|(digit, weight)| u32::from(digit - b'0') * weight);
@@ -21,7 +21,7 @@ pub fn is_routing_number(text: &str) -> bool {
         && products.sum::<u32>().is_multiple_of(10)
 }
 
-/// Tells whether a text can name the sender or the receiver of a file.
+/// Returns true if the text is a valid immediate origin or destination of a file.
 pub(crate) fn is_routing_point(text: &str) -> bool {
     match text.len() {
         9 => is_digits(text),
@@ -41,7 +41,7 @@ pub(crate) fn is_transaction_code(text: &str) -> bool {
     matches!(text.as_bytes(), [b'2'..=b'4', b'1'..=b'4' | b'6'..=b'9'] | [b'5', b'1'..=b'6'])
 }
 
-/// Looks up the code of a return, a dishonored return or a contested one.
+/// Looks up the code of a return, a dishonored return or a contested dishonored return.
 pub fn return_reason(code: &str) -> Option<Reason> {
     let meaning = find(RETURNS, code)?;
     Some(Reason {

@@ -1,4 +1,4 @@
-//! The fields of each record, with their first and last columns as Nacha counts them, from 1.
+//! Record layouts. Each field has its first and last column, 1-based as in the Nacha rules.
 
 /// The name and the fields of one kind of record.
 #[derive(Debug, PartialEq, Eq)]

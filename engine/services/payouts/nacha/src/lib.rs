@@ -1,7 +1,7 @@
-//! ACH files in the format of Nacha: payments, returns and notifications of change.
+//! Nacha ACH files: payments, returns and notifications of change.
 //!
-//! [`write()`] turns an [`Order`] of credits into a file. [`read()`] checks a file and gives its [`Record`]s, and [`File::notices`]
-//! says what each entry means. A fault rejects the file, one batch or one entry, as it does at an ACH operator.
+//! [`write()`] serializes an [`Order`] of credits. [`read()`] validates a file and returns its [`Record`]s, and
+//! [`File::notices`] interprets each entry. As at an ACH operator, an error rejects the file, one batch or one entry.
 
 mod codes;
 mod layout;

@@ -1,11 +1,11 @@
-//! The lines of a file, with or without line breaks.
+//! Splits a file into records, with or without line breaks.
 
 use crate::record::{WIDTH, offset};
 
 /// The width of a file control without its trailing spaces. No record is shorter.
 const SHORTEST: usize = 55;
 
-/// Splits a text into its records, each with its line number. Blank lines are counted and left out.
+/// Splits text into records with their line numbers. Blank lines are counted but skipped.
 pub(crate) fn split(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let lines = text
         .lines()
@@ -16,12 +16,12 @@ pub(crate) fn split(text: &str) -> impl Iterator<Item = (usize, &str)> {
         .filter(|(_, record)| !record.trim().is_empty())
 }
 
-/// Marks at the edges of a file: the byte order mark, Ctrl-Z and padding with NUL.
+/// Returns true for characters stripped from the edges of a file: byte order mark, Ctrl-Z and NUL padding.
 fn is_mark(character: char) -> bool {
     matches!(character, '\u{feff}' | '\u{1a}' | '\0')
 }
 
-/// Cuts a line into the records that it holds, at least one.
+/// Splits a line into one or more records.
 fn records(line: &str) -> impl Iterator<Item = &str> {
     let holds_several = line.trim_end().chars().count() >= WIDTH + SHORTEST;
     let counts_bytes = line.len().is_multiple_of(WIDTH);

@@ -1,4 +1,4 @@
-//! The meaning of entries for the company that sent the payments.
+//! Interprets entries from the originator's point of view.
 
 use crate::{
     codes::{is_account_number, is_routing_number, is_transaction_code},
@@ -13,17 +13,17 @@ use holdfast_money::Date;
 pub struct Notice {
     /// The line of the entry detail.
     pub line: usize,
-    /// The 15-digit trace number of the payment: a forward entry's own, else that of the original entry.
+    /// The 15-digit trace number of the entry if it is a forward entry, otherwise of the original entry.
     pub trace: u64,
-    /// The identification number that the originator gave the entry.
+    /// The identification number assigned by the originator.
     pub id: String,
     /// The receiver's account number.
     pub account: String,
     /// The receiver's name.
     pub name: String,
-    /// The amount in cents. A notification of change moves no money, whatever it states here.
+    /// The amount in cents. A notification of change moves no money, regardless of this value.
     pub amount: i64,
-    /// True if the original entry was a credit.
+    /// Whether the original entry was a credit.
     pub is_credit: bool,
     /// The effective date of the batch, if it has a valid one.
     pub date: Option<Date>,
@@ -31,59 +31,60 @@ pub struct Notice {
     pub kind: NoticeKind,
 }
 
-/// The kind of an entry: a payment, or an answer to one.
+/// The kind of an entry: a payment, or a response to one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoticeKind {
-    /// A payment, a prenotification or another entry that answers nothing.
+    /// A payment, a prenotification or another entry that is not a response.
     Forward,
-    /// The receiving bank sends the payment back.
+    /// The receiving bank returns the payment.
     Return {
-        /// The reason, such as R03. It may be one that [`return_reason`](crate::return_reason) does not know.
+        /// The reason code, such as R03. It may be unknown to [`return_reason`](crate::return_reason).
         code: String,
-        /// The bank's own words, often none.
+        /// Free text from the bank, often empty.
         information: String,
     },
-    /// The originating bank refuses a return.
+    /// The originating bank dishonors a return.
     Dishonored {
         /// The reason, R61 to R70.
         code: String,
     },
-    /// The receiving bank insists on a return that was dishonored.
+    /// The receiving bank contests a dishonored return.
     Contested {
         /// The reason, R71 to R77.
         code: String,
     },
-    /// The receiving bank asks for other details in later payments.
+    /// The receiving bank requests corrected details for future payments.
     Change {
         /// The change code, such as C01.
         code: String,
         /// The new details.
         correction: Correction,
     },
-    /// The originating bank refuses a notification of change.
+    /// The originating bank rejects a notification of change.
     RefusedChange {
         /// The reason, C61 to C69.
         code: String,
     },
 }
 
-/// The new details in a notification of change. Either `other` is set, or all that the code changes.
+/// The new details in a notification of change. Either `other` is set, or every field that the change code covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Correction {
     /// The new routing number, with a valid check digit.
     pub routing: Option<String>,
     /// The new account number.
     pub account: Option<String>,
-    /// The new type of account: savings or checking.
+    /// The new account type: true for savings, false for checking.
     pub savings: Option<bool>,
     /// The receiver's new name.
     pub name: Option<String>,
-    /// The corrected data as sent, if it changes none of the above, is unreadable, or names a ledger or loan account.
+    /// The raw corrected data, if it changes none of the above, cannot be parsed, or refers to a general ledger or loan
+    /// account.
     pub other: Option<String>,
 }
 
 impl File {
-    /// One notice for each accepted entry, in the order of the file.
+    /// Returns one notice per accepted entry, in file order.
     pub fn notices(&self) -> Vec<Notice> {
         let notices = self.batches.iter().flat_map(|batch| {
             let date = batch.header.date("effective_entry_date");
@@ -95,7 +96,7 @@ impl File {
 
 fn notice(entry: &Entry, date: Option<Date>) -> Notice {
     let detail = &entry.detail;
-    // The entry classes have different names and places for the same thing.
+    // Entry classes use different field names and positions for the same value.
     let find = |fields: &[&str]| {
         let mut records = std::iter::once(detail).chain(&entry.addenda);
         let value = records.find_map(|record| fields.iter().find_map(|field| record.get(field)));
@@ -137,7 +138,7 @@ fn kind(addenda: &Record, detail: &Record) -> NoticeKind {
         let information = addenda.columns(first, 79).trim().to_owned();
         NoticeKind::Return { code, information }
     } else if addenda.is(&layout::CHANGE) {
-        // International corrections go on to column 70, as do others with more blanks than the rules say.
+        // International corrections extend to column 70, as do others padded with more blanks than the rules specify.
         let data = addenda.columns(36, 70).trim();
         let correction = correction(&code, data).unwrap_or_else(|| Correction {
             other: Some(data.to_owned()),
@@ -153,7 +154,8 @@ fn kind(addenda: &Record, detail: &Record) -> NoticeKind {
     }
 }
 
-/// Reads corrected data with any spacing: a routing number from the left, a transaction code from the right, an account between them.
+/// Parses corrected data with any spacing: the routing number from the left, the transaction code from the right, and
+/// the account in between.
 fn correction(code: &str, mut data: &str) -> Option<Correction> {
     let mut correction = Correction::default();
     if code == "C04" && !data.is_empty() {

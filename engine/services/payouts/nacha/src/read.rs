@@ -1,4 +1,4 @@
-//! The structure of a file, and the three levels at which a fault rejects a part of it.
+//! Parses the file structure. An error rejects the file, a batch or an entry.
 
 use crate::{
     layout, lines,
@@ -8,18 +8,18 @@ use crate::{
 };
 use holdfast_money::text;
 
-/// A file whose structure, header and control are sound.
+/// A file with a valid structure, header and control.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
     /// The file header.
     pub header: Record,
-    /// The accepted batches, including those of joined files.
+    /// The accepted batches, including those of concatenated files.
     pub batches: Vec<Batch>,
     /// The file control that belongs to `header`.
     pub control: Record,
-    /// The header and the control of each further file in the same bytes.
+    /// The header and control of each additional file concatenated in the input.
     pub joined: Vec<(Record, Record)>,
-    /// The faults for which batches and entries were left out, by line.
+    /// The errors of rejected batches and entries, sorted by line.
     pub faults: Vec<Fault>,
 }
 
@@ -39,19 +39,19 @@ pub struct Batch {
 pub struct Entry {
     /// The entry detail.
     pub detail: Record,
-    /// The addenda, in the order of the file.
+    /// The addenda, in file order.
     pub addenda: Vec<Record>,
 }
 
 impl File {
-    /// The reference code in the file header, which may be empty.
+    /// Returns the reference code in the file header, which may be empty.
     pub fn reference(&self) -> &str {
         self.header.text("reference_code")
     }
 }
 
 impl Entry {
-    /// The addenda that make it a return or a notification of change.
+    /// Returns the addenda that mark the entry as a return or a notification of change.
     pub(crate) fn answers(&self) -> impl Iterator<Item = &Record> {
         self.addenda
             .iter()
@@ -77,7 +77,7 @@ impl Entry {
         }
     }
 
-    /// Its share of the batch's totals. An unreadable field counts as 0.
+    /// Returns the entry's contribution to the batch totals. An unparsable field counts as 0.
     fn totals(&self) -> Totals {
         let number = |field| self.detail.number(field).unwrap_or(0);
         let amount = number(self.amount_field());
@@ -95,7 +95,7 @@ impl Entry {
     }
 }
 
-/// Tells from the first record whether the bytes are meant as an ACH file, sound or not.
+/// Returns true if the first record looks like ACH. The file may still be invalid.
 pub fn is_nacha(bytes: &[u8]) -> bool {
     let start = text::decode(&bytes[..bytes.len().min(1024)]);
     lines::split(&start).next().is_some_and(|(line, text)| {
@@ -112,10 +112,12 @@ pub fn is_nacha(bytes: &[u8]) -> bool {
     })
 }
 
-/// Reads a file, or several that were joined. Faulty batches and entries are left out and named in [`File::faults`].
+/// Parses a file, or several concatenated files. Invalid batches and entries are skipped and reported in
+/// [`File::faults`].
 ///
 /// # Errors
-/// The first fault in the order of records, in a file header or in a file control. Nothing of such a file may be used.
+/// Returns the first error in the sequence of records, a file header or a file control. No part of such a file may be
+/// used.
 pub fn read(bytes: &[u8]) -> Result<File, Fault> {
     let text = text::decode(bytes);
     let mut reader = Reader {
@@ -138,9 +140,9 @@ pub fn read(bytes: &[u8]) -> Result<File, Fault> {
 
 struct Reader<I> {
     lines: I,
-    /// The line of the last record.
+    /// The line number of the last record read.
     line: usize,
-    /// The number of records so far.
+    /// The number of records read so far.
     records: u64,
 }
 
@@ -152,7 +154,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
         Some(Record::new(line, text, class))
     }
 
-    /// Takes the next record of a file that cannot end before the named record.
+    /// Returns the next record. At the end of the file, fails with an error that names `missing`.
     fn expect(&mut self, class: &str, missing: &'static str) -> Result<Record, Fault> {
         let record = self.next(class).filter(|record| !record.is_filler());
         record.ok_or_else(|| Fault {
@@ -163,7 +165,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
         })
     }
 
-    /// Reads one file with its filler. Also returns the record after it.
+    /// Reads one file, including its filler records. Also returns the record after it.
     fn file(&mut self, header: Record) -> Result<(File, Option<Record>), Fault> {
         if header.kind() != b'1' {
             return Err(header.fault(None, "a file must begin with a file header"));
@@ -199,7 +201,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
 
         control.check_width()?;
         rules::total(&control, "batch_count", &[count])?;
-        // A fault in one batch changes either its entries or its control, and the other still agrees with the file control.
+        // An error in one batch affects either its entries or its control, and the other still matches the file
+        // control.
         for ((field, counted), (_, stated)) in counted.fields().into_iter().zip(stated.fields()) {
             rules::total(&control, field, &[counted, stated])?;
         }
@@ -254,7 +257,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
     }
 }
 
-/// Returns the batch without its faulty entries, or nothing if the batch itself has a fault.
+/// Returns the batch without its invalid entries, or `None` if the batch itself is invalid.
 fn accept(mut batch: Batch, totals: Totals, faults: &mut Vec<Fault>) -> Option<Batch> {
     let mut passes = |result: Result<(), Fault>| result.map_err(|fault| faults.push(fault)).is_ok();
     if !passes(rules::batch_header(&batch.header)) {

@@ -1,4 +1,4 @@
-//! One record of 94 columns, and the faults that point into it.
+//! The 94-column record, and errors that refer to one.
 
 use crate::layout::{self, Layout};
 use holdfast_money::Date;
@@ -9,16 +9,16 @@ pub(crate) const WIDTH: usize = 94;
 /// The number of records in a block.
 pub(crate) const BLOCK: u64 = 10;
 
-/// A broken rule, with its place in the file.
+/// A rule violation and its location in the file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct Fault {
-    /// The line, counted from 1. Records that share a line count as a line each.
+    /// The 1-based line number. Records that share a line count as one line each.
     pub line: usize,
     /// The kind of record, such as `entry detail`.
     pub record: &'static str,
-    /// The field's name, unless the fault is in the record as a whole.
+    /// The field name, or `None` if the error concerns the whole record.
     pub field: Option<&'static str>,
-    /// The rule, and the value that breaks it.
+    /// The rule and the offending value.
     pub rule: String,
 }
 
@@ -37,12 +37,12 @@ impl fmt::Display for Fault {
 pub struct Record {
     line: usize,
     layout: &'static Layout,
-    /// Exactly 94 bytes if its writer counted bytes, else at least 94 characters.
+    /// Exactly 94 bytes if the producer measured columns in bytes, otherwise at least 94 characters.
     text: String,
 }
 
 impl Record {
-    /// Takes a line of a batch with this standard entry class, and restores trailing spaces that were cut.
+    /// Creates a record from a line in a batch of entry class `class`, restoring stripped trailing spaces.
     pub(crate) fn new(line: usize, text: &str, class: &str) -> Record {
         let text = match text.trim_end() {
             _ if text.len() == WIDTH => text.to_owned(),
@@ -57,34 +57,34 @@ impl Record {
         record
     }
 
-    /// Its line in the file, counted from 1.
+    /// Returns the 1-based line number.
     pub fn line(&self) -> usize {
         self.line
     }
 
-    /// The name of its layout, such as `batch header` or `return addenda`.
+    /// Returns the layout name, such as `batch header` or `return addenda`.
     pub fn name(&self) -> &'static str {
         self.layout.name
     }
 
-    /// The value of a field without the spaces around it, or `None` if the layout has no such field.
+    /// Returns the trimmed value of a field, or `None` if the layout has no such field.
     pub fn get(&self, field: &str) -> Option<&str> {
         self.raw(field).map(str::trim)
     }
 
-    /// The value of a field that is filled with digits.
+    /// Parses a field that consists entirely of digits.
     pub fn number(&self, field: &str) -> Option<u64> {
         self.raw(field).filter(|text| is_digits(text))?.parse().ok()
     }
 
-    /// The value of a field in the form YYMMDD, as a day from 2000 to 2099.
+    /// Parses a YYMMDD field as a date from 2000 to 2099.
     pub fn date(&self, field: &str) -> Option<Date> {
         let number = self.number(field).filter(|number| *number < 1_000_000)?;
         let (year, month, day) = (number / 10_000, number / 100 % 100, number % 100);
         Date::new(2000 + year as i16, month as i8, day as i8)
     }
 
-    /// The names and values of all its fields, from left to right.
+    /// Returns the names and values of all fields, from left to right.
     pub fn fields(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let fields = self.layout.fields.iter();
         fields.map(|&(name, first, last)| (name, self.columns(first, last).trim()))
@@ -107,7 +107,7 @@ impl Record {
         &self.text[offset(first - 1)..offset(last)]
     }
 
-    /// The value of a field, which is empty if the layout has no such field.
+    /// Returns the value of a field, or an empty string if the layout has no such field.
     pub(crate) fn text(&self, field: &str) -> &str {
         self.get(field).unwrap_or_default()
     }
@@ -116,12 +116,12 @@ impl Record {
         std::ptr::eq(self.layout, layout)
     }
 
-    /// The record type: `b'1'` for a file header, and so on.
+    /// Returns the record type: `b'1'` for a file header, and so on.
     pub(crate) fn kind(&self) -> u8 {
         self.text.as_bytes()[0]
     }
 
-    /// The entry class that decides the layouts in the batch with this header.
+    /// Returns the entry class of this batch header, which selects the layouts in the batch.
     pub(crate) fn class(&self) -> &str {
         match self.text("standard_entry_class_code") {
             "COR" if self.columns(5, 20).trim() == "IATCOR" => "IAT",
@@ -142,7 +142,7 @@ impl Record {
         }
     }
 
-    /// Returns a fault that quotes the field and says what it must be.
+    /// Builds an error that states the rule and quotes the field's value.
     pub(crate) fn must(&self, field: &'static str, rule: impl fmt::Display) -> Fault {
         self.fault(
             Some(field),
@@ -164,13 +164,13 @@ impl Record {
         }
     }
 
-    /// Reads a field that must be filled with digits.
+    /// Parses a field that must consist entirely of digits.
     pub(crate) fn digits(&self, field: &'static str) -> Result<u64, Fault> {
         self.number(field)
             .ok_or_else(|| self.must(field, "be filled with digits"))
     }
 
-    /// Checks that no text stands beyond the last column.
+    /// Checks that there is no text beyond the last column.
     pub(crate) fn check_width(&self) -> Result<(), Fault> {
         match self.text.chars().count() {
             ..=WIDTH => Ok(()),
@@ -188,7 +188,7 @@ impl fmt::Debug for Record {
     }
 }
 
-/// The number of bytes in the first characters of a text.
+/// Returns the byte offset after the first `characters` characters.
 pub(crate) fn offset(text: &str, characters: usize) -> usize {
     text.char_indices()
         .nth(characters)

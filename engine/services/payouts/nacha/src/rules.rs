@@ -1,4 +1,4 @@
-//! The rules for the fields of headers, controls, entries and addenda.
+//! Validation rules for headers, controls, entries and addenda.
 
 use crate::{
     codes::{is_routing_number, is_routing_point, is_transaction_code},
@@ -33,7 +33,7 @@ pub(crate) fn file_header(header: &Record) -> Result<(), Fault> {
     header.require("format_code", "be 1", |text| text == "1")
 }
 
-/// Checks that a field of a control record has one of the right values.
+/// Checks that a field of a control record has one of the expected values.
 pub(crate) fn total(control: &Record, field: &'static str, right: &[u64]) -> Result<(), Fault> {
     match control.digits(field)? {
         stated if right.contains(&stated) => Ok(()),
@@ -65,7 +65,7 @@ pub(crate) fn batch(batch: &Batch, totals: Totals) -> Result<(), Fault> {
         control,
     } = batch;
     control.check_width()?;
-    // By columns, since international batch headers have other names for these fields.
+    // Compare by column, since international batch headers name these fields differently.
     for (field, first, last) in [
         ("service_class_code", 2, 4),
         ("company_identification", 41, 50),
@@ -144,10 +144,10 @@ pub(crate) fn entry(header: &Record, entry: &Entry) -> Result<(), Fault> {
     }
 }
 
-/// Checks that a forward entry has the addenda of its class, and that they belong to it.
+/// Checks that a forward entry has the addenda required by its class, and that they refer to it.
 fn forward(class: &str, entry: &Entry) -> Result<(), Fault> {
     let Entry { detail, addenda } = entry;
-    // Death notifications use the codes of returns, without being any.
+    // Death notifications use the transaction codes of returns, but are not returns.
     if class != "DNE" && detail.text("transaction_code").ends_with(['1', '6']) {
         return Err(detail.fault(
             Some("transaction_code"),

@@ -17,7 +17,7 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
-    /// The totals that a control record states. An unreadable field counts as 0.
+    /// Returns the totals declared in a control record. An unparsable field counts as 0.
     pub fn stated(control: &Record) -> Totals {
         let number = |(field, _)| control.number(field).unwrap_or(0);
         let [records, hash, debit, credit] = Totals::default().fields().map(number);
@@ -36,7 +36,7 @@ impl Totals {
         self.credit = self.credit.saturating_add(other.credit);
     }
 
-    /// Each total with the name of its field in both kinds of control record.
+    /// Returns each total with its field name, which is the same in batch and file controls.
     pub fn fields(self) -> [(&'static str, u64); 4] {
         [
             ("entry_addenda_count", self.records),

@@ -1,4 +1,4 @@
-//! Files of credit entries.
+//! Writes files of credit entries.
 
 use crate::{
     codes::{is_account_number, is_routing_number, is_routing_point},
@@ -10,9 +10,9 @@ use Value::{Blank, Number, Text};
 use holdfast_money::{Date, text::latin};
 use std::{borrow::Cow, fmt};
 
-/// The largest amount of one entry, in cents.
+/// The maximum amount of one entry, in cents.
 pub const MAX_AMOUNT: i64 = 9_999_999_999;
-/// The largest sequence number in a trace number.
+/// The maximum sequence number in a trace number.
 pub const MAX_SEQUENCE: u32 = 9_999_999;
 
 const MAX_BATCH_RECORDS: u64 = 999_999;
@@ -26,15 +26,15 @@ const LETTER_RULE: &str = "must have a Latin letter or a digit";
 pub struct Order {
     /// The routing number of the company's bank. Its first eight digits begin every trace number.
     pub destination: String,
-    /// The name of that bank, cut to 23 characters.
+    /// The name of that bank, truncated to 23 characters.
     pub destination_name: String,
-    /// The sender as the bank knows it: 9 digits, or 10 letters and digits.
+    /// The sender's id at the bank: 9 digits, or 10 letters and digits.
     pub origin: String,
     /// The company's name. Receivers see its first 16 characters.
     pub company_name: String,
     /// The company identification, of at most 10 characters.
     pub company_id: String,
-    /// The purpose that receivers see, cut to 10 characters.
+    /// The purpose shown to receivers, truncated to 10 characters.
     pub description: String,
     /// The day, hour and minute of the file's creation.
     pub created: (Date, u8, u8),
@@ -44,7 +44,7 @@ pub struct Order {
     pub reference: String,
     /// The day on which the credits should settle.
     pub effective: Date,
-    /// The hour and minute of the same-day settlement that is asked for, written as SDHHMM.
+    /// The requested same-day settlement time as hour and minute, written as SDHHMM.
     pub same_day: Option<(u8, u8)>,
     /// At least one credit, in any order.
     pub credits: Vec<Credit>,
@@ -65,11 +65,11 @@ pub struct Credit {
     pub amount: i64,
     /// The identification number, of at most 15 characters. Returns repeat it.
     pub id: String,
-    /// The receiver's name, cut to 22 characters.
+    /// The receiver's name, truncated to 22 characters.
     pub name: String,
     /// The last seven digits of the trace number, unique within the file.
     pub sequence: u32,
-    /// A text for the receiver, cut to 80 characters and sent as addenda of type 05 unless it is blank.
+    /// Text for the receiver, truncated to 80 characters and sent as type 05 addenda unless blank.
     pub text: Option<String>,
 }
 
@@ -82,14 +82,14 @@ pub enum Class {
     Ccd,
 }
 
-/// A value that an ACH file cannot hold.
+/// An error for a value that cannot be written to an ACH file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct WriteError {
-    /// The index in [`Order::credits`], if the fault is in one of an order's credits.
+    /// The index in [`Order::credits`], if the error is in one of the order's credits.
     pub credit: Option<usize>,
     /// The field of the [`Order`] or the [`Credit`], or of the control record whose total is too large.
     pub field: &'static str,
-    /// The broken rule.
+    /// The violated rule.
     pub rule: String,
 }
 
@@ -102,7 +102,7 @@ impl fmt::Display for WriteError {
     }
 }
 
-/// Returns the first of these rules that does not hold, each given with its field.
+/// Returns an error for the first violated rule. Each rule is given with its field.
 fn first_broken(rules: &[(&'static str, bool, &str)]) -> Result<(), WriteError> {
     match rules.iter().find(|(_, holds, _)| !holds) {
         Some(&(field, _, rule)) => Err(WriteError {
@@ -115,10 +115,10 @@ fn first_broken(rules: &[(&'static str, bool, &str)]) -> Result<(), WriteError> 
 }
 
 impl Credit {
-    /// Checks the credit alone, so that a caller can refuse it before it spoils a file.
+    /// Validates a single credit, so that the caller can reject it before it invalidates a whole file.
     ///
     /// # Errors
-    /// The first field that cannot be written.
+    /// Reports the first field that cannot be written.
     pub fn check(&self) -> Result<(), WriteError> {
         first_broken(&[
             ("routing", is_routing_number(&self.routing), ROUTING_RULE),
@@ -159,10 +159,10 @@ impl Credit {
 }
 
 impl Order {
-    /// Checks all fields but the credits, so that a caller can refuse wrong settings early.
+    /// Validates all fields except the credits, so that the caller can reject invalid settings early.
     ///
     /// # Errors
-    /// The first field that cannot be written.
+    /// Reports the first field that cannot be written.
     pub fn check(&self) -> Result<(), WriteError> {
         let is_day = |date: Date| (2000..2100).contains(&date.parts().0);
         let is_time = |(hour, minute)| hour < 24 && minute < 60;
@@ -237,12 +237,13 @@ impl Order {
     }
 }
 
-/// Writes an order as a file of ASCII lines that end in LF, filled up to whole blocks.
+/// Writes an order as LF-terminated ASCII lines, padded to whole blocks.
 ///
-/// Each class gets one batch, or more if it has over 999,999 records. Names and texts are transliterated and cut.
+/// Each class gets one batch, or more if it has over 999,999 records. Names and texts are transliterated and truncated.
 ///
 /// # Errors
-/// A number, an account or an id that does not fit, a repeated sequence number, or a total of ten billion dollars or more.
+/// Fails on a number, account or id that does not fit, a duplicate sequence number, or a total of ten billion dollars
+/// or more.
 pub fn write(order: &Order) -> Result<Vec<u8>, WriteError> {
     order.check()?;
     let credits = order.sorted()?;
@@ -271,9 +272,9 @@ pub fn write(order: &Order) -> Result<Vec<u8>, WriteError> {
 
 /// The content of a field.
 enum Value<'a> {
-    /// Aligned right and filled with zeros.
+    /// Right-aligned and zero-padded.
     Number(u64),
-    /// Printable ASCII, aligned left and cut.
+    /// Printable ASCII, left-aligned and truncated.
     Text(&'a str),
     Blank,
 }
@@ -447,7 +448,7 @@ impl Writer<'_> {
     }
 }
 
-/// The first eight digits of a checked routing number.
+/// Returns the first eight digits of a validated routing number.
 fn identification(routing: &str) -> u64 {
     routing
         .bytes()
@@ -473,7 +474,7 @@ fn is_legible(text: &str) -> bool {
     has_letter(text) || has_letter(&latin(text))
 }
 
-/// Turns a text into printable ASCII without spaces around it.
+/// Transliterates text to printable ASCII and trims it.
 fn plain(text: &str) -> Cow<'_, str> {
     if text.chars().all(is_printable) {
         return text.trim().into();

@@ -1,4 +1,4 @@
-//! Operations on files, answers, lines of statements and findings.
+//! Operations on payment files, bank responses, statement lines and findings.
 
 use super::{
     AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, outside, posting,
@@ -25,7 +25,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The most lines of a page, since each is compared with the open payouts.
+/// The maximum number of lines per page. Each is compared with the open payouts.
 const LINES: usize = 50;
 
 /// Identifies a payment file.
@@ -72,7 +72,7 @@ pub struct DismissRequest {
     pub finding: String,
 }
 
-/// Reads a page by a query that takes the place to go on from, and the limit. Its first column is the place.
+/// Reads one page. The query takes the cursor position and the limit, and must return the position as its first column.
 async fn rows<T: Send + 'static>(
     asked: &RequestContext<'_>,
     request: &ListRequest,
@@ -196,7 +196,8 @@ async fn take(
     Ok(Answer::from(file).replayed(is_replayed))
 }
 
-/// Returns true if an account of the ledger mirrors a bank account. Invoices book transfers on one such as `assets:bank:EUR`, which does not.
+/// Returns true if a ledger account mirrors a bank account. Accounts such as `assets:bank:EUR`, where invoices book
+/// transfers, do not.
 async fn is_mirror(asked: &RequestContext<'_>, name: &str) -> Result<bool, Problem> {
     let is_currency = |id: &&str| {
         id.parse::<Currency>()

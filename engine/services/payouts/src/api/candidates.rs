@@ -1,4 +1,4 @@
-//! Finds the payouts and files that an unmatched line may be for.
+//! Finds candidate payouts and files for an unmatched statement line.
 
 use crate::{
     course::DAY,
@@ -11,14 +11,14 @@ use holdfast_money::text::words;
 use holdfast_tables::{Reader, SqlError, params};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// The most attempts of one status on one rail that are compared by their amounts, the most that are then read, and the most that are told.
+/// Limits: attempts compared by amount per status and rail, attempts then loaded, and candidates returned.
 const COMPARED: i64 = 20_000;
 const READ: usize = 30;
 const TOLD: usize = 5;
-/// The least score of a candidate.
+/// The minimum score of a candidate.
 const LIKELY: u32 = 2;
 
-/// An attempt that a statement may still show.
+/// An attempt that may still appear on a statement.
 struct Open {
     id: i64,
     amount: i64,
@@ -26,7 +26,7 @@ struct Open {
     since: i64,
 }
 
-/// Returns the lines as clients see them.
+/// Converts the lines to their API form and adds their candidates.
 pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLine>, SqlError> {
     let mut open = BTreeMap::<String, Vec<Open>>::new();
     for terms in rails::read(tables)?

@@ -1,4 +1,4 @@
-//! Operations that concern all payouts.
+//! Service-wide operations.
 
 use super::{TREASURY, WRITES, books, outside, posting, proposer, read_back, reading, show};
 use crate::{
@@ -19,9 +19,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The longest time for which a request waits for the worker, at each of its steps.
+/// The maximum time a request waits for the worker at each step.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The most files in a reply.
+/// The maximum number of files in a reply.
 const MAX_FILES: i64 = 1_000;
 
 /// An empty request.
@@ -70,7 +70,7 @@ pub struct CheckReply {
     pub troubles: Vec<String>,
 }
 
-/// Waits a little until the tables are as wanted.
+/// Waits until the tables satisfy `is_so`. A timeout is not an error.
 async fn until(
     backend: &Backend,
     is_so: impl Fn(Reader<'_>) -> Result<bool, SqlError> + Clone + Send + 'static,
@@ -87,7 +87,7 @@ async fn until(
     backend.host.timeout(TIMEOUT, wait).await.unwrap_or(Ok(()))
 }
 
-/// Waits a little for the ledger to answer the entries that there are now.
+/// Waits until the ledger has processed all current entries, or the timeout expires.
 pub(super) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
     let last = backend
         .read_tables(Consistency::Linearizable, store::last_entry)
@@ -138,7 +138,7 @@ async fn send(
             }
         }
     }
-    // The files are cut either way.
+    // Ignore a failed wait: the files have already been created.
     let awaited = if outside(asked.parts).section.outbox.is_some() {
         FileState::HandedOver
     } else {

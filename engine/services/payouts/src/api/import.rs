@@ -1,4 +1,5 @@
-//! Imports a list of payouts. All rows are checked before the first is ordered, and a row that comes again counts once.
+//! Imports a list of payouts. All rows are validated before any payout is created, and re-imported rows are
+//! deduplicated.
 
 use super::payouts::{checked, currencies};
 use crate::{
@@ -22,10 +23,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The most faulty rows that an error names.
+/// The maximum number of invalid rows listed in an error.
 const MAX_FAULTS: usize = 20;
 
-/// The choices of a client for all rows. A row's own cells come first.
+/// Client-supplied defaults for all rows. A row's own cells take precedence.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Options {
     pub currency: Option<Currency>,
@@ -81,10 +82,10 @@ pub struct Departing {
     pub currency: Currency,
 }
 
-/// A row as a payout.
+/// A row converted to a payout.
 struct Item {
     row: usize,
-    /// The row has no id, so it has got a hash of its content.
+    /// Whether the id is a hash of the row's content, because the row has none of its own.
     is_derived: bool,
     spec: PayoutSpec,
 }
@@ -97,7 +98,7 @@ struct Checked {
     known: u32,
     known_by_id: u32,
     unpaid: u32,
-    /// The number of rows without an id that another list had, the first of them, and that list.
+    /// Rows without an id that were imported by another list: their count, the first row number, and that list.
     of_other_list: Option<(u32, usize, String)>,
     awaiting_approval: u32,
     departures: BTreeMap<(String, i64), (Date, u32, i64, Currency)>,
@@ -155,7 +156,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
     };
     let is_derived = row.id.is_none();
     let id = row.id.unwrap_or_else(|| {
-        // These ids are stored, so neither the facts nor their order may change.
+        // These ids are persisted, so the hash inputs and their order must not change.
         let (to, day) = (
             recipient.clone().unwrap_or_else(|| payee.key()),
             row.date.map(|day| day.to_string()).unwrap_or_default(),
@@ -210,7 +211,7 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
     })
 }
 
-/// Reads the rows. Returns them, the list's id, and the columns that were not read.
+/// Parses the rows. Also returns a reply with the list id and the ignored columns.
 fn items(
     bytes: &[u8],
     usual: &[Currency],
@@ -236,7 +237,7 @@ fn items(
             Err(why) => faults.push(format!("row {number}: {why}")),
         }
     }
-    // In the order of their ids, rows change few pages of the tables. A short list keeps its own order in the file.
+    // Inserting in id order touches fewer table pages. A short list keeps its original order in the file.
     if items.len() > AT_ONCE {
         items.sort_unstable_by(|one, other| one.spec.id.cmp(&other.spec.id));
     }
@@ -253,8 +254,8 @@ fn items(
     }
 }
 
-/// Finds the payout of a row without an id. The first run that has a row gives it the hash of its content. A run with another name pays it
-/// again, under an id with that name in it.
+/// Finds the existing payout for a row without an id. The first run that contains the row uses its content hash as the
+/// id. A run with a different name pays it again, under an id derived from that name.
 fn known_row(tables: Reader<'_>, spec: &mut PayoutSpec) -> Result<Option<i64>, SqlError> {
     let id = spec.id.as_deref().unwrap_or_default();
     match (store::place_of(tables, id)?, &spec.run) {
@@ -266,7 +267,7 @@ fn known_row(tables: Reader<'_>, spec: &mut PayoutSpec) -> Result<Option<i64>, S
     }
 }
 
-/// Returns true if a new row would be held because another payout pays the same bill.
+/// Returns true if a new row would be held as a duplicate of another payout for the same bill.
 fn is_duplicate(
     tables: Reader<'_>,
     spec: &PayoutSpec,
@@ -426,7 +427,7 @@ pub(super) async fn import(
     Ok(reply)
 }
 
-/// Tells a client that a part of its list is ordered.
+/// Rewrites an error to report that part of the list was already imported.
 fn cut_short(problem: Problem, ordered: u32) -> Problem {
     match ordered {
         0 => problem,

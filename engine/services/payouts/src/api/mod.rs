@@ -1,4 +1,4 @@
-//! The operations for clients.
+//! The client-facing API operations.
 
 mod bank;
 mod candidates;
@@ -65,7 +65,7 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-// The first path that fits counts, so those that begin with a payout's id come last.
+// The first matching path wins, so paths that begin with a payout id come last.
 const TYPED: &[Path] = typed_paths!("payouts":
     List, Create;
     SendNow;
@@ -105,18 +105,19 @@ const TYPED: &[Path] = typed_paths!("payouts":
     Resolve;
 );
 
-/// Three scopes change things, so that the maker of a payout need not be able to approve it, to drop a rule, or to speak for the bank.
+/// Writes use three scopes for separation of duties: creating a payout does not require the right to approve it, delete
+/// a rule, or report bank outcomes.
 const READS: Scope = Scope::new("payouts:read");
 const WRITES: Scope = Scope::new("payouts:write");
 const APPROVES: Scope = Scope::new("approvals:write");
 const TREASURY: Scope = Scope::new("treasury:write");
-/// Problem kinds of reads and of changes.
+/// Problem kinds for reads and for writes.
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
-/// The items of a page if the request names no limit, and the most.
+/// The default and maximum page size.
 const PAGE: usize = 500;
 
-/// A cursor of a list that is ordered by rows.
+/// A cursor for a listing ordered by row id.
 #[derive(Serialize, Deserialize)]
 struct AtRow(i64);
 
@@ -141,7 +142,7 @@ const fn posting<T: Typed>(
     Operation::change::<T>(Method::POST, id, scope, summary, reply).refusing(OF_CHANGES)
 }
 
-/// Returns true if an id is a word of the paths, so that a payout with it could not be reached.
+/// Returns true if an id collides with a fixed path segment, which would make the payout unreachable.
 fn is_reserved(id: &str) -> bool {
     SERVICE
         .paths
@@ -162,7 +163,8 @@ fn proposer<'a>(asked: &RequestContext<'a>) -> Proposer<'a> {
     Proposer::new(asked.backend, asked.caller())
 }
 
-/// Reads what a command has just written. If that fails, the client must not take the command for undone.
+/// Reads what a command has just written. A failure is reported as an unknown outcome, so the client does not assume
+/// that the command failed.
 async fn read_back<T: Send + 'static>(
     backend: &Backend,
     look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,

@@ -29,13 +29,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
-/// The most days by which a payout may be scheduled ahead.
+/// The maximum number of days a payout may be scheduled in advance.
 const DAYS_AHEAD: i64 = 400;
-/// The most characters of a reference at a bank.
+/// The maximum reference length that banks accept, in characters.
 const MAX_REFERENCE: usize = 140;
-/// The most payouts that one page of a list looks at.
+/// The maximum number of payouts scanned for one page.
 const LOOKED_AT: i64 = 20_000;
-/// The time for which the reply to a payout from a named source waits for the ledger, which may refuse it.
+/// The maximum time that creating a payout with an explicit source waits for the ledger, which may reject the
+/// reservation.
 const RESERVING: Duration = Duration::from_secs(2);
 
 /// Identifies a payout.
@@ -166,7 +167,7 @@ pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
     }
 }
 
-/// Checks the members of a payout, apart from its payee.
+/// Validates the fields of a payout, except its payee.
 pub(super) fn checked(
     mut spec: PayoutSpec,
     books: &dyn Books,
@@ -202,7 +203,7 @@ pub(super) fn checked(
         }
         () => match source.and_then(|source| books.fault_of(source)) {
             Some(fault) => format!("`source`: {fault}"),
-            // A day long past means at once.
+            // A date far in the past means immediately.
             None => {
                 return Ok(PayoutSpec {
                     on: spec.on.filter(|on| on.number() > 0),
@@ -307,7 +308,7 @@ async fn create(
     }
 }
 
-/// Proposes an order for one payout, and reads that.
+/// Proposes a command for one payout and returns the updated payout.
 async fn change(asked: RequestContext<'_>, order: Order) -> Result<Answer<Payout>, Problem> {
     let (done, is_replayed) = proposer(&asked)
         .timed(&BTreeSet::new())
@@ -321,7 +322,7 @@ async fn change(asked: RequestContext<'_>, order: Order) -> Result<Answer<Payout
     Ok(Answer::from(payout).replayed(is_replayed))
 }
 
-/// Proposes an order for all parts of a list.
+/// Proposes a command for each chunk of a list.
 async fn change_list(
     asked: RequestContext<'_>,
     list: String,
@@ -347,7 +348,7 @@ async fn change_list(
     }
 }
 
-/// Reads a page of payouts before a place, the newest first. Returns it, and the place before which the next one is.
+/// Reads a page of payouts with row ids below `before`, newest first. Also returns `before` for the next page.
 fn page(
     tables: Reader<'_>,
     request: &ListPayouts,

@@ -22,7 +22,7 @@ use rand_chacha::rand_core::RngCore;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The countries whose IBANs are in euros as a rule.
+/// Countries whose IBANs are normally denominated in euros.
 const EURO_AREA: &str =
     "AD AT BE BG CY DE EE ES FI FR GR HR IE IT LT LU LV MC MT NL PT SI SK SM VA";
 
@@ -35,7 +35,7 @@ pub struct Named {
     pub id: String,
 }
 
-/// A cursor of a list that is ordered by ids.
+/// A cursor for a listing ordered by id.
 #[derive(Default, Serialize, Deserialize)]
 struct AtId(String);
 
@@ -56,7 +56,7 @@ async fn put<R: Record>(
     check_id(record.id())
         .and_then(|()| record.tidy())
         .map_err(Problem::bad_request)?;
-    // Setting up comes before the first payout, so a new cluster never runs without the checks.
+    // Configuration precedes the first payout, so a new cluster never runs without the checks.
     if R::KIND != Recipient::KIND {
         crate::worker::enable_checks(asked.backend).await?;
     }
@@ -127,7 +127,7 @@ async fn set_webhook(
     put(&asked, webhook, defaults, Timetable::default()).await
 }
 
-/// Returns the rail as it is, or the usual terms of a new one.
+/// Returns the existing rail, or the default terms for a new one.
 fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
     if let Some(known) = store::record::<Rail>(tables, &rail.id)? {
         return match rail
@@ -226,7 +226,7 @@ async fn delete<R: Record>(
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
-/// Describes the operation that adds or changes a record.
+/// Describes the operation that creates or updates a record.
 const fn setting<T: Typed>(
     id: &'static str,
     scope: Scope,

@@ -1,16 +1,16 @@
-//! Replies as text for people.
+//! Human-readable formatting of replies.
 
 use super::{CheckReply, CountReply, ImportReply, SendReply};
 use crate::types::{Answer, AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
 use holdfast_api::{page::Page, show::lines};
 use std::fmt::Write;
 
-/// Says why `check` fails although it has a reply.
+/// Returns the failure message of the `check` command, if the reply reports problems.
 pub(super) fn check_failure(reply: &CheckReply) -> Option<String> {
     (!reply.troubles.is_empty()).then(|| "payouts need operator attention".to_owned())
 }
 
-/// Says why a command for many payouts fails although it has a reply.
+/// Returns the failure message of a bulk command, if any payouts were rejected.
 pub(super) fn count_failure(CountReply { refused, .. }: &CountReply) -> Option<String> {
     (*refused > 0).then(|| {
         format!(
@@ -19,7 +19,7 @@ pub(super) fn count_failure(CountReply { refused, .. }: &CountReply) -> Option<S
     })
 }
 
-/// Says why `reconcile` fails although it has a reply.
+/// Returns the failure message of the `reconcile` command, if a balance differs.
 pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<String> {
     let differing = page
         .items
@@ -35,7 +35,7 @@ fn plain(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
-/// Writes a payout in one line that begins with its id.
+/// Formats a payout as one line that begins with its id.
 pub(super) fn row(it: &Payout) -> String {
     let (amount, attempt) = (format!("{} {}", it.amount, it.currency), it.attempts.last());
     let reason = attempt
@@ -184,7 +184,7 @@ pub(super) fn reconciliation(it: &Reconciliation) -> String {
 }
 
 impl Answer {
-    /// Writes it for people.
+    /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let head = format!(
             "{}: {}, {} records, {} new, {} unmatched\n",
@@ -206,7 +206,7 @@ impl Answer {
 }
 
 impl ImportReply {
-    /// Writes it for people.
+    /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let mut all = vec![format!(
             "list {}: {} payouts {}",

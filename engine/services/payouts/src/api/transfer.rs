@@ -27,12 +27,12 @@ use serde::de::DeserializeOwned;
 
 /// The path to which a list of payouts is posted.
 pub const IMPORT_PATH: &str = "/v1/payouts/lists";
-/// The path to which a bank's answer is posted.
+/// The path to which a bank response file is posted.
 pub const ANSWER_PATH: &str = "/v1/payouts/inbox";
-/// The path of the files. Behind it, `/<id>/content` has the bytes of one.
+/// The path of the payment files. `/<id>/content` under it serves a file's bytes.
 pub const FILES_PATH: &str = "/v1/payouts/files";
 
-/// An operation that takes a file. The texts are its id, its summary, and the formats of the file.
+/// Describes an upload operation, given its id, its summary and the accepted file formats.
 const fn upload(
     [id, summary, about]: [&'static str; 3],
     scope: Scope,

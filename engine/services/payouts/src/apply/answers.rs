@@ -1,4 +1,4 @@
-//! Facts from banks, and the attempts that they are about.
+//! Applies facts from bank responses to the attempts that they refer to.
 
 use super::{ApplyContext, matching::max_charges};
 use crate::{
@@ -28,7 +28,7 @@ impl From<bool> for Effect {
 }
 
 impl ApplyContext<'_, '_> {
-    /// Takes in facts. `left` tells those that match nothing.
+    /// Applies facts. In the result, `left` counts the unmatched ones.
     pub(super) fn take_facts(&mut self, name: &str, facts: Vec<Fact>) -> Applied<Done> {
         self.change.concerns(name);
         let mut done = Done::default();
@@ -82,7 +82,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Keeps an attempt settled of which only a part comes back, so that its source cannot draw the whole amount again.
+    /// Keeps an attempt settled after a partial return, so that its source cannot draw the whole amount again.
     fn take_partial_return(
         &mut self,
         attempt: Attempt,
@@ -101,7 +101,7 @@ impl ApplyContext<'_, '_> {
         Ok(Effect::Unmatched)
     }
 
-    /// Finds the attempt that a bank names, or describes the references that fit none.
+    /// Finds the attempt that a bank refers to, or describes the references if none matches.
     fn attempt_about(&self, about: &About) -> Result<Result<Attempt, String>, SqlError> {
         let (found, name) = match about {
             About {
@@ -139,8 +139,8 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Finds an attempt by the id in its ACH entry. Banks need not send that back, so the trace number serves, too. It comes again after
-    /// ten million entries, so the account must agree with it.
+    /// Finds an attempt by the id in its ACH entry. Banks need not echo that id, so the trace number is the fallback.
+    /// Trace numbers wrap after ten million entries, so the account must match too.
     fn attempt_of_entry(
         &self,
         entry: &AchEntry,
@@ -189,7 +189,7 @@ impl ApplyContext<'_, '_> {
                 "{name} rejects the message {id}, which is no file of this node ({})",
                 refused.reason
             ),
-            // A bank may pass an order on under an id of its own.
+            // A bank may forward an order under its own id.
             (None, _) => return Ok(Effect::Known),
             (Some(file), News::Rejected(refused)) if file.recalls.is_some() => {
                 format!("the bank rejects the recall {id} ({})", refused.reason)
@@ -203,7 +203,7 @@ impl ApplyContext<'_, '_> {
                     refused.reason
                 )
             }
-            // The rejection may concern a second copy, while the bank pays the rest of the first.
+            // The rejection may apply to a second copy, while the bank pays the rest of the first.
             (Some(file), News::Rejected(refused))
                 if self.course.has_checks
                     && self
@@ -222,7 +222,7 @@ impl ApplyContext<'_, '_> {
         self.find(text).map(|()| Effect::Unmatched)
     }
 
-    /// Keeps a notification of change for later files to this account.
+    /// Stores a notification of change, to be applied to later files for this account.
     fn correct(
         &mut self,
         attempt: Attempt,
@@ -278,7 +278,7 @@ impl ApplyContext<'_, '_> {
         Ok(is_new)
     }
 
-    /// Records an answer, and looks again at the lines that it may have explained.
+    /// Records a bank response file, and retries the unmatched lines that it may have explained.
     pub(super) fn answered(&mut self, answer: &Answer) -> Applied<Done> {
         self.change.concerns(&answer.name);
         for fault in &answer.faults {

@@ -1,4 +1,4 @@
-//! Entries for the ledger, and its answers.
+//! Creates ledger entries and applies the ledger's results.
 
 use super::{ApplyContext, invariants};
 use crate::{
@@ -48,7 +48,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Writes an entry that debits the first account and credits the second. A negative amount goes the other way.
+    /// Writes an entry that debits the first account and credits the second. A negative amount reverses the direction.
     pub(super) fn shift(
         &self,
         subject: &str,
@@ -134,7 +134,7 @@ impl ApplyContext<'_, '_> {
             (Step::Reserve, Some(mut attempt)) if attempt.status <= Status::Approved => {
                 self.give_up(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {why}"))))
             }
-            // It was cancelled before the ledger had refused it.
+            // The attempt was cancelled before the ledger rejected the reservation.
             (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
             (Step::Void, _) if status != "pending_transfer_already_posted" => Ok(()),
             (step, _) => self.find(format!(

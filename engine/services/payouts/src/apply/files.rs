@@ -1,4 +1,4 @@
-//! The life of a file: cut, written, staged, handed over.
+//! The lifecycle of a payment file: cut, written, staged, handed over.
 
 use super::{AT_ONCE, ApplyContext, holds::Admission, invariants};
 use crate::{
@@ -15,18 +15,19 @@ use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 use std::collections::BTreeSet;
 
-/// The most files that one command cuts.
+/// The maximum number of files that one command creates.
 const FILES_AT_ONCE: usize = 100;
-/// The days after its date from which a file may be too old for a bank, and the number of withdrawn files that outboxes are searched for.
+/// The days past its date after which a file may be too old for the bank, and the number of withdrawn files tracked for
+/// removal from outboxes.
 const STALE_DAYS: i64 = 1;
 const MAX_WITHDRAWN: usize = 100;
-/// The largest sum of an ACH file, the last of its trace numbers, and the most such files that an account may send in a day.
+/// ACH limits: the total of one file, the highest trace number, and files per account per day.
 const MAX_ACH_TOTAL: i64 = 999_999_999_999;
 const MAX_TRACE: i64 = 9_999_999;
 const ACH_FILES_A_DAY: i64 = 36;
 
 impl ApplyContext<'_, '_> {
-    /// Reads a number that begins at 0 each day.
+    /// Reads a counter that resets to 0 each day.
     fn of_day(&self, kind: &str, id: &str, day: Date) -> Result<i64, SqlError> {
         let known: Option<(Date, i64)> = store::note(self.tables(), kind, id)?;
         Ok(known
@@ -34,7 +35,8 @@ impl ApplyContext<'_, '_> {
             .map_or(0, |(_, number)| number))
     }
 
-    /// Cuts files. `left` tells the payouts that a limit has put off until the next banking day, and `place` the last that the check has stopped.
+    /// Batches payouts into files. In the result, `left` counts payouts that a limit deferred to the next banking day,
+    /// and `place` is the last payout that the check stopped.
     pub(super) fn cut(
         &mut self,
         rail: &str,
@@ -107,7 +109,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Moves an attempt to the next banking day. Returns false if it was not due before that.
+    /// Defers an attempt to the next banking day. Returns false if it was not due earlier.
     fn put_off(&self, id: i64, leaving: Leaving) -> Result<bool, SqlError> {
         let (departs, arrives) = leaving.next_day;
         let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE id = ?1 AND due < ?2";
@@ -178,7 +180,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Plays the bank for an attempt on the test rail.
+    /// Simulates the bank for an attempt on the test rail.
     fn pretend(&mut self, id: i64) -> Result<(), SqlError> {
         let reference = store::ordered(self.tables(), id / ids::SPAN)?
             .spec
@@ -226,7 +228,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.set_state(&mut file, state)?)
     }
 
-    /// Refuses while no file may leave. A recall still may, since it is a reason to pause.
+    /// Fails while payouts are paused. Recalls are exempt, since a recall may be the reason for the pause.
     fn check_brake_for(&self, file: &FileRow) -> Applied {
         if file.recalls.is_some() {
             Ok(())
@@ -265,14 +267,14 @@ impl ApplyContext<'_, '_> {
         if file.state == FileState::Withdrawn && file.token.as_deref() == Some(token) {
             self.find(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
         }
-        // A copy of an earlier round has arrived all the same.
+        // Accept any token: a copy from an earlier round also counts as delivered.
         match file.state < FileState::HandedOver {
             true => Ok(self.hand_over(&mut file)?),
             false => Ok(Done::default()),
         }
     }
 
-    /// Notes that the bank has a file. The time for its answer runs from now.
+    /// Records that the bank has received a file, and starts the response timeout.
     pub(super) fn hand_over(&self, file: &mut FileRow) -> Result<Done, SqlError> {
         let sql = "UPDATE payouts_attempts SET status = max(status, 4), since = ?2, due = ?3 WHERE file = ?1 AND status < 6";
         self.change.execute(
@@ -282,7 +284,8 @@ impl ApplyContext<'_, '_> {
         self.set_state(file, FileState::HandedOver)
     }
 
-    /// Hands a file to a client. `count` is 0 if it is held: an error would undo the hold.
+    /// Hands a file to a client. If the file is held, returns a `count` of 0, because an error would roll back the
+    /// hold.
     pub(super) fn take(&mut self, id: &str, unreserved: &BTreeSet<i64>) -> Applied<Done> {
         let mut file = store::find_file(self.tables(), id)?;
         self.check_brake_for(&file)?;
@@ -314,7 +317,7 @@ impl ApplyContext<'_, '_> {
         let mut file = store::find_file(self.tables(), id)?;
         self.change.concerns(id);
         let attempts = self.attempts_in(&file)?;
-        // ACH settles without a word from the bank.
+        // ACH settles without confirmation from the bank.
         let is_assumed = |it: &Attempt| {
             it.status == Status::Settled
                 && file.scheme.is_ach()
@@ -372,7 +375,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Has a withdrawn file taken out of the outbox, if it was put there.
+    /// Schedules a withdrawn file for removal from the outbox, if it was put there.
     fn retract(&mut self, file: &FileRow) -> Result<(), SqlError> {
         let Some(name) = file.name.clone().filter(|_| file.token.is_some()) else {
             return Ok(());
@@ -400,7 +403,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Takes in news of all attempts in a file that have no end yet. Returns the number of those for which they were new.
+    /// Applies a bank status to all unfinished attempts in a file. Returns the number of changes.
     pub(super) fn hear_of_file(&mut self, file: &FileRow, news: &News) -> Result<usize, SqlError> {
         let was_under_way = file.state < FileState::HandedOver;
         if was_under_way {
@@ -409,7 +412,7 @@ impl ApplyContext<'_, '_> {
         let mut count = usize::from(was_under_way);
         let is_planted = planted!(self.mutant, crate::Mutant::LatestReportWins);
         let attempts = self.attempts_in(file)?;
-        // A status for a whole file leaves out what the bank has rejected of it, unless that is everything.
+        // A file-level status excludes the attempts that the bank rejected, unless it rejected all of them.
         let is_for_all = attempts.iter().all(|it| it.status.is_unpaid())
             && matches!(news, News::Settled | News::Credited);
         for attempt in attempts {
@@ -424,7 +427,7 @@ impl ApplyContext<'_, '_> {
         Ok(count)
     }
 
-    /// Cuts a file that asks for the money of an attempt back.
+    /// Creates a recall file for an attempt.
     pub(super) fn recall(&mut self, mut attempt: Attempt, reason: String) -> Applied<bool> {
         let (terms, name) = (self.terms(&attempt.rail)?.clone(), &attempt.code);
         let file = attempt

@@ -1,7 +1,7 @@
-//! Holds the attempts that fail the [check](crate::check), and those of which the bank has said two things.
+//! Holds attempts that fail the [check](crate::check) or have conflicting bank reports.
 //!
-//! Nothing here has an effect before [`Order::EnableChecks`](crate::command::Order::EnableChecks), so that older replicas and older logs
-//! reach the same state.
+//! This module has no effect before [`Order::EnableChecks`](crate::command::Order::EnableChecks), so that older
+//! replicas and replays of older logs reach the same state.
 
 use super::ApplyContext;
 use crate::{
@@ -16,7 +16,7 @@ use holdfast_planted::planted;
 use holdfast_tables::SqlError;
 use std::collections::BTreeSet;
 
-/// The most payouts that are indexed for one bill. The oldest is dropped first.
+/// The maximum number of payouts indexed per bill. The oldest is evicted first.
 const MAX_PER_BILL: usize = 16;
 /// The number of existing attempts that are indexed when the checks are enabled.
 const INDEXED_AT_UPGRADE: i64 = 20_000;
@@ -25,9 +25,9 @@ const CLOSED: &str = "its reservation was voided or posted directly in the ledge
 /// The result of the check before an attempt is put into a file.
 pub(super) enum Admission {
     Passed,
-    /// It is held, or has failed.
+    /// The attempt is held or has failed.
     Stopped,
-    /// The proposer has not looked up its reservation, so it waits for the next command.
+    /// The proposer did not look up the reservation, so the attempt waits for the next command.
     Unverified,
 }
 
@@ -62,7 +62,7 @@ impl ApplyContext<'_, '_> {
         store::write_note(self.change, kind::BILL, &key, &places)
     }
 
-    /// Checks an attempt that has just begun, so that its client learns of a hold at once.
+    /// Checks a new attempt, so that the client sees a hold immediately.
     pub(super) fn check_new(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
         if !self.course.has_checks {
             return Ok(());
@@ -91,7 +91,7 @@ impl ApplyContext<'_, '_> {
         }
 
         if is_closed {
-            // A reservation cannot be reopened. Another attempt makes a new one.
+            // A reservation cannot be reopened. A retry creates a new one.
             let name = attempt.end_to_end();
             self.give_up(&mut attempt, Status::Failed, Some(Reason::words(CLOSED)))?;
             self.find(format!(
@@ -170,7 +170,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Ends the hold of an attempt, and its alarm. The caller writes the attempt.
+    /// Releases an attempt's hold and clears its alarm. The caller must write the attempt.
     pub(super) fn release(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
         if attempt.is(Mark::Held) {
             store::delete_note(self.change, kind::HELD, &attempt.id.to_string())?;
@@ -183,8 +183,8 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Records the rejection of a settled attempt. It may concern a second copy of the file, so the attempt stays settled, and its
-    /// source is not credited, until the money is back or an operator resolves it.
+    /// Records the rejection of a settled attempt. It may apply to a second copy of the file, so the attempt stays
+    /// settled and its source is not credited until the funds are returned or an operator resolves it.
     pub(super) fn dispute(&self, attempt: &mut Attempt, refused: &Refused) -> Result<(), SqlError> {
         if refused.cause == Cause::Account {
             self.block_account(attempt, &refused.reason)?;
@@ -197,7 +197,7 @@ impl ApplyContext<'_, '_> {
         self.mark_held(attempt, reason)
     }
 
-    /// Ends a dispute as an operator says.
+    /// Resolves a dispute with the outcome given by an operator.
     pub(super) fn end_dispute(
         &mut self,
         mut attempt: Attempt,

@@ -1,7 +1,7 @@
 //! The invariants of attempts, their ledger entries, and files.
 //!
-//! They constrain what one change does, not the rows that it finds, so neither a bank's answer nor a row written by an older version can
-//! violate them.
+//! They constrain each transition, not the existing rows, so neither a bank response nor a row written by an older
+//! version can violate them.
 
 use super::matching::sum;
 use crate::{
@@ -9,7 +9,8 @@ use crate::{
     types::{FileState, Status},
 };
 
-/// Checks an attempt's change of status. The changes that SQL statements make have their precondition in the `WHERE` clause.
+/// Asserts that an attempt's status transition is allowed. Transitions made in SQL have their precondition in the
+/// `WHERE` clause instead.
 pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
     use Status::*;
 
@@ -19,10 +20,10 @@ pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
         Created | Batched => false,
         AwaitingApproval => from == Approved,
         Approved => from == AwaitingApproval && attempt.needs == 0,
-        // After a restore, the bank may know an attempt that has not left according to the tables.
+        // After a restore, the bank may report an attempt that the tables show as unsent.
         Sent => from < Sent,
         Accepted => from == Sent,
-        // The bank may pay an attempt that had ended otherwise.
+        // The bank may pay an attempt that had already ended as unpaid.
         Settled => from >= Sent,
         Returned => from == Settled,
         Failed => !from.is_unpaid(),
@@ -37,8 +38,8 @@ pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
     );
 }
 
-/// Checks a ledger entry against the status that its attempt is about to leave. So a reservation ends once, and only money that has left
-/// comes back.
+/// Asserts that a ledger entry fits the attempt's status before the transition. This ensures that a reservation is
+/// closed only once, and that only paid funds are returned.
 pub(super) fn assert_step(attempt: &Attempt, step: Step) {
     let status = attempt.status;
     let is_allowed = match step {
@@ -57,7 +58,7 @@ pub(super) fn assert_step(attempt: &Attempt, step: Step) {
     );
 }
 
-/// Checks that a statement line is fully accounted for by the attempts that it is matched to and the bank's charges.
+/// Asserts that a statement line equals its matched attempts plus the bank's charges.
 pub(super) fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: i64) {
     let total = sum(attempts);
     assert!(
@@ -66,7 +67,7 @@ pub(super) fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: 
     );
 }
 
-/// Checks a file's change of state. It only goes back when an operator has reported the file as lost.
+/// Asserts that a file's state transition is allowed. It moves backward only when an operator reports the file as lost.
 pub(super) fn assert_file_transition(id: &str, from: FileState, to: FileState) {
     use FileState::*;
 

@@ -1,4 +1,5 @@
-//! Books the lines and balances of statements. So the ledger's account for a bank account always says what the bank says.
+//! Books statement lines and balances, so that the ledger account for a bank account always matches the bank's
+//! statements.
 
 use super::{
     ApplyContext,
@@ -19,7 +20,7 @@ use holdfast_money::Currency;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The number of unmatched lines of each kind that are looked at again after an answer.
+/// The number of unmatched lines of each kind that are retried after a bank response.
 const MATCHED_AGAIN: i64 = 200;
 
 impl ApplyContext<'_, '_> {
@@ -30,7 +31,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Finds our account by the name that a bank has for it.
+    /// Finds our account by the identifier that the bank uses for it.
     fn account_named(
         &mut self,
         name: &str,
@@ -116,7 +117,7 @@ impl ApplyContext<'_, '_> {
         }
         match self.line(&line.id)? {
             None => {}
-            // The statement's line takes the place of the notification's.
+            // A statement line replaces the corresponding notification line.
             Some((line_state::DISMISSED, _)) if !line.is_notification => {}
             Some((_, Some(open))) if open.line.is_notification && !line.is_notification => {}
             Some((_, open)) => {
@@ -156,7 +157,7 @@ impl ApplyContext<'_, '_> {
         Ok(Effect::Unmatched)
     }
 
-    /// Marks the attempts that a debit names and does not fit, so that none of them is tried again.
+    /// Marks the attempts that a mismatched debit refers to, so that none of them is retried.
     fn suspect(&mut self, line: &Line) -> Result<(), SqlError> {
         for end in line.ends.iter().filter(|_| line.amount < 0) {
             if let Some(mut attempt) = store::attempt_by_end_to_end(self.tables(), end)? {
@@ -175,7 +176,8 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Books a matched line from the bank's account or from suspense, and tells its attempts. Returns true if that was new to any.
+    /// Books a matched line from the bank account or from suspense, and updates its attempts. Returns true if any
+    /// attempt changed.
     fn settle_line(
         &mut self,
         account: &str,
@@ -235,7 +237,7 @@ impl ApplyContext<'_, '_> {
         )
     }
 
-    /// Matches the latest unmatched lines that can be matched now. Returns their number.
+    /// Retries matching the latest unmatched lines. Returns the number matched.
     pub(super) fn match_again(&mut self) -> Result<usize, SqlError> {
         self.read_accounts()?;
         let mut count = 0;
@@ -299,7 +301,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.close_line(&line)?)
     }
 
-    /// Matches a line to the file or the payouts that an operator names.
+    /// Matches a line to the file or payouts specified by an operator.
     fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
         let elsewhere =
             |name: &str| conflict(format!("{name} does not belong to account `{account}`"));
@@ -321,7 +323,7 @@ impl ApplyContext<'_, '_> {
             }
             attempts.push(attempt);
         }
-        // The operator says that a credit is a return, so the bank may have kept a part of it.
+        // The operator has identified a credit as a return, so the bank may have deducted charges.
         Ok(fit(
             attempts,
             &Line {
@@ -337,7 +339,7 @@ impl ApplyContext<'_, '_> {
             return Ok(Effect::Unmatched);
         };
         let known = *self.statements(&account)?;
-        // Statements of one day without numbers are put in order by their balances.
+        // Unnumbered statements of the same day are ordered by their balances.
         let is_before =
             |first: Balance, second: Balance, link: Option<Balance>, other: Balance| match (
                 first.date,

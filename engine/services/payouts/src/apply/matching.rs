@@ -1,4 +1,4 @@
-//! Finds the attempts that a line of a statement is for. Only a match that is sure counts; the rest is left to people.
+//! Matches statement lines to attempts. Only unambiguous matches are applied; the rest need manual review.
 
 use super::ApplyContext;
 use crate::{
@@ -13,35 +13,36 @@ use std::{
     ops::RangeInclusive,
 };
 
-/// The most that a bank is believed to keep of one payment as its charges, in the currency's main unit.
+/// The maximum bank charges tolerated on one payment, in major currency units.
 const MAX_CHARGES: i64 = 100;
-/// The days around a file's date on which a line without references may be its debit.
+/// The window, in days around a file's date, in which a line without references may be its debit.
 const DAYS_AROUND: RangeInclusive<i64> = -2..=3;
-/// The number of the latest files, and of returns, that such a line is compared with.
+/// The number of recent files, and of returns, compared with such a line.
 const LOOKED_AT: i64 = 200;
 
-/// The things that one command has read or written already.
+/// Per-command cache of data already read or written.
 #[derive(Default)]
 pub(super) struct Memo {
     pub used: BTreeSet<String>,
     pub accounts: Option<Vec<Account>>,
     pub statements: BTreeMap<String, Statements>,
-    /// The latest files that await their debit, and the sums of each that a bank may book.
+    /// The latest files awaiting their debit, and the totals that a bank may book for each.
     files: Option<Vec<FileRow>>,
     sums: BTreeMap<i64, Vec<i64>>,
 }
 
 pub(super) enum Match {
-    /// The attempts, and the part of the line that the bank has kept.
+    /// The matched attempts, and the charges that the bank deducted.
     Attempts(Vec<Attempt>, i64),
-    /// It is a charge of the bank.
+    /// The line is a bank charge.
     Charge,
-    /// It names a payout or a file, and does not fit it for this reason.
+    /// The line refers to a payout or file but does not match it, for the given reason.
     Suspect(String),
     Foreign,
 }
 
-/// Returns the parts of a file that a bank may book as one line: with or without what it has rejected, and for ACH each batch by itself.
+/// Returns the subsets of a file that a bank may book as one line: with or without rejected attempts, and for ACH each
+/// batch separately.
 fn parts<'a>(file: &FileRow, attempts: &'a [Attempt]) -> Vec<Vec<&'a Attempt>> {
     let classes: &[Option<bool>] = if file.scheme.is_ach() {
         &[None, Some(false), Some(true)]
@@ -81,7 +82,7 @@ impl ApplyContext<'_, '_> {
                 })?,
             }
         }
-        // A payout to another account of ours is a foreign credit there.
+        // A payout to another of our accounts is an unrelated credit on that account.
         named.retain(|it| {
             self.terms(&it.rail)
                 .is_ok_and(|terms| terms.account.id == account)
@@ -105,11 +106,11 @@ impl ApplyContext<'_, '_> {
         let is_return = line.returned.is_some()
             || line.amount > 0 && line.text.to_ascii_uppercase().contains("RETURN");
         match file.filter(|file| file.account.id == account && line.amount < 0) {
-            // The charge for a payment may come as a line of its own, with the payment's references.
+            // The charge for a payment may arrive as a separate line with the payment's references.
             _ if line.is_charge && line.amount < 0 && sum(&named) > -line.amount => {
                 Ok(Match::Charge)
             }
-            // Those who pay us choose their own end-to-end ids, which may equal ours.
+            // Incoming payments carry their senders' end-to-end ids, which may collide with ours.
             _ if line.amount > 0 && !is_return && named.iter().any(|it| !it.status.is_unpaid()) => {
                 Ok(Match::Foreign)
             }
@@ -122,7 +123,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Matches a line that stands for a whole file.
+    /// Matches a line that covers a whole file.
     pub(super) fn match_file(&mut self, file: &FileRow, line: &Line) -> Result<Match, SqlError> {
         let attempts = self.attempts_in(file)?;
         let parts = parts(file, &attempts);
@@ -133,7 +134,7 @@ impl ApplyContext<'_, '_> {
             return Ok(Match::Attempts(part.iter().copied().cloned().collect(), 0));
         }
         Ok(match sum(parts[0].iter().copied()) {
-            // Its statement has come first.
+            // The statement arrived before this notification.
             0 if line.is_notification => Match::Attempts(Vec::new(), 0),
             open => Match::Suspect(format!(
                 "it is for the file {}, of which {} is to be debited",
@@ -143,7 +144,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Matches a line without references to the only file of those days that has its sum.
+    /// Matches a line without references to a file, if exactly one file in the date window has that total.
     fn match_sum(&mut self, account: &str, line: &Line) -> Result<Match, SqlError> {
         let sql = "SELECT place, body FROM payouts_files WHERE awaits_debit = 1 ORDER BY place DESC LIMIT ?1";
         let files = match self.memo.files.take() {
@@ -185,7 +186,8 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Matches a credit to one or all ACH returns that no statement has shown. Among equal ones, it does not matter which.
+    /// Matches a credit to one or all ACH returns not yet seen on a statement. Returns of equal amount are
+    /// interchangeable.
     fn match_returns(&self, account: &str, line: &Line) -> Result<Match, SqlError> {
         let mut owed = Vec::new();
         for terms in self
@@ -211,12 +213,12 @@ impl ApplyContext<'_, '_> {
     }
 }
 
-/// Returns the most that a bank is believed to keep of a payment as its charges.
+/// Returns the maximum bank charges tolerated on a payment.
 pub(super) fn max_charges(amount: i64, currency: Currency) -> i64 {
     (MAX_CHARGES * 10_i64.pow(currency.exponent())).min(amount / 2)
 }
 
-/// Checks that a line can be for these attempts.
+/// Checks whether a line matches these attempts.
 pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
     attempts.sort_by_key(|it| it.id);
     attempts.dedup_by_key(|it| it.id);

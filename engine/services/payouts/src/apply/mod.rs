@@ -1,4 +1,4 @@
-//! Commands: pure functions of the tables and the command.
+//! Applies commands, as pure functions of the tables and the command.
 
 mod answers;
 mod booking;
@@ -26,14 +26,14 @@ use crate::{
 use bytes::Bytes;
 use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError, params};
 
-/// The most payouts that one command works on, besides those of one file.
+/// The maximum number of payouts that one command processes, plus those of one file.
 pub(crate) const AT_ONCE: usize = 2_000;
-/// The most seconds by which a node that plans may be ahead of the leader.
+/// The maximum seconds by which a planning node's clock may be ahead of the leader's.
 const MAX_LEAD: i64 = 3_600;
-/// The most findings that one command makes.
+/// The maximum number of findings that one command records.
 const MAX_FINDINGS: usize = 20;
 
-/// The service of tables.
+/// The payouts state machine, implemented as a table service.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Payouts {
     /// A planted bug.
@@ -84,12 +84,12 @@ impl Service for Payouts {
     }
 }
 
-/// One command at work.
+/// The state for applying one command.
 struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
     /// The proposer's clock.
     clock: i64,
-    /// The same, or the last noted time if the clock is in doubt.
+    /// The proposer's clock, or the last recorded time if that clock is suspect.
     now: i64,
     actor: String,
     planner: Planner<'b>,
@@ -128,7 +128,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         **self.change
     }
 
-    /// Returns false while a bug is planted: that is for the simulator's checkers to find.
+    /// Returns false while a bug is planted, so that the simulator's checkers have to detect it.
     fn asserts_invariants(&self) -> bool {
         !holdfast_planted::ENABLED || self.mutant.is_none()
     }
@@ -141,14 +141,14 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             .ok_or(SqlError::QueryReturnedNoRows)
     }
 
-    /// Refuses while no file may leave.
+    /// Fails while payouts are paused.
     fn check_brake(&self) -> Applied {
         self.course
             .brake(self.clock)
             .map_or(Ok(()), |brake| Err(conflict(brake)))
     }
 
-    /// Refuses to plan by a clock that is in doubt.
+    /// Fails if the proposer's clock is suspect, so that nothing is scheduled by it.
     fn check_clock(&self) -> Applied {
         let logged = (self.change.time().as_nanos() / 1_000_000_000).cast_signed();
         if self.clock > logged + MAX_LEAD {
@@ -164,7 +164,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         }
     }
 
-    /// Notes something for a person. The same text is noted once.
+    /// Records a finding for an operator. Identical texts are recorded once.
     fn find(&mut self, text: String) -> Result<(), SqlError> {
         if self.findings < MAX_FINDINGS {
             let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
@@ -205,7 +205,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 outcome,
                 note,
             } => {
-                // An end-to-end id names an attempt that need not be the one that counts.
+                // An end-to-end id may identify an attempt other than the current one.
                 let named = store::attempt_by_end_to_end(self.tables(), &payout)?
                     .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
                 self.with(&payout, |context, it| {

@@ -1,4 +1,4 @@
-//! The life of an attempt at the bank. News only ever moves it forward, so their order does not matter.
+//! Applies bank statuses to attempts. Statuses only move an attempt forward, so their order does not matter.
 
 use super::{AT_ONCE, ApplyContext, invariants};
 use crate::{
@@ -14,9 +14,9 @@ use crate::{
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The time in which a statement is to show what a bank has reported, and in which a bank is to answer when nothing else says so.
+/// The time allowed for a reported payment to appear on a statement. Also the default timeout for a bank response.
 const RESPONSE_TIMEOUT: i64 = 5 * DAY;
-/// The most attempts of a payout that begin without a client's request.
+/// The maximum number of automatic retries of a payout.
 const MAX_REROUTINGS: usize = 3;
 
 impl ApplyContext<'_, '_> {
@@ -27,7 +27,7 @@ impl ApplyContext<'_, '_> {
         (attempt.status, attempt.since) = (status, self.now);
     }
 
-    /// Writes an attempt. One that has ended is due for as long as statements owe a line of it.
+    /// Writes an attempt. A finished attempt keeps a due time while a statement line for it is outstanding.
     pub(super) fn save(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
         let (is_debited, is_credited) = (attempt.is(Mark::Debited), attempt.is(Mark::Credited));
         let is_owed = match attempt.status {
@@ -48,19 +48,19 @@ impl ApplyContext<'_, '_> {
         attempt.update(self.change)
     }
 
-    /// Takes in news of an attempt. Returns true if they were new.
+    /// Applies a bank status to an attempt. Returns whether the attempt changed.
     pub(super) fn hear(&mut self, attempt: Attempt, news: &News) -> Result<bool, SqlError> {
         self.hear_and_mark(attempt, news, None)
     }
 
-    /// The same for news from a statement, whose line is noted by a mark.
+    /// Applies a bank status from a statement, recording the line with `mark`.
     pub(super) fn hear_and_mark(
         &mut self,
         mut attempt: Attempt,
         news: &News,
         mark: Option<Mark>,
     ) -> Result<bool, SqlError> {
-        // The bank knows the attempt, so it has the file.
+        // The bank reported on the attempt, so it has received the file.
         if let (Status::Batched, Some(file)) = (attempt.status, attempt.file) {
             self.hand_over(&mut store::file(self.tables(), file)?)?;
             attempt = store::attempt(self.tables(), attempt.id)?.unwrap_or(attempt);
@@ -141,7 +141,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Books the return of a settled attempt. One that gives no other reason confirms an earlier rejection.
+    /// Books the return of a settled attempt. A return without a different reason confirms an earlier rejection.
     fn take_return(&mut self, it: &mut Attempt, refused: &Refused) -> Result<(), SqlError> {
         self.book(it, Step::Return)?;
 
@@ -155,7 +155,7 @@ impl ApplyContext<'_, '_> {
         self.end(it, Status::Failed, &Refused { reason, cause })
     }
 
-    /// Holds the later attempt of a payout if an earlier one may be paid, and tells a person.
+    /// Holds a payout's later attempts if an earlier one may have been paid, and records a finding.
     pub(super) fn doubt(&mut self, it: &Attempt) -> Result<(), SqlError> {
         if !it.is_in_doubt() || !it.status.is_unpaid() {
             return Ok(());
@@ -171,7 +171,7 @@ impl ApplyContext<'_, '_> {
             if other.status < Status::Batched {
                 other.needs = other.needs.max(1);
                 other.more.approvals.clear();
-                // The approval that this asks for also answers the check.
+                // The approval required here also waives this hold in the check.
                 if self.course.has_checks {
                     other.more.holds.push(Hold::OutstandingDebit);
                 }
@@ -184,7 +184,8 @@ impl ApplyContext<'_, '_> {
         self.find(text)
     }
 
-    /// Takes in news of an attempt that has no end yet. After a restore, that may be one which has not left as far as the tables know.
+    /// Applies a bank status to an unfinished attempt. After a restore, the tables may still show that attempt as
+    /// unsent.
     fn advance(&mut self, it: &mut Attempt, news: &News) -> Result<(), SqlError> {
         if it.status < Status::Sent {
             self.set_status(it, Status::Sent);
@@ -209,9 +210,10 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Ends an attempt that the bank has rejected or returned, and draws the consequences of the reason.
+    /// Ends an attempt that the bank rejected or returned. Depending on the reason, blocks the account or reroutes the
+    /// payout.
     fn end(&mut self, it: &mut Attempt, status: Status, refused: &Refused) -> Result<(), SqlError> {
-        // A client that has been told of the end may have paid otherwise.
+        // A client that has already seen the failure may have paid by other means.
         let may_go_on = !it.status.is_unpaid()
             && !it.is_in_doubt()
             && it.is(Mark::Counts)
@@ -242,7 +244,8 @@ impl ApplyContext<'_, '_> {
         store::write_note(self.change, Notice::KIND, &notice.id, &notice)
     }
 
-    /// Begins another attempt if a rail can carry it. It needs no new approval, since payee and amount stay.
+    /// Starts another attempt if a rail is available. It needs no new approval, since the payee and amount are
+    /// unchanged.
     fn reroute(
         &mut self,
         it: &mut Attempt,
@@ -288,7 +291,7 @@ impl ApplyContext<'_, '_> {
         )
     }
 
-    /// Ends an attempt without the bank's word, and releases its reservation.
+    /// Ends an attempt without a bank response, and releases its reservation.
     pub(super) fn end_here(
         &mut self,
         it: &mut Attempt,
@@ -299,7 +302,7 @@ impl ApplyContext<'_, '_> {
         self.give_up(it, status, reason)
     }
 
-    /// The same for one that has no reservation.
+    /// Ends an attempt that has no reservation, without a bank response.
     pub(super) fn give_up(
         &mut self,
         it: &mut Attempt,
@@ -312,7 +315,7 @@ impl ApplyContext<'_, '_> {
         self.save(it)
     }
 
-    /// Settles an attempt that the bank has paid although it had ended otherwise, and stops a later one if it can.
+    /// Settles an attempt that the bank paid after it had ended as unpaid, and cancels a later attempt if possible.
     pub(super) fn revive(&mut self, it: &mut Attempt) -> Result<(), SqlError> {
         let mut text = format!(
             "the bank has paid {}, which was {} here. It is settled now",
@@ -353,7 +356,7 @@ impl ApplyContext<'_, '_> {
         self.find(text)
     }
 
-    /// Settles ACH payouts whose day is over: that scheme reports only failures.
+    /// Settles ACH payouts whose settlement day has passed, since ACH reports only failures.
     pub(super) fn end_silence(&mut self) -> Applied<Done> {
         let is_planted = planted!(self.mutant, SilenceIsFailure);
         let rails = self

@@ -1,4 +1,4 @@
-//! The things that clients do with payouts.
+//! Client commands on payouts.
 
 use super::{AT_ONCE, ApplyContext};
 use crate::{
@@ -15,7 +15,7 @@ use holdfast_money::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The actor at a node without API keys.
+/// The actor on a node without API keys.
 const ANONYMOUS: &str = "anonymous";
 
 impl ApplyContext<'_, '_> {
@@ -67,7 +67,7 @@ impl ApplyContext<'_, '_> {
         Ok(done)
     }
 
-    /// Begins an attempt with this id, for the order with this code and source, and has its amount reserved.
+    /// Creates attempt `id` for the order with the given code and source, and requests its reservation.
     pub(super) fn begin(
         &mut self,
         id: i64,
@@ -92,7 +92,7 @@ impl ApplyContext<'_, '_> {
             fee: plan.fee,
             needs: plan.needs,
             earliest: spec.on.map_or(0, Date::number),
-            // By a clock that is in doubt, the departure could be years away.
+            // With a suspect clock, the planned departure could be years away.
             due: Some(if self.now == self.clock {
                 plan.slot.departs
             } else {
@@ -123,7 +123,7 @@ impl ApplyContext<'_, '_> {
         self.book(&attempt, Step::Reserve)
     }
 
-    /// Finds a payout and acts on the attempt that counts. The action says whether it has changed anything.
+    /// Finds a payout and applies `act` to its current attempt. `act` returns whether it changed anything.
     pub(super) fn with(
         &mut self,
         payout: &str,
@@ -138,7 +138,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Acts on a payout, or on a part of a list. An action must write nothing before it refuses.
+    /// Applies `act` to a payout or to one chunk of a list. `act` must not write anything before it fails.
     pub(super) fn each(
         &mut self,
         targets: Targets,
@@ -167,7 +167,7 @@ impl ApplyContext<'_, '_> {
                 Err(why) => (done.left, rejection) = (done.left + 1, rejection.or(Some(why))),
             }
         }
-        // The reason is worth more than a count of nothing.
+        // If nothing changed, the error is more useful than a count of 0.
         match rejection {
             Some(why) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
                 Err(conflict(why.words()))
@@ -176,7 +176,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Approves a payout of a list. A hold needs a decision of its own.
+    /// Approves a payout as part of a list. A held payout must be approved individually.
     pub(super) fn approve_in_list(&mut self, attempt: Attempt) -> Applied<bool> {
         if attempt.is(Mark::Held) && attempt.needs > 0 {
             return Err(conflict(health::describe_hold(self.tables(), &attempt)?));
@@ -311,7 +311,7 @@ impl ApplyContext<'_, '_> {
         Ok(true)
     }
 
-    /// Takes an operator's word for what the bank has done.
+    /// Applies a bank outcome reported by an operator.
     pub(super) fn resolve(
         &mut self,
         mut attempt: Attempt,
@@ -331,7 +331,7 @@ impl ApplyContext<'_, '_> {
             (Outcome::Settled, Status::Settled)
             | (Outcome::Failed, Status::Failed)
             | (Outcome::Returned, Status::Returned) => Ok(false),
-            // After a restore, the bank may have paid one that has not left as far as the tables know.
+            // After a restore, the bank may have paid an attempt that the tables show as unsent.
             (Outcome::Settled, _)
                 if is_at_bank || status == Status::AwaitingApproval && self.course.was_restored =>
             {
@@ -356,7 +356,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Takes an operator's word on an attempt of which the bank has said two things.
+    /// Applies an operator's decision to an attempt with conflicting bank reports.
     fn end_doubt(&mut self, mut attempt: Attempt, outcome: Outcome) -> Applied<bool> {
         attempt.unmark(Mark::Suspect);
         match outcome {

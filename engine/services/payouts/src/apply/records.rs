@@ -1,4 +1,4 @@
-//! Changes of records.
+//! Creates, updates and deletes records.
 
 use super::ApplyContext;
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
 use holdfast_tables::{SqlError, params};
 use serde_json::{Map, Value};
 
-/// The members that fix where money comes from. They cannot change once a record has been used.
+/// The fields that determine the source of funds. They are immutable once a record has been used.
 const FIXED: [&str; 6] = [
     "account",
     "scheme",
@@ -123,7 +123,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Checks a rail, and moves the payouts that wait for it to its next departure.
+    /// Validates a rail, and reschedules its waiting payouts to its next departure.
     fn check_rail(&self, rail: Rail) -> Applied {
         self.check_clock()?;
         let name = rail
@@ -179,7 +179,7 @@ impl ApplyContext<'_, '_> {
         Ok(store::note::<bool>(self.tables(), kind::USED, &format!("{kind}:{id}"))?.is_some())
     }
 
-    /// Notes that a rail or an account has been used.
+    /// Records that a rail or an account has been used.
     pub(super) fn note_use(&mut self, kind: &str, id: &str) -> Result<(), SqlError> {
         let name = format!("{kind}:{id}");
         if self.memo.used.insert(name.clone()) {

@@ -1,4 +1,4 @@
-//! Keeps restored tables from sending again what has left since their backup was taken.
+//! Prevents restored tables from resending payouts that were sent after the backup was taken.
 
 use super::ApplyContext;
 use crate::{
@@ -10,13 +10,13 @@ use crate::{
 };
 use holdfast_tables::SqlError;
 
-/// The ACH trace numbers that a restore skips, since some may have been given after the backup.
+/// The number of ACH trace numbers that a restore skips, since some may have been assigned after the backup.
 const SKIPPED_TRACES: i64 = 1_000_000;
-/// The most days by which a file leaves before its banking day, as before a long weekend.
+/// The maximum number of days a file is sent ahead of its banking day, such as before a long weekend.
 const DAYS_AHEAD: i64 = 5;
 
 impl ApplyContext<'_, '_> {
-    /// Pauses, and puts the files that had not left in doubt. No copy of them is moved until an operator says so.
+    /// Pauses payouts and marks unsent files as in doubt. None of them is delivered until an operator resolves it.
     pub(super) fn restored(&mut self) -> Result<(), SqlError> {
         (self.course.is_restored, self.course.was_restored) = (true, true);
         self.course.traces += SKIPPED_TRACES;
@@ -28,7 +28,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Lets files leave again. After a restore, the payouts that may have left since the backup need an approval first.
+    /// Resumes sending. After a restore, payouts that may have been sent since the backup need an approval first.
     pub(super) fn resume(&mut self) -> Result<(), SqlError> {
         (self.course.is_paused, self.now) = (false, self.clock);
         self.course.seen = self.course.seen.map(|_| self.clock);
@@ -47,7 +47,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Remembers an attempt that a bank knows and these tables do not, since a client or a retry may begin it again.
+    /// Records an attempt that the bank reported but the tables lack, since a client or a retry may recreate it.
     pub(super) fn note_forgotten(&self, about: &About) -> Result<(), SqlError> {
         let name = match about {
             _ if !self.course.was_restored => None,
@@ -67,7 +67,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Returns true if a bank has had the attempt that is about to begin, and tells the operator.
+    /// Returns true, and records a finding, if the bank already received the attempt that is about to be created.
     pub(super) fn was_forgotten(
         &mut self,
         code: &str,

@@ -1,4 +1,4 @@
-//! Messages of ISO 20022.
+//! ISO 20022 messages.
 
 use super::{Draft, Heard, Item, statement};
 use crate::{
@@ -50,7 +50,7 @@ pub(super) fn write(
              payee,
              reference,
          }| Transfer {
-            // It must differ from those of all other senders, and a payout's id may be `1`.
+            // A UETR must be unique across all senders, but a payout id may be as simple as `1`.
             uetr: (!file.scheme.is_sepa())
                 .then(|| xxh3_128(format!("{} {}", first.id, attempt.end_to_end()).as_bytes())),
             end_to_end: attempt.end_to_end(),
@@ -201,7 +201,7 @@ fn status(it: iso::Status) -> Option<Fact> {
     };
     Some(match (is_of_one, news) {
         (true, news) => Fact::Attempt { about, news },
-        // The account that a whole file is rejected for is ours.
+        // If a whole file is rejected because of an account, that account is ours.
         (
             false,
             News::Rejected(Refused {

@@ -1,4 +1,5 @@
-//! The one interface between the service and the schemes: a file is written from its attempts, and an answer is read into facts.
+//! The interface between the service and the payment schemes: writes a file from its attempts, and parses a bank
+//! response into facts.
 
 mod ach;
 mod iso;
@@ -15,18 +16,18 @@ use holdfast_tables::{Reader, SqlError};
 use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
 
-/// An attempt as a file has it.
+/// An attempt as it appears in a file.
 pub(crate) struct Item {
     pub attempt: Attempt,
     pub payee: Payee,
     pub reference: Option<String>,
 }
 
-/// All that a file is written from.
+/// All inputs for writing a file.
 pub(crate) struct Draft {
     pub file: FileRow,
     pub items: Vec<Item>,
-    /// For a recall: the file that had the attempt.
+    /// For a recall, the file that contained the attempt.
     pub original: Option<FileRow>,
 }
 
@@ -93,20 +94,20 @@ pub(crate) fn inflate(deflated: &[u8]) -> io::Result<Vec<u8>> {
         .map(|_| bytes)
 }
 
-/// Returns the first 16 digits of the SHA-256.
+/// Returns the first 16 hex digits of the SHA-256.
 pub(crate) fn hash(bytes: &[u8]) -> String {
     HEXLOWER.encode(&digest(&SHA256, bytes).as_ref()[..8])
 }
 
-/// An answer that was read.
+/// A parsed bank response.
 pub(crate) struct Heard {
     pub format: String,
     pub facts: Vec<Fact>,
-    /// The records that were left out.
+    /// The errors of skipped records.
     pub faults: Vec<String>,
 }
 
-/// Reads an answer. The content tells the format.
+/// Parses a bank response, detecting the format from the content.
 pub(crate) fn read(bytes: &[u8]) -> Result<Heard, String> {
     match bytes {
         [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => {

@@ -8,10 +8,10 @@ use crate::{
 use holdfast_iso20022::{self as iso, Detail, Entry, Statement};
 use std::collections::BTreeMap;
 
-/// The most characters of a line's text.
+/// The maximum length of a line's text, in characters.
 const MAX_TEXT: usize = 500;
 
-/// Returns the booked lines of a message with this name, and the balances if it is a statement.
+/// Returns the booked lines of a message of type `name`, and the balances if it is a statement.
 pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
     let is_notification = name != "camt.053";
     let (mut facts, mut seen) = (Vec::new(), BTreeMap::<String, usize>::new());
@@ -27,7 +27,8 @@ pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
     {
         let last_day = entries.iter().filter_map(|entry| entry.date).max();
         for mut entry in entries.into_iter().filter(|entry| entry.is_booked) {
-            // Without a reference, only the balance before it tells a booking from an equal one in another statement of that day.
+            // Without a reference, only the opening balance distinguishes a booking from an identical one in another
+            // statement of the same day.
             if let Some(opening) = opening
                 .as_ref()
                 .filter(|_| !is_notification && entry.reference.is_none())
@@ -42,7 +43,7 @@ pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
                 .into_iter()
                 .filter(|line| line.amount != 0)
             {
-                // Two equal bookings are two.
+                // Identical bookings in one message are distinct, so give them different ids.
                 let equal_before = seen
                     .entry(line.id.clone())
                     .and_modify(|count| *count += 1)
@@ -50,7 +51,7 @@ pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
                 if *equal_before > 0 {
                     line.id = ids::hashed(&[&line.id, &equal_before.to_string()]);
                 }
-                // The day comes first, so that a statement changes only the end of the index.
+                // Prefix the date, so that a statement changes only the end of the index.
                 let id = format!("{:04X}{}", line.date.number().max(0), line.id);
                 facts.push(Fact::Line(Line {
                     id,
@@ -77,7 +78,8 @@ pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
     facts
 }
 
-/// Returns a line for each transaction of an entry if all have amounts, and one for what is left over. Otherwise the entry is one line.
+/// Returns one line per transaction of an entry if all have amounts, plus one for the remainder. Otherwise returns the
+/// entry as one line.
 fn lines(mut entry: Entry, account: &str) -> Vec<Line> {
     let details = std::mem::take(&mut entry.details);
     let amounts: Option<Vec<i64>> = details.iter().map(|detail| detail.amount).collect();
@@ -116,7 +118,7 @@ fn line(entry: &Entry, account: &str, amount: i64, details: &[Detail]) -> Option
     ];
     let text: String = texts.join(" ").trim().chars().take(MAX_TEXT).collect();
     let (date, name) = (entry.date?, only.and_then(|only| only.name.clone()));
-    // The ids are stored, so neither these facts nor their order may change.
+    // The ids are persisted, so the hash inputs and their order must not change.
     let identity = match only
         .and_then(|only| only.reference.as_ref())
         .or(entry.reference.as_ref())

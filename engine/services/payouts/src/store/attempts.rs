@@ -1,7 +1,8 @@
 //! Orders and their attempts.
 //!
-//! Statements that run for each attempt say `OR FAIL`. Otherwise SQLite keeps a journal for each, since it has a trigger, and ending that
-//! takes time in proportion to all that the command has changed. A command that fails is undone as a whole anyway.
+//! Statements that run once per attempt use `OR FAIL`. Otherwise SQLite opens a statement journal for each, because of
+//! the trigger, and closing it takes time proportional to everything the command has changed. A failed command is
+//! rolled back as a whole anyway.
 
 use super::{column, json};
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// A payout as it was ordered, with its id and its payee.
+/// A payout as originally requested, with its id and its payee.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Ordered {
     #[serde(rename = "wish")]
@@ -24,52 +25,52 @@ pub(crate) struct Ordered {
 }
 
 impl Ordered {
-    /// Returns true for a row of a list that had no id, and has got a hash of its content.
+    /// Returns true for an imported row that had no id and was given a hash of its content.
     pub fn has_derived_id(&self) -> bool {
         self.list.is_some() && self.spec.id.as_ref().is_some_and(|id| id.starts_with("L-"))
     }
 }
 
-/// A bit of an attempt's `marks`. Statements of SQL have these numbers, too.
+/// A bit of an attempt's `marks`. SQL statements also hard-code these values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Mark {
-    /// Its status is that of its payout.
+    /// This is the current attempt, whose status is the payout's status.
     Counts = 1,
     /// A statement shows its debit.
     Debited = 2,
-    /// A statement shows that the money has come back.
+    /// A statement shows that the funds were credited back.
     Credited = 4,
     /// Its payee is a company.
     Company = 8,
-    /// The recipient is known to have the money, so only a return can undo it.
+    /// The recipient is known to have received the funds, so only a return can undo the payment.
     Confirmed = 16,
-    /// Not the bank has ended it, but the ledger or a person.
+    /// The attempt was ended by the ledger or a user, not by the bank.
     EndedHere = 32,
     /// Its reservation was posted.
     Posted = 64,
     /// The bank has given a reason, and it was acted on.
     Explained = 128,
-    /// The bank has said that it has paid it, after it had rejected it.
+    /// The bank reported the attempt as paid after rejecting it.
     Contradicted = 256,
-    /// The bank has said that the money has come back.
+    /// The bank reported that the funds were returned.
     CameBack = 512,
-    /// A statement has a debit that names it and does not fit.
+    /// A statement has a debit that refers to the attempt but does not match it.
     Suspect = 1024,
-    /// It waits for an operator: it has failed the check, or has a `rejection`.
+    /// The attempt is waiting for an operator: it failed the check, or has a `rejection`.
     Held = 2048,
 }
 
-/// The members that few attempts have.
+/// Rarely set fields of an attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct More {
-    /// The payee, if it is not that of the order.
+    /// The payee, if it differs from the order's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payee: Option<Payee>,
-    /// The key that has asked for it, if it needs approvals.
+    /// The API key that requested the attempt, if it needs approvals.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maker: Option<String>,
-    /// The rules that want them.
+    /// The rules that require approvals.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -78,10 +79,10 @@ pub(crate) struct More {
     pub reason: Option<Reason>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recall: Option<RecallState>,
-    /// The reasons for which it is or was held.
+    /// The reasons for current and past holds.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<Hold>,
-    /// A rejection that came after it had settled, and is not resolved.
+    /// An unresolved rejection that arrived after settlement.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejection: Option<Reason>,
 }
@@ -95,9 +96,9 @@ pub(crate) struct Attempt {
     pub rail: String,
     pub amount: i64,
     pub fee: i64,
-    /// The number of approvals that it lacks.
+    /// The number of approvals still required.
     pub needs: u32,
-    /// The first banking day on which it may leave, or 0.
+    /// The first banking day on which it may be sent, or 0.
     pub earliest: i64,
     pub due: Option<i64>,
     pub arrives: i64,
@@ -263,7 +264,7 @@ pub(crate) fn attempt(tables: Reader<'_>, id: i64) -> Result<Option<Attempt>, Sq
     tables.first(select_attempts!("WHERE a.id = ?1"), [id], Attempt::from_row)
 }
 
-/// Reads the attempts of the payout at a place, the first one first.
+/// Reads the attempts of the payout with this row id, oldest first.
 pub(crate) fn attempts_of(tables: Reader<'_>, place: i64) -> Result<Vec<Attempt>, SqlError> {
     tables.all(
         select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 ORDER BY a.id"),
@@ -272,17 +273,17 @@ pub(crate) fn attempts_of(tables: Reader<'_>, place: i64) -> Result<Vec<Attempt>
     )
 }
 
-/// Selects the approved attempts of a rail that a cut looks at.
+/// A filter for the approved attempts of a rail that are eligible for the next file.
 pub(crate) struct Waiting<'a> {
     pub rail: &'a str,
-    /// The latest time of departure.
+    /// The latest departure time.
     pub until: i64,
     /// The banking day of the file.
     pub day: i64,
     pub now: i64,
 }
 
-/// Reads a page of them in the order of `(due, id)`, behind such a pair.
+/// Reads a page of eligible attempts ordered by `(due, id)`, starting after `after`.
 pub(crate) fn waiting(
     tables: Reader<'_>,
     which: &Waiting<'_>,
@@ -305,7 +306,7 @@ pub(crate) fn waiting(
     tables.all(sql, values, Attempt::from_row)
 }
 
-/// Reads an attempt that keeps a file from leaving.
+/// Reads a held attempt that blocks a file from being sent.
 pub(crate) fn held_in_file(tables: Reader<'_>, file: i64) -> Result<Option<Attempt>, SqlError> {
     let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3 AND a.marks & 2048 LIMIT 1");
     tables.first(sql, [file], Attempt::from_row)
@@ -342,7 +343,7 @@ pub(crate) fn ordered(tables: Reader<'_>, place: i64) -> Result<Ordered, SqlErro
     )
 }
 
-/// Finds the attempt that counts for a payout. The payout is named by its id, or by the end-to-end id of any attempt.
+/// Finds a payout's current attempt, by the payout id or the end-to-end id of any attempt.
 pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Attempt> {
     let place = match place_of(tables, &ids::code(name))? {
         None => attempt_by_end_to_end(tables, name)?.map(|attempt| attempt.place()),

@@ -1,4 +1,4 @@
-//! Transfers for the ledger, and its accounts.
+//! Ledger transfers and ledger accounts.
 
 use crate::ids;
 use holdfast_money::Currency;
@@ -9,11 +9,11 @@ use holdfast_tables::{Reader, Row, SqlError, params};
 pub(crate) enum Book {
     /// Our bank account, as its statements show it.
     Bank,
-    /// Money that has moved, and that no statement shows yet.
+    /// Funds that have moved but are not yet on a statement.
     Transit,
-    /// Lines of statements that match nothing.
+    /// Unmatched statement lines.
     Suspense,
-    /// The source of payouts that name none.
+    /// The default source account for payouts.
     Owed,
     Fees,
     BankFees,
@@ -31,7 +31,8 @@ impl Book {
         "equity:opening-balances:",
     ];
 
-    /// Returns its name. `owner` is the id of our account for the first three, and else the currency.
+    /// Returns the account name. `owner` is our bank account's id for the first three variants, and the currency
+    /// otherwise.
     pub fn of(self, owner: &str) -> String {
         [Book::PREFIXES[self as usize], owner].concat()
     }
@@ -52,7 +53,7 @@ impl Book {
     }
 }
 
-/// The purpose of an entry. The tables have its number, and the transfer's id follows from its name.
+/// The purpose of an entry. It is stored as its number, and the transfer id is derived from its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Reserve = 0,
@@ -61,14 +62,14 @@ pub(crate) enum Step {
     Fee = 3,
     FeeBack = 4,
     Return = 5,
-    /// A payout that counted as settled was in a file that is withdrawn.
+    /// Reverses a payout that counted as settled but whose file was withdrawn.
     Withdrawal = 6,
-    /// The bank has paid what was ended here.
+    /// The bank paid an attempt that had already been ended locally.
     Late = 7,
     Line = 8,
-    /// A line leaves suspense.
+    /// Moves a line out of suspense.
     Assignment = 9,
-    /// The bank has kept a part of a line.
+    /// The bank deducted charges from a line.
     Charge = 10,
     Opening = 11,
 }
@@ -137,7 +138,7 @@ impl Entry {
     }
 }
 
-/// Reads the entries behind one.
+/// Reads the entries after sequence number `after`.
 pub(crate) fn entries(tables: Reader<'_>, after: i64, limit: i64) -> Result<Vec<Entry>, SqlError> {
     tables.all(
         "SELECT * FROM payouts_entries WHERE sequence > ?1 ORDER BY sequence LIMIT ?2",

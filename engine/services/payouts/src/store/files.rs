@@ -1,4 +1,4 @@
-//! Files for banks.
+//! Storage of payment files.
 
 use super::{column, json};
 use crate::{
@@ -10,14 +10,14 @@ use holdfast_money::{Currency, Date};
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// A file, with all that it is written from besides its attempts.
+/// A payment file, with all inputs for writing it except its attempts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct FileRow {
     #[serde(skip)]
     pub place: i64,
     pub id: String,
     pub state: FileState,
-    /// The time of the last change of state.
+    /// The time of the last state change.
     pub since: i64,
     pub created: i64,
     pub rail: String,
@@ -30,12 +30,12 @@ pub(crate) struct FileRow {
     pub leaving: Leaving,
     pub batch_booking: bool,
     pub description: Option<String>,
-    /// The number of the account's earlier ACH files of that day.
+    /// The number of ACH files that the account created earlier that day.
     pub modifier: u32,
-    /// For a recall: the attempt, and the reason's code.
+    /// For a recall, the attempt id and the reason code.
     pub recalls: Option<(i64, String)>,
     pub name: Option<String>,
-    /// The number of times that an operator has called it lost.
+    /// The number of times an operator has reported the file as lost.
     pub round: u32,
     /// The name of the only copy that may be moved into the outbox.
     pub token: Option<String>,
@@ -49,7 +49,7 @@ impl FileRow {
         })
     }
 
-    /// Returns the day that it asks the bank to pay on: ACH names the day of arrival, and ISO 20022 that of the debit.
+    /// Returns the requested payment date: the arrival date for ACH, and the debit date for ISO 20022.
     pub fn date(&self) -> Date {
         if self.scheme.is_ach() {
             self.leaving.arrives
@@ -59,7 +59,8 @@ impl FileRow {
     }
 
     pub fn insert(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
-        // Only a file with several payouts can be one line, but ACH files hardly ever name their payouts in a statement.
+        // Matching by total is needed only for files with several payouts, and for ACH files, whose payouts are rarely
+        // identified on statements.
         let awaits_debit = self.recalls.is_none() && (self.payouts > 1 || self.scheme.is_ach());
         let sql =
             "INSERT INTO payouts_files (id, state, awaits_debit, body) VALUES (?1, ?2, ?3, ?4)";
@@ -119,7 +120,7 @@ pub(crate) fn find_file(tables: Reader<'_>, id: &str) -> Applied<FileRow> {
     })
 }
 
-/// Reads the oldest files in a state before the handover, behind a place.
+/// Reads the oldest files in a pre-handover state, with row ids above `after`.
 pub(crate) fn files_in(
     tables: Reader<'_>,
     state: FileState,
@@ -130,7 +131,7 @@ pub(crate) fn files_in(
     tables.all(sql, [state as i64, after, limit], FileRow::from_row)
 }
 
-/// Reads the compressed bytes of a file that is written.
+/// Reads the compressed content of a written file.
 pub(crate) fn content(tables: Reader<'_>, place: i64) -> Result<Option<Vec<u8>>, SqlError> {
     tables.first(
         "SELECT deflated FROM payouts_contents WHERE file = ?1",

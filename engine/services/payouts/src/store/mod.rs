@@ -1,4 +1,4 @@
-//! The rows of the tables.
+//! Row types and queries for the tables.
 
 mod attempts;
 mod entries;
@@ -15,50 +15,51 @@ use crate::types::{Notice, Payee, Record};
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The kinds of notes that the service keeps beside the clients' records.
+/// The kinds of internal notes that the service stores alongside client records.
 pub(crate) mod kind {
-    /// A rail or an account has been used, by `rail:<id>` or `account:<id>`.
+    /// Marks a rail or an account as used. Keyed by `rail:<id>` or `account:<id>`.
     pub const USED: &str = "used";
-    /// The last day on which a rail has sent, and its sum.
+    /// The last day on which a rail sent payouts, and that day's total.
     pub const SENT: &str = "sent";
-    /// The last day on which an account has sent an ACH file, and their number.
+    /// The last day on which an account sent an ACH file, and that day's file count.
     pub const ACH_FILES: &str = "ach-files";
     /// The [`Statements`](super::Statements) of an account.
     pub const STATEMENTS: &str = "statements";
-    /// The last event that a webhook has had.
+    /// The last event delivered to a webhook.
     pub const DELIVERED: &str = "delivered";
-    /// An attempt that a bank knows, and that a restore has lost.
+    /// An attempt that the bank reported but a restore has lost.
     pub const FORGOTTEN: &str = "forgotten";
-    /// The time at which a part of a list was ordered, and the number of rows that were still to come.
+    /// The time at which a list's latest chunk was imported, and the number of remaining rows.
     pub const UNFINISHED: &str = "unfinished";
     /// The ids and names of the latest files that were withdrawn after they may have reached an outbox.
     pub const WITHDRAWN: &str = "withdrawn";
-    /// The places of the latest payouts with one [`bill_key`](crate::check::bill_key).
+    /// The row ids of the latest payouts with the same [`bill_key`](crate::check::bill_key).
     pub const BILL: &str = "bill";
-    /// The reason why an attempt is held, by its id.
+    /// The reason why an attempt is held, keyed by attempt id.
     pub const HELD: &str = "held";
 }
 
-/// The state of a line that names a payout or a file and does not fit it, of another unmatched one, and of a matched one.
+/// States of a statement line. `SUSPECT` refers to a payout or file but does not match it; `FOREIGN` is any other
+/// unmatched line.
 pub(crate) mod line_state {
     pub const SUSPECT: i64 = 0;
     pub const FOREIGN: i64 = 1;
     pub const MATCHED: i64 = 2;
-    /// A line of a notification that an operator has dealt with. Its twin in a statement is still booked.
+    /// A notification line that has been resolved. The corresponding statement line is still booked.
     pub const DISMISSED: i64 = 3;
 }
 
-/// All statements of an account together.
+/// A summary of all statements of an account.
 #[derive(Clone, Copy, Debug, Default, Serialize, serde::Deserialize)]
 pub(crate) struct Statements {
-    /// The opening balance of the earliest, and the closing balance of the latest.
+    /// The opening balance of the earliest statement, and the closing balance of the latest.
     pub opening: Option<crate::fact::Balance>,
     pub closing: Option<crate::fact::Balance>,
     /// The sum of all lines.
     pub lines: i64,
 }
 
-/// A line that is not matched.
+/// An unmatched statement line.
 #[derive(Clone, Debug, Serialize, serde::Deserialize)]
 pub(crate) struct OpenLine {
     /// The id of our account.
@@ -71,7 +72,7 @@ pub(crate) fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")
 }
 
-/// Reads a column of JSON.
+/// Reads a JSON column.
 pub(crate) fn column<T: DeserializeOwned>(row: &Row<'_>, at: usize) -> Result<T, SqlError> {
     let value = row.get_ref(at)?;
     let failed = |error: Box<dyn std::error::Error + Send + Sync>| {
@@ -107,7 +108,7 @@ pub(crate) fn write_note(
         .map(drop)
 }
 
-/// Deletes a note or a record. Returns true if it was there.
+/// Deletes a note or a record. Returns true if it existed.
 pub(crate) fn delete_note(change: &Change<'_>, kind: &str, id: &str) -> Result<bool, SqlError> {
     Ok(change.execute(
         "DELETE FROM payouts_records WHERE kind = ?1 AND id = ?2",
@@ -119,7 +120,7 @@ pub(crate) fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R
     note(tables, R::KIND, id)
 }
 
-/// Reads the records behind an id.
+/// Reads the records with ids greater than `after`.
 pub(crate) fn records<R: Record>(
     tables: Reader<'_>,
     after: &str,
@@ -131,7 +132,7 @@ pub(crate) fn records<R: Record>(
     })
 }
 
-/// Returns the number of the last event.
+/// Returns the sequence number of the last event.
 pub(crate) fn last_event(tables: Reader<'_>) -> Result<i64, SqlError> {
     tables.one(
         "SELECT coalesce(max(sequence), 0) FROM payouts_events",
@@ -140,7 +141,7 @@ pub(crate) fn last_event(tables: Reader<'_>) -> Result<i64, SqlError> {
     )
 }
 
-/// Returns the number of the last entry.
+/// Returns the sequence number of the last entry.
 pub(crate) fn last_entry(tables: Reader<'_>) -> Result<i64, SqlError> {
     tables.one(
         "SELECT coalesce(max(sequence), 0) FROM payouts_entries",
@@ -149,7 +150,7 @@ pub(crate) fn last_entry(tables: Reader<'_>) -> Result<i64, SqlError> {
     )
 }
 
-/// Returns a payee with the details that its bank has asked for.
+/// Returns the payee with its bank's corrections applied.
 pub(crate) fn corrected(tables: Reader<'_>, payee: Payee) -> Result<Payee, SqlError> {
     let notice = record::<Notice>(tables, &payee.key())?;
     Ok(payee.with(

@@ -5,24 +5,24 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{borrow::Cow, fmt};
 
-/// An amount in a currency's main unit, as text: `12.50`. A JSON number is refused, since its sender may mean cents.
+/// An amount in major currency units, as a string: `12.50`. A JSON number is rejected, since the sender may mean cents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Amount(pub String);
 
 impl Amount {
-    /// Writes minor units.
+    /// Formats an amount given in minor units.
     pub fn of(minor: i64, currency: Currency) -> Amount {
         Amount(currency.major(minor).to_string())
     }
 
-    /// Reads it as minor units that are not negative.
+    /// Parses the amount into non-negative minor units.
     ///
     /// # Errors
-    /// A message that quotes it.
+    /// Returns a message that quotes the amount.
     pub fn minor(&self, currency: Currency) -> Result<i64, String> {
         let (number, decimals) = (self.0.parse::<Number>()?, currency.exponent());
-        // `1.250` may be meant as more than a thousand.
+        // In `1.250`, the point may be meant as a thousands separator.
         if number.0.scale() > decimals {
             return Err(format!(
                 "`{self}` has more than the {decimals} decimals of {currency}"

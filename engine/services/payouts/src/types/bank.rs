@@ -1,4 +1,4 @@
-//! Files to and from banks, lines of statements, and findings.
+//! Payment files, bank responses, statement lines and findings.
 
 use super::{Amount, Format};
 use holdfast_money::{Currency, Date};

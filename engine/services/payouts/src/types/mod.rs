@@ -20,19 +20,19 @@ pub(crate) use payee::{check_id, tidy, tidy_text, with_payee};
 
 use serde::Serialize;
 
-/// Returns the word by which JSON names a variant.
+/// Returns the JSON name of an enum variant.
 pub(crate) fn word(value: &impl Serialize) -> String {
     let value = serde_json::to_value(value).expect("a variant encodes");
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Writes seconds since 1970 as RFC 3339 has it.
+/// Formats a Unix time in seconds as RFC 3339.
 pub(crate) fn time(seconds: i64) -> String {
     let nanos = seconds.max(0).cast_unsigned().saturating_mul(1_000_000_000);
     holdfast_api::time::format(nanos)
 }
 
-/// Returns the day with this number.
+/// Returns the date `number` days after 1970-01-01.
 pub(crate) fn day(number: i64) -> holdfast_money::Date {
     holdfast_money::Date::new(1970, 1, 1)
         .expect("a day")

@@ -1,14 +1,14 @@
-//! The holder of a bank account, and the checks of what people type.
+//! Bank account holders, and validation of user input.
 
 use holdfast_banking as banking;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most characters of an id, and of a name or another text.
+/// The maximum length of an id, and of a name or other text, in characters.
 const MAX_ID: usize = 64;
 const MAX_TEXT: usize = 140;
 
-/// Declares a struct with the members of a [`Payee`] behind its own. `flatten` would let misspelt members pass.
+/// Declares a struct with the fields of [`Payee`] after its own. `flatten` would accept misspelt fields.
 macro_rules! with_payee {
     ($(#[$about:meta])* pub struct $name:ident { $($(#[$about_member:meta])* pub $member:ident: $type:ty,)* }) => {
         $crate::types::with_payee!(@with $(#[$about])* $name { $($(#[$about_member])* $member: $type,)* }
@@ -53,7 +53,7 @@ macro_rules! with_payee {
                 $crate::types::Payee { $($shared: self.$shared.clone(),)* }
             }
 
-            /// Sets them.
+            /// Sets the holder and the bank details.
             pub(crate) fn set_payee(&mut self, payee: $crate::types::Payee) {
                 $(self.$shared = payee.$shared;)*
             }
@@ -69,7 +69,7 @@ with_payee! {
 }
 
 impl Payee {
-    /// Checks each member, and writes it in its usual form. An empty text stays.
+    /// Validates and normalizes each field. Empty strings are kept.
     pub(crate) fn tidied(mut self) -> Result<Payee, String> {
         tidy("iban", &mut self.iban, banking::iban)?;
         tidy("bic", &mut self.bic, banking::bic)?;
@@ -88,7 +88,7 @@ impl Payee {
         self.tidied_texts()
     }
 
-    /// The same for the name and the address alone.
+    /// Validates and normalizes only the name and the address.
     pub(crate) fn tidied_texts(mut self) -> Result<Payee, String> {
         tidy("name", &mut self.name, tidy_text)?;
         tidy("street", &mut self.street, tidy_text)?;
@@ -109,7 +109,7 @@ impl Payee {
         }
     }
 
-    /// Drops empty texts.
+    /// Replaces empty strings with `None`.
     pub(crate) fn without_blanks(mut self) -> Payee {
         let Payee {
             name,
@@ -141,7 +141,7 @@ impl Payee {
         self
     }
 
-    /// Applies the members of a correction.
+    /// Applies the fields of a correction.
     pub(crate) fn with(self, correction: Payee) -> Payee {
         Payee {
             name: correction.name.or(self.name),
@@ -152,7 +152,7 @@ impl Payee {
         }
     }
 
-    /// Says what it lacks to be paid.
+    /// Returns the reason why the details are not sufficient for a payment, if any.
     pub(crate) fn lack(&self) -> Option<&'static str> {
         let has_bank = self.routing.is_some() || self.bic.is_some();
         Some(match (&self.iban, &self.account_number) {
@@ -166,12 +166,12 @@ impl Payee {
         })
     }
 
-    /// Returns true if it has enough of an address for a bank.
+    /// Returns true if the address is complete enough for a bank.
     pub(crate) fn has_address(&self) -> bool {
         self.town.is_some() && self.country.is_some()
     }
 
-    /// Names the bank account: its IBAN, or its bank and its number.
+    /// Returns the key of the bank account: its IBAN, or its bank and account number.
     pub fn key(&self) -> String {
         let bank = self.routing.as_deref().or(self.bic.as_deref());
         let parts = || {
@@ -185,7 +185,7 @@ impl Payee {
     }
 }
 
-/// Checks a member unless it is missing or empty. The message names it.
+/// Validates and normalizes a field, unless it is missing or empty. The error names the field.
 pub(crate) fn tidy(
     name: &str,
     member: &mut Option<String>,
@@ -200,7 +200,7 @@ pub(crate) fn tidy(
     Ok(())
 }
 
-/// Puts a text on one line.
+/// Collapses text to a single line, and checks its length.
 pub(crate) fn tidy_text(text: &str) -> Result<String, String> {
     let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
     let line = words
@@ -215,7 +215,7 @@ pub(crate) fn tidy_text(text: &str) -> Result<String, String> {
     }
 }
 
-/// Checks an id.
+/// Validates an id.
 pub(crate) fn check_id(id: &str) -> Result<(), String> {
     let is_good = |letter: char| letter.is_alphanumeric() || "-_.:/@#+ ".contains(letter);
     let has_ends = id.starts_with(char::is_alphanumeric) && !id.ends_with(' ');

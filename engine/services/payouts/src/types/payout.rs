@@ -38,7 +38,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// All, in the order of their numbers.
+    /// All statuses, in numeric order.
     pub const ALL: [Status; 11] = [
         Status::Created,
         Status::AwaitingApproval,
@@ -53,7 +53,7 @@ impl Status {
         Status::Rerouted,
     ];
 
-    /// Returns true if it is known that the recipient does not have the money.
+    /// Returns true if the recipient is known not to have the funds.
     pub fn is_unpaid(self) -> bool {
         self > Status::Settled
     }
@@ -128,7 +128,7 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// A reason without a code.
+    /// Creates a reason without a code.
     pub(crate) fn words(text: impl Into<String>) -> Reason {
         Reason {
             code: None,

@@ -1,4 +1,4 @@
-//! The records from which payouts are made: our accounts, their rails, recipients, rules and webhooks.
+//! Configuration records for payouts: our accounts, their rails, recipients, rules and webhooks.
 
 use super::{Amount, Payee, Status, tidy, tidy_text, with_payee};
 use holdfast_banking::{Calendar, TimeOfDay};
@@ -7,25 +7,25 @@ use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// A record that clients set. A change has the members to set. The others stay, and an empty text removes one.
+/// A client-managed record. An update contains only the fields to set, and an empty string clears a field.
 pub trait Record:
     Serialize + DeserializeOwned + JsonSchema + Default + Send + Sync + 'static
 {
-    /// The name of its kind, in the tables and in messages.
+    /// The name of the record kind, used in the tables and in messages.
     const KIND: &'static str;
 
-    /// Its id.
+    /// Returns the record id.
     fn id(&self) -> &str;
 
-    /// Checks the members of a change, and writes them in their usual form.
+    /// Validates and normalizes the fields of an update.
     ///
     /// # Errors
-    /// A message that names the member.
+    /// Returns a message that names the field.
     fn tidy(&mut self) -> Result<(), String> {
         Ok(())
     }
 
-    /// Removes what readers must not see.
+    /// Redacts secrets.
     fn hide(&mut self) {}
 }
 
@@ -274,7 +274,7 @@ impl Record for Rule {
 }
 
 impl Rule {
-    /// Returns true if it concerns a payout of this amount.
+    /// Returns true if the rule applies to a payout of this amount.
     pub(crate) fn concerns(&self, amount: i64, currency: Currency) -> bool {
         let above = self
             .above

@@ -1,4 +1,4 @@
-//! Books the entries in their order, thousands at a time.
+//! Books entries in the ledger in order, in batches of thousands.
 
 use super::{Books, Movement, Phase, WorkerContext, again_if, words};
 use crate::{
@@ -13,7 +13,7 @@ use holdfast_replica::tasks::{Task, TaskResult};
 use std::collections::BTreeSet;
 
 const SUBJECT: &str = "booking in the ledger";
-/// The most entries in one request to the ledger.
+/// The maximum number of entries in one ledger request.
 const AT_ONCE: i64 = 4_000;
 
 pub(super) async fn run(context: WorkerContext) {
@@ -92,7 +92,8 @@ impl Booking<'_> {
         Ok(true)
     }
 
-    /// Has all entries booked again if the ledger lacks the last one: it was lost, or restored to an earlier state than the tables.
+    /// Rebooks all entries if the last one is missing from the ledger, which means that the ledger was lost or restored
+    /// to an earlier state than the tables.
     async fn review(&mut self) -> Result<(), Problem> {
         let last = read(&self.context.backend, Consistency::Linearizable, |tables| {
             let sql = "SELECT sequence FROM payouts_entries WHERE sequence <= ?1 AND NOT is_refused ORDER BY sequence DESC LIMIT 1";

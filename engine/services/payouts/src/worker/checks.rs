@@ -13,9 +13,9 @@ use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use holdfast_tables::CallError;
 use std::{collections::BTreeSet, time::Duration};
 
-/// The data version that brought the checks.
+/// The data version that introduced the checks.
 const SINCE: u32 = 17;
-/// The time between two attempts to enable them.
+/// The interval between attempts to enable the checks.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const NOT_UPGRADED: &str = "payouts are sent without the final check until every member has been seen running this version: start or upgrade all members";
 
@@ -36,7 +36,7 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
     Ok(true)
 }
 
-/// Enables the checks in a cluster that has made payouts with an older version.
+/// Enables the checks in a cluster that made payouts with an older version.
 pub(super) async fn run(context: WorkerContext) {
     let backend = &context.backend;
     Schedule::on_leader("payouts-checks", RETRY_INTERVAL)
@@ -61,7 +61,8 @@ impl Task for Enable<'_> {
     }
 }
 
-/// Looks up the reservations of attempts. Those that the ledger has lost are in neither set until they are booked again.
+/// Looks up the reservations of attempts. Reservations missing from the ledger are in neither set until they are
+/// rebooked.
 pub(super) async fn reservations(
     books: &dyn Books,
     attempts: &[Attempt],

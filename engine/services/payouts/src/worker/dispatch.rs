@@ -1,4 +1,4 @@
-//! Cuts the files whose time has come, and writes them.
+//! Batches due payouts into files, and writes the files.
 
 use super::{Books, WorkerContext, again_if, checks, words};
 use crate::{
@@ -19,7 +19,7 @@ use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError, params};
 
 const SUBJECT: &str = "writing files";
-/// The most files that are written between two looks.
+/// The maximum number of files written per poll.
 const FILES_AT_ONCE: i64 = 50;
 
 pub(super) async fn run(context: WorkerContext) {
@@ -41,7 +41,7 @@ impl Task for Dispatch<'_> {
     }
 }
 
-/// Puts some of a rail's payouts that are due by `until` into files.
+/// Batches one chunk of a rail's payouts that are due by `until` into files.
 pub(crate) async fn cut(
     proposer: &Proposer<'_>,
     books: &dyn Books,
@@ -96,7 +96,7 @@ fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result
         .is_some())
 }
 
-/// Proposes what has come due. Returns true if that has done anything.
+/// Proposes the commands that are due. Returns true if they changed anything.
 async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     let (now, is_planted) = (
         now(&context.backend.host),
@@ -144,7 +144,7 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     Ok(count > 0)
 }
 
-/// Writes the oldest files that are cut. One that cannot be written does not hold up the others.
+/// Writes the oldest unwritten files. A failure in one does not block the others.
 async fn write_files(context: &WorkerContext) -> Result<bool, String> {
     let files = read(&context.backend, Consistency::Stale, |tables| {
         Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)

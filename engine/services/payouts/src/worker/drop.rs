@@ -1,4 +1,4 @@
-//! A place where files are exchanged with a bank: a folder, or one on a WebDAV server. Both can rename a file in one step.
+//! A location for exchanging files with a bank: a local or WebDAV directory. Both support atomic renames.
 
 use crate::DropSection;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -13,10 +13,10 @@ use std::{
 };
 use url::Url;
 
-/// The most bytes of a file that is read, and of a listing.
+/// The maximum size of a file or listing that is read, in bytes.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// Paths within it have `/` between their parts. Errors are words for an operator.
+/// A local or WebDAV directory. Paths within it are `/`-separated. Errors are messages for an operator.
 pub(super) enum Place {
     Folder(Host, PathBuf),
     Dav(Dav),
@@ -56,7 +56,7 @@ fn sync_parent(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |parent| disk.sync_dir(parent))
 }
 
-/// Runs a job with the whole path of `path`.
+/// Runs a blocking job on `path`, resolved against `root`.
 async fn on_disk<T: Send + 'static>(
     host: &Host,
     (root, path): (&Path, &str),
@@ -92,14 +92,14 @@ impl Place {
         })
     }
 
-    /// Makes a folder within the place. The place itself must be there: if it is not, a mount may be missing.
+    /// Creates a subdirectory. The root must already exist, since its absence may indicate a missing mount.
     pub async fn make_folder(&self, name: &str) -> Result<(), String> {
         match self {
             Place::Folder(host, root) => {
                 on_disk(host, (root, ""), |disk, root| disk.list(root)).await?;
                 on_disk(host, (root, name), |disk, path| disk.create_dir(path)).await
             }
-            // 405 says that it is there.
+            // 405 means that the directory already exists.
             Place::Dav(dav) => dav
                 .ask("MKCOL", &format!("{name}/"), &[], Bytes::new(), 405)
                 .await
@@ -130,7 +130,7 @@ impl Place {
         }
     }
 
-    /// Reads a file, if there is one.
+    /// Reads a file, or returns `None` if it does not exist.
     pub async fn get(&self, path: &str) -> Result<Option<Bytes>, String> {
         match self {
             Place::Folder(host, root) => Ok(on_disk(host, (root, path), |disk, path| {
@@ -145,14 +145,14 @@ impl Place {
         }
     }
 
-    /// Renames a file durably. Returns false if it is not there.
+    /// Renames a file durably. Returns false if the source does not exist.
     pub async fn rename(&self, from: &str, to: &str) -> Result<bool, String> {
         match self {
             Place::Folder(host, root) => {
                 let to = root.join(to);
                 let rename = move |disk: &mut dyn Disk, from: &Path| {
                     let is_moved = found(disk.rename(from, &to))?.is_some();
-                    // An earlier try may have renamed it and failed to sync.
+                    // An earlier attempt may have renamed the file but failed to fsync.
                     found(sync_parent(disk, &to).and_then(|()| sync_parent(disk, from)))
                         .map(|_| is_moved)
                 };
@@ -188,7 +188,7 @@ impl Place {
         }
     }
 
-    /// Lists the names in a folder, in order. On a disk, those of folders are among them.
+    /// Lists the names in a directory, sorted. On a local disk, subdirectories are included.
     pub async fn list(&self, folder: &str) -> Result<Vec<String>, String> {
         match self {
             Place::Folder(host, root) => {

@@ -1,9 +1,10 @@
-//! Puts each file into the outbox once, although the bank takes it away and any step may be cut short.
+//! Delivers each file to the outbox exactly once, even though the bank removes it and any step may be interrupted.
 //!
-//! 1. The node writes a copy and a marker under a new random token, in a folder that the bank does not read.
+//! 1. The node writes a copy and a marker under a new random token, in a directory that the bank does not read.
 //! 2. The log accepts one token for the file.
-//! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
-//! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
+//! 3. Any node that sees this copy renames it into the outbox. The rename can succeed only once.
+//! 4. A marker without its copy proves that the rename happened. A node that sees neither has a different outbox, and
+//!    takes no action.
 
 use super::{BREATH, LOOK, WorkerContext, again_if, drop::Place, unreserved_in_file, words};
 use crate::{
@@ -24,14 +25,15 @@ use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{collections::BTreeMap, time::Duration};
 
 const STAGING: &str = ".staging";
-/// The time for which other nodes leave a file to the leader, which may have no outbox or another one.
+/// The time that other nodes wait before delivering a file. The leader goes first, but may have no outbox or a
+/// different one.
 const HEAD_START: Duration = Duration::from_secs(10);
-/// The files in one read.
+/// The number of files per read.
 const PAGE: i64 = 100;
 
 /// The accounts whose files go into one outbox.
 pub(super) struct Serves {
-    /// The account, or `None` for all but the `others`.
+    /// The account, or `None` for all accounts except `others`.
     pub account: Option<String>,
     pub others: Vec<String>,
 }
@@ -61,11 +63,11 @@ struct Handover<'a> {
     outbox: Place,
     serves: Serves,
     random: ChaCha8Rng,
-    /// The time since which each waiting file has been left alone.
+    /// The time at which each waiting file was first seen or last tried.
     seen: BTreeMap<i64, Moment>,
-    /// The latest withdrawn file that it has dealt with.
+    /// The latest withdrawn file that has been processed.
     retracted: Option<String>,
-    /// The folder for copies is there.
+    /// Whether the staging directory exists.
     is_ready: bool,
 }
 
@@ -119,7 +121,7 @@ impl Handover<'_> {
         Ok(has_worked)
     }
 
-    /// Takes withdrawn files out of the outbox, and their copies.
+    /// Removes withdrawn files and their staged copies from the outbox.
     async fn retract(&mut self) -> Result<(), String> {
         let all = read(&self.context.backend, Consistency::Stale, |tables| {
             Ok(store::note::<Vec<(String, String)>>(
@@ -160,7 +162,7 @@ impl Handover<'_> {
         files.await.map_err(words)
     }
 
-    /// Writes a copy, and claims the file for it. Returns true if the claim counts.
+    /// Stages a copy and proposes its token for the file. Returns true if the claim won.
     async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
         let place = file.place;
         let backend = &self.context.backend;
@@ -189,7 +191,7 @@ impl Handover<'_> {
         let token = format!("{}.{:016x}", file.id, self.random.next_u64());
         let (copy, marker) = paths(&token);
         if let Err(why) = self.outbox.put(&copy, bytes).await {
-            // A part of it may fill the disk.
+            // A partial copy may be filling the disk.
             let _ = self.outbox.remove(&copy).await;
             return Err(why);
         }
@@ -220,7 +222,7 @@ impl Handover<'_> {
         Ok(is_claimed)
     }
 
-    /// Moves the copy that counts into the outbox. Returns true if it is there now, or has been.
+    /// Moves the winning copy into the outbox. Returns true if it has been delivered, now or earlier.
     async fn finish(&self, place: i64) -> Result<bool, String> {
         let file = read(
             &self.context.backend,
@@ -242,7 +244,8 @@ impl Handover<'_> {
         if self.outbox.get(&marker).await?.is_none() {
             return Ok(false);
         }
-        // Some servers refuse the rename of a missing file with another status than 404, so the listing decides. A disk must also have synced.
+        // Some servers return a status other than 404 when renaming a missing file, so rely on the listing. On a local
+        // disk, the fsync must also have succeeded.
         let moved = self.outbox.rename(&copy, &name).await;
         let left = self.outbox.list(STAGING).await?;
         let is_left = |path: &str| {
@@ -271,7 +274,7 @@ impl Handover<'_> {
     }
 }
 
-/// Returns the paths of the copy and the marker with a token.
+/// Returns the paths of the copy and the marker for a token.
 fn paths(token: &str) -> (String, String) {
     (
         format!("{STAGING}/{token}.part"),

@@ -1,4 +1,5 @@
-//! Posts events to webhooks: at least once, and those of one payout in their order. Each webhook has a place in the list of events.
+//! Delivers events to webhooks at least once, and in order per payout. Each webhook has its own cursor in the event
+//! list.
 
 use super::{LOOK, Owned, WorkerContext, again_if, words};
 use crate::{
@@ -22,10 +23,10 @@ use std::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The events that are read at once, and the requests to one webhook that are under way together.
+/// The number of events read at once, and the maximum number of in-flight requests per webhook.
 const PAGE: usize = 256;
 const LANES: u64 = 8;
-/// The longest pause after a failure.
+/// The maximum backoff after a failure.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 fn subject(id: &str) -> String {
@@ -72,7 +73,7 @@ struct Delivery<'a> {
     context: &'a WorkerContext,
     client: Client,
     id: &'a str,
-    /// Events behind a failed one that have arrived. They are not posted again.
+    /// Events delivered after an earlier one failed. They are not posted again.
     arrived: BTreeSet<i64>,
 }
 
@@ -149,7 +150,7 @@ async fn deliver(
     outcome
 }
 
-/// Posts events one after the other, up to the first failure. Returns those that have arrived, and the failure.
+/// Posts events sequentially until the first failure. Returns the delivered sequence numbers, and the error.
 async fn post_all(
     client: &Client,
     hook: &Webhook,
@@ -157,7 +158,7 @@ async fn post_all(
 ) -> (Vec<i64>, Option<String>) {
     let mut posted = Vec::new();
     for event in events {
-        // After a restore, a sequence number comes again.
+        // Sequence numbers can repeat after a restore.
         let id = format!(
             "evt_{}",
             ids::hashed(&[&event.sequence.to_string(), &event.end_to_end, &event.time])

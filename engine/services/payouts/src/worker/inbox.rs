@@ -1,7 +1,7 @@
-//! Reads the bank's answers.
+//! Imports bank responses from the inbox.
 //!
-//! A whole file is first renamed into a folder of ours, since the bank may write the next one under the same name. It leaves that folder
-//! only when all its facts are in the log.
+//! A complete file is first renamed into a private directory, since the bank may reuse its name for the next one. It
+//! leaves that directory only once all its facts are in the log.
 
 use super::{LOOK, WorkerContext, drop::Place, words};
 use crate::{
@@ -16,7 +16,7 @@ use std::{collections::BTreeMap, time::Duration};
 const TAKEN: &str = ".taken";
 const READ: &str = "read";
 const REFUSED: &str = "refused";
-/// The endings of files that are being uploaded.
+/// The suffixes of files that are still being uploaded.
 const UNFINISHED: [&str; 6] = [
     ".part",
     ".filepart",
@@ -25,11 +25,11 @@ const UNFINISHED: [&str; 6] = [
     ".crdownload",
     ".new",
 ];
-/// The time for which a file that cannot be read must stay the same. Until then it may be incomplete.
+/// The time for which an unparsable file must stay unchanged before it is rejected. Until then it may be incomplete.
 const SETTLING: Duration = Duration::from_secs(30);
-/// The time between two looks of a node that does not lead, and between two requests to a server.
+/// The poll interval on a non-leader node, and for a WebDAV inbox.
 const SELDOM: Duration = Duration::from_secs(5);
-/// The most bytes of a name that are kept.
+/// The length to which a file name is truncated, in bytes.
 const MAX_NAME: usize = 200;
 
 pub(super) async fn run(context: WorkerContext, instance: String, inbox: Place) {
@@ -49,13 +49,13 @@ struct Inbox<'a> {
     context: &'a WorkerContext,
     subject: &'a str,
     inbox: Place,
-    /// The files that cannot be read, each with its hash and the time since which it has had that.
+    /// Unparsable files, each with its hash and the time at which that hash was first seen.
     unread: BTreeMap<String, (String, Moment)>,
-    /// Its folders are there.
+    /// Whether the inbox's subdirectories exist.
     is_ready: bool,
 }
 
-/// A file's hash, and its facts or its fault.
+/// A file's hash, and its facts or its parse error.
 type Opened = (String, Result<Heard, String>);
 
 impl Task for Inbox<'_> {
@@ -74,7 +74,7 @@ impl Task for Inbox<'_> {
 }
 
 impl Inbox<'_> {
-    /// Deals with all files. One that fails does not hold up the others.
+    /// Processes all files. A failure in one does not block the others.
     async fn look(&mut self) -> Result<(), String> {
         if !self.is_ready {
             for folder in [TAKEN, READ, REFUSED] {
@@ -103,7 +103,7 @@ impl Inbox<'_> {
         outcome
     }
 
-    /// Reads a file, unless it is gone. It is not parsed again if it still has the hash of `known`.
+    /// Reads and parses a file, if it still exists. Reuses `known` if the hash is unchanged.
     async fn open(&self, path: &str, known: Option<Opened>) -> Result<Option<Opened>, String> {
         let Some(bytes) = self.inbox.get(path).await? else {
             return Ok(None);

@@ -1,7 +1,7 @@
-//! The part of the service that acts outside the tables.
+//! The worker, which performs the service's side effects outside the tables.
 //!
-//! It needs no lease. Each step is harmless when it is done twice, or is first claimed in the log. So two nodes that both believe to lead
-//! do no harm.
+//! It needs no lease: each step is either idempotent or first claimed in the log. It is therefore safe for two nodes to
+//! act as leader at once.
 
 mod booking;
 mod checks;
@@ -31,21 +31,22 @@ use std::{
     time::Duration,
 };
 
-/// The longest and the shortest time between two looks at the tables.
+/// The maximum and minimum interval between polls of the tables.
 const LOOK: Duration = Duration::from_secs(1);
 const BREATH: Duration = Duration::from_millis(10);
-/// The time after which a look that goes on counts as one failure.
+/// The time after which a poll that is still running counts as one failure.
 const HANGING: Duration = Duration::from_secs(20);
-/// The longest time for the answer of a webhook, and for a request to a WebDAV server.
+/// The timeouts for a webhook response and for a WebDAV request.
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(15);
 const DAV_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The ledger, as this service needs it. An error says that the outcome is not known.
+/// The ledger operations that this service needs. An error means that the outcome is unknown.
 pub trait Books: Send + Sync + 'static {
-    /// Opens an account, unless it is there.
+    /// Opens an account if it does not exist.
     fn open<'a>(&'a self, name: &'a str, currency: Currency) -> BoxFuture<'a, Result<(), Problem>>;
 
-    /// Makes transfers in their order. Returns `None` for each that is booked, now or before, and else the ledger's status.
+    /// Executes transfers in order. Returns `None` for each that is booked, now or earlier, and the ledger's status for
+    /// the others.
     fn book<'a>(
         &'a self,
         movements: &'a [Movement],
@@ -54,7 +55,7 @@ pub trait Books: Send + Sync + 'static {
     /// Returns true if there is a transfer with this id.
     fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>>;
 
-    /// Returns the state of each of these reservations. The default suits a ledger in which only this service closes them.
+    /// Returns the state of each reservation. The default implementation assumes that only this service closes them.
     fn reservations(
         &self,
         ids: Vec<u128>,
@@ -62,10 +63,10 @@ pub trait Books: Send + Sync + 'static {
         Box::pin(async move { Ok(vec![ReservationState::Open; ids.len()]) })
     }
 
-    /// Returns the posted debits less the posted credits of an account, or 0 if there is none.
+    /// Returns an account's posted debits minus its posted credits, or 0 if it does not exist.
     fn balance<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<i128, Problem>>;
 
-    /// Says why a text cannot name an account.
+    /// Returns the reason why `name` is not a valid account name, if any.
     fn fault_of(&self, name: &str) -> Option<&'static str>;
 }
 
@@ -75,48 +76,48 @@ pub trait Books: Send + Sync + 'static {
 pub enum ReservationState {
     /// The amount is reserved.
     Open,
-    /// It was posted or voided.
+    /// The reservation was posted or voided.
     Closed,
-    /// The ledger has no transfer with its id.
+    /// The ledger has no transfer with the reservation's id.
     Missing,
 }
 
-/// A transfer between two accounts of the ledger.
+/// A transfer between two ledger accounts.
 #[derive(Clone, Debug)]
 pub struct Movement {
-    /// Its id.
+    /// The transfer id.
     pub id: u128,
-    /// Its part in a reservation.
+    /// The transfer's phase.
     pub phase: Phase,
     /// The name of the account that is debited.
     pub debit: String,
     /// The name of the account that is credited.
     pub credit: String,
-    /// Minor units.
+    /// The amount in minor units.
     pub amount: u64,
     /// The currency.
     pub currency: Currency,
 }
 
-/// The part of a transfer in a reservation.
+/// The role of a transfer in a two-phase reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// It is posted at once.
+    /// Posts immediately.
     Single,
-    /// It reserves.
+    /// Reserves the amount.
     Reserve,
-    /// It posts the reservation with this id.
+    /// Posts the reservation with this id.
     Post(u128),
-    /// It releases the reservation with this id.
+    /// Releases the reservation with this id.
     Void(u128),
 }
 
-/// The failures of one node's worker that go on, by the thing that fails. Clones share them.
+/// The ongoing failures of one node's worker, keyed by the failing component. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct WorkerFailures(Arc<Mutex<BTreeMap<String, (String, u32)>>>);
 
 impl WorkerFailures {
-    /// A failure is told once it has happened so many times in a row.
+    /// The number of consecutive failures after which a failure is reported.
     const TOLD_AT: u32 = 3;
 
     fn note(&self, subject: &str, outcome: Result<(), String>) {
@@ -136,16 +137,16 @@ impl WorkerFailures {
     }
 }
 
-/// Everything beyond the tables that the service uses at one node.
+/// The service's dependencies on one node, other than the tables.
 #[derive(Clone)]
 pub struct Outside {
     /// The configuration.
     pub section: PayoutsSection,
-    /// The ledger, if the node keeps one.
+    /// The ledger, if it is enabled on this node.
     pub books: Option<Arc<dyn Books>>,
-    /// The addresses that webhooks may have.
+    /// The addresses that webhooks may connect to.
     pub addresses: Addresses,
-    /// The certificates that are trusted.
+    /// The trusted root certificates.
     pub roots: Roots,
     /// The worker's failures.
     pub troubles: WorkerFailures,
@@ -153,7 +154,7 @@ pub struct Outside {
     pub mutant: Option<Mutant>,
 }
 
-/// A task that ends when this is dropped.
+/// A task that is aborted on drop.
 struct Owned(TaskHandle);
 
 impl Drop for Owned {
@@ -167,7 +168,7 @@ pub struct Worker {
     _task: Owned,
 }
 
-/// The things that all of its tasks use.
+/// State shared by all worker tasks.
 #[derive(Clone)]
 struct WorkerContext {
     backend: Arc<Backend>,
@@ -177,10 +178,10 @@ struct WorkerContext {
 }
 
 impl Worker {
-    /// Starts it, unless the configuration says not to, or the node keeps no ledger.
+    /// Starts the worker, unless payouts or the ledger are disabled on this node.
     ///
     /// # Errors
-    /// The reason why the certificates cannot be used.
+    /// Returns a message if the root certificates cannot be used.
     pub fn start(backend: &Arc<Backend>, outside: &Outside) -> Result<Option<Worker>, String> {
         let Some(books) = outside.books.clone().filter(|_| outside.section.enabled) else {
             return Ok(None);
@@ -220,7 +221,8 @@ impl Worker {
     }
 }
 
-/// Starts the other tasks once there is an account, and keeps one for each webhook, so that a slow one delays no other.
+/// Starts the other tasks once an account exists. Runs one task per webhook, so that a slow webhook does not delay the
+/// others.
 struct Starter {
     context: WorkerContext,
     section: PayoutsSection,
@@ -296,7 +298,7 @@ impl WorkerContext {
         self.backend.tables.standing().borrow().leads
     }
 
-    /// The schedule of a task that follows the tables on the leader.
+    /// Returns the schedule for a leader-only task that wakes on table changes.
     fn on_leader(&self, name: &'static str) -> Schedule {
         Schedule::on_leader(name, LOOK).woken_by(self.backend.tables.changed(), BREATH)
     }
@@ -312,7 +314,8 @@ impl WorkerContext {
         schedule.run(&self.backend.host, replica, &mut task).await;
     }
 
-    /// Runs a look, and tells of it for as long as it hangs. It cannot be given up, since a disk would go on with it.
+    /// Runs a poll, and records failures while it hangs. It is not cancelled, since the disk operation would continue
+    /// anyway.
     async fn watched<T>(&self, subject: &str, look: impl Future<Output = T>) -> T {
         let mut look = std::pin::pin!(look);
         loop {
@@ -324,7 +327,7 @@ impl WorkerContext {
     }
 }
 
-/// A task whose results are noted in the [`WorkerFailures`].
+/// A task whose results are recorded in [`WorkerFailures`].
 struct Alarmed<'a> {
     failures: &'a WorkerFailures,
     subject: &'a str,
@@ -348,12 +351,12 @@ impl Task for Alarmed<'_> {
     }
 }
 
-/// Runs a task again at once while it finds work.
+/// Reruns a task immediately while it finds work.
 fn again_if(has_worked: bool) -> Next {
     if has_worked { Next::Now } else { Next::Idle }
 }
 
-/// Returns the words of a problem.
+/// Returns a problem's detail message.
 fn words(problem: Problem) -> String {
     problem.detail
 }

@@ -1,4 +1,4 @@
-//! Chooses the columns that are read.
+//! Selects the columns to read.
 
 use super::{
     MAX_ROWS,
@@ -48,10 +48,10 @@ fn missing(cells: &[String]) -> Option<&'static str> {
     lacks(&roles).filter(|_| roles.len() > 1)
 }
 
-/// Returns a cell without the apostrophe that marks it as text, unless it is empty or says so.
+/// Returns a cell without its leading text-marker apostrophe, or `None` if it is empty or a placeholder such as `n/a`.
 pub(super) fn cell(row: &Record, column: usize) -> Option<&str> {
     let cell = row.get(column)?;
-    // The apostrophe of the Dutch `'t Hart` stays.
+    // Keep the apostrophe in Dutch names such as `'t Hart`.
     let is_article = cell.starts_with("'t ") || cell.starts_with("'s-");
     let cell = cell
         .strip_prefix('\'')
@@ -61,11 +61,11 @@ pub(super) fn cell(row: &Record, column: usize) -> Option<&str> {
     (!["", "n/a", "null", "notprovided"].iter().any(is_blank)).then_some(cell)
 }
 
-/// The columns that are read.
+/// The selected columns.
 pub(super) struct Columns<'a> {
     table: &'a Table,
     headers: Vec<Option<Header>>,
-    /// The columns of each role, the best first.
+    /// The columns of each role, best match first.
     by_role: Vec<Vec<usize>>,
     pub amount: usize,
 }
@@ -139,7 +139,7 @@ impl<'a> Columns<'a> {
         self.by_role[role as usize] = columns;
     }
 
-    /// Gives the columns of one role to another.
+    /// Reassigns the columns of one role to another.
     fn recast(&mut self, from: Role, to: Role) {
         let columns = self.take(from);
         self.by_role[to as usize].extend(columns);
@@ -158,7 +158,7 @@ impl<'a> Columns<'a> {
         self.table.column(column).all(|cell| Some(cell) == first)
     }
 
-    /// Returns the unknown columns whose headers pass a test.
+    /// Returns the unrecognized columns whose headers satisfy `test`.
     pub fn unknown(&self, test: impl Fn(&str) -> bool) -> impl Iterator<Item = usize> {
         (0..self.headers.len()).filter(move |column| {
             self.header(*column).is_none() && test(&self.table.header.cells[*column])
@@ -169,7 +169,7 @@ impl<'a> Columns<'a> {
         self.table.error(&self.table.header, column, cause)
     }
 
-    /// Returns a column that says that something else than the amount is left to pay, which may be 0.
+    /// Returns a column with an outstanding balance (possibly 0) that differs from the amount.
     fn other_balance(&self, role: Role, amount: usize) -> Option<usize> {
         if matches!(role, Role::ToPay | Role::NetPay) {
             return None;
@@ -187,7 +187,7 @@ impl<'a> Columns<'a> {
         })
     }
 
-    /// Takes the amount whose meaning is sure, and refuses the file if another column could be meant as well.
+    /// Selects the amount column, and rejects the file if the choice is ambiguous.
     fn choose_amount(&mut self) -> Result<(), SheetError> {
         use Role::*;
         const ADVICE: &str = "name the column that is to be paid `Amount to pay`";
@@ -250,7 +250,7 @@ impl<'a> Columns<'a> {
         Ok(())
     }
 
-    /// Drops the accounts that may be the payer's or the bookkeeper's, and refuses twins.
+    /// Drops account columns that may hold the payer's or bookkeeping accounts, and rejects ambiguous ones.
     fn choose_account(&mut self) -> Result<(), SheetError> {
         use Role::*;
         let table = self.table;
@@ -301,7 +301,7 @@ impl<'a> Columns<'a> {
         Ok(())
     }
 
-    /// Decides which columns have names, and which have the ids of stored recipients.
+    /// Decides which columns hold names and which hold stored recipient ids.
     fn choose_name(&mut self) {
         use Role::*;
         let has_accounts = self.has(Iban) || self.has(Account);
@@ -336,7 +336,7 @@ impl<'a> Columns<'a> {
                 is_split || columns.names_payee(column)
             });
         }
-        // `Name` beside `Vorname` is the last name, and `Nombre` beside `Apellidos` is the first.
+        // `Name` next to `Vorname` is the last name, and `Nombre` next to `Apellidos` is the first name.
         match (self.has(FirstName), self.has(LastName)) {
             (true, false) => self.recast(Name, LastName),
             (false, true) => self.recast(Name, FirstName),
@@ -345,11 +345,11 @@ impl<'a> Columns<'a> {
         self.recast(Party, Name);
     }
 
-    /// Keeps the best column of each role that has one value, and refuses the file if another is as good.
+    /// Keeps the best column for each single-valued role, and rejects the file if the choice is ambiguous.
     fn choose_rest(&mut self) -> Result<(), SheetError> {
         use Role::*;
         self.take(Own);
-        // `State` without an address is the payment's.
+        // Without address columns, `State` means the payment status.
         if ![Street, Postcode, Town, Country]
             .iter()
             .any(|role| self.has(*role))
@@ -363,7 +363,7 @@ impl<'a> Columns<'a> {
             self.recast(Region, Status);
         }
         self.recast(LocalDate, Date);
-        // A bare `Date` beside an invoice's number is the invoice's.
+        // A bare `Date` next to an invoice number is the invoice date.
         let is_bare = |columns: &Self, column: usize| {
             matches!(
                 &*key(&columns.table.header.cells[column]),
@@ -407,13 +407,13 @@ impl<'a> Columns<'a> {
     }
 }
 
-/// The signs that tell whether `Gross` or `Net` is paid.
+/// Hints for deciding whether `Gross` or `Net` is the amount to pay.
 struct Taxes {
     has_vat: bool,
     is_payroll: bool,
 }
 
-/// Returns the columns of amounts over which no other surely wins. At least one remains.
+/// Returns the amount columns that no other column clearly outranks. At least one remains.
 fn contenders(found: &[(Role, usize)], taxes: Taxes) -> Vec<(Role, usize)> {
     use Role::*;
     let Taxes {

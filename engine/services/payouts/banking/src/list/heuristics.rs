@@ -1,4 +1,4 @@
-//! Finds signs that a list means something else than what was read.
+//! Heuristics that detect a misinterpreted list.
 
 use super::{
     Row,
@@ -8,14 +8,15 @@ use super::{
 };
 use holdfast_money::table::{Currencies, Day, Record, SheetError};
 
-/// Returns the first doubt about the payments, each of which has its record at the same position.
+/// Returns the first error that the heuristics find. `records` and `rows` are parallel slices.
 pub(super) fn first(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<SheetError> {
     cut_cents(reader, records)
         .or_else(|| other_currency(reader, records, rows))
         .or_else(|| other_date(reader, records))
 }
 
-/// Refuses a file with commas in which the cell after each amount may be its cents, as in `12,50`. An empty cell proves nothing.
+/// Rejects a comma-separated file in which the cell after each amount may be its cents, as in `12,50`. Empty cells are
+/// ignored.
 fn cut_cents(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
     let column = reader.columns.amount;
     let is_whole = |row: &&Record| {
@@ -41,7 +42,7 @@ fn cut_cents(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
     Some(reader.table.error(row, column, cause))
 }
 
-/// Reads a cell that is surely a currency. `Bob` and `all` are not.
+/// Parses a cell that is unambiguously a currency. `Bob` and `all` are not.
 fn currency(text: &str) -> Option<Currencies> {
     let is_code = text.len() == 3 && text.chars().all(|c| c.is_ascii_uppercase());
     let is_common = COMMON.iter().any(|code| code.eq_ignore_ascii_case(text));
@@ -49,10 +50,10 @@ fn currency(text: &str) -> Option<Currencies> {
         .then(|| Currencies::of_sign(text))?
 }
 
-/// Refuses an unread column of currencies that contradicts a payment.
+/// Rejects an ignored currency column that contradicts a payment's currency.
 fn other_currency(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<SheetError> {
     let columns = &reader.columns;
-    // The source currency is only read through a column of currencies.
+    // The source currency is only read if there is a currency column.
     let sources = columns.all(Role::SourceCurrency).iter().copied();
     let sources = sources.filter(|_| !columns.has(Role::Currency));
     columns.unread().chain(sources).find_map(|column| {
@@ -72,7 +73,8 @@ fn other_currency(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<
     })
 }
 
-/// Refuses an unknown column of dates whose header speaks of paying, unless it repeats the dates that are read.
+/// Rejects an unrecognized date column whose header suggests a payment date, unless it matches the selected date
+/// column.
 fn other_date(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
     let (table, columns) = (reader.table, &reader.columns);
     columns.unknown(names_pay_date).find_map(|column| {
@@ -89,9 +91,9 @@ fn other_date(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
     })
 }
 
-/// Returns true for UTF-8 that was read as windows-1252, as `MÃ¼ller` was, and for a text that has lost a letter.
+/// Returns true for UTF-8 misdecoded as windows-1252, such as `MÃ¼ller`, and for text with a replacement character.
 pub(super) fn is_garbled(text: &str) -> bool {
-    // The characters of windows-1252 for the bytes that continue a character of UTF-8.
+    // The windows-1252 characters that correspond to UTF-8 continuation bytes.
     let is_tail =
         |c: char| matches!(c, '\u{80}'..='\u{BF}') || "€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ".contains(c);
     if text.is_ascii() {

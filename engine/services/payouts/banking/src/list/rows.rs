@@ -1,4 +1,4 @@
-//! Reads the cells of one row.
+//! Parses the cells of one row.
 
 use super::{
     Row,
@@ -23,26 +23,26 @@ use std::{
 type Result<T> = std::result::Result<T, SheetError>;
 
 const NO_TRANSFER: &str = "is not paid by bank transfer: remove the row";
-/// The currencies that count in a title. Other codes, such as ALL and TOP, are also words.
+/// The currencies recognized in a title. Other codes, such as ALL and TOP, are also words.
 pub(super) const COMMON: [&str; 14] = [
     "EUR", "USD", "GBP", "CHF", "CAD", "AUD", "JPY", "SEK", "NOK", "DKK", "PLN", "CZK", "€", "£",
 ];
 
-/// A table with all that its rows have in common.
+/// A table and the parsing state shared by its rows.
 pub(super) struct Reader<'a> {
     pub table: &'a Table,
     pub columns: Columns<'a>,
     usual: &'a [Currency],
     options: &'a Options,
-    /// The one currency that the titles name.
+    /// The currency named in the titles, if there is exactly one.
     titled: Option<Currencies>,
     marks: OnceCell<Marks>,
-    /// The distinct cells of the columns of currencies.
+    /// The distinct values of the currency columns, parsed.
     signs: BTreeMap<&'a str, Option<Currencies>>,
-    /// The distinct cells of the column of dates.
+    /// The distinct values of the date column, parsed.
     days: BTreeMap<&'a str, Option<Day>>,
     order: Option<DateOrder>,
-    /// True if some rows leave out their last cells, so that a row's width proves nothing.
+    /// Whether some rows omit trailing cells, which makes row width unreliable.
     is_ragged: bool,
 }
 
@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
         Ok(reader)
     }
 
-    /// Returns the order that the dates prove, or else the one that the file's language and accounts suggest.
+    /// Returns the date order implied by the dates, or else the one suggested by the file's language and account types.
     fn date_order(&self, column: usize) -> Option<DateOrder> {
         let mut proved = self.days.values().filter_map(|day| day.as_ref()?.order());
         if let Some(first) = proved.next() {
@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the filled cells of a role, each after its column.
+    /// Returns the non-empty cells of a role as (column, text) pairs.
     pub fn cells<'r>(&self, row: &'r Record, role: Role) -> impl Iterator<Item = (usize, &'r str)> {
         self.columns
             .all(role)
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
             .filter_map(|column| Some((*column, cell(row, *column)?)))
     }
 
-    /// Applies a check whose message quotes the cell.
+    /// Applies a validator whose error message quotes the cell.
     fn checked(
         &self,
         row: &Record,
@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the best cell of a role on one line, unless a spreadsheet has spoilt it.
+    /// Returns the best cell of a role as a single line. Fails if a spreadsheet has corrupted it.
     fn text(&self, row: &Record, role: Role) -> Result<Option<String>> {
         self.cells(row, role)
             .next()
@@ -171,7 +171,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Joins the cells of these roles. A text that is already there as whole words is left out.
+    /// Joins the cells of these roles, skipping text that is already present as whole words.
     fn joined(&self, row: &Record, roles: &[Role]) -> Result<Option<String>> {
         let mut all: Option<String> = None;
         for found in roles.iter().flat_map(|role| self.cells(row, *role)) {
@@ -188,7 +188,7 @@ impl<'a> Reader<'a> {
         Ok(all)
     }
 
-    /// Reads a payment. The flag is true if the file names its currency.
+    /// Parses a payment. The flag is true if the file specifies its currency.
     pub fn payment(&self, row: &Record) -> Result<(Row, bool)> {
         use Role::*;
         self.refuse_by_status(row)?;
@@ -343,7 +343,7 @@ None => Ok(()),
         Ok((number, named.or_else(|| self.titled.clone())))
     }
 
-    /// Returns the currencies on which the header, the cells of currencies and the label of the amount agree.
+    /// Returns the currencies consistent with the header, the currency cells and the amount's label.
     fn named_currencies(&self, row: &Record, label: &str) -> Result<Option<Currencies>> {
         let mut named = self
             .columns
@@ -351,7 +351,7 @@ None => Ok(()),
             .and_then(|header| header.currency.clone());
         let label = Some((self.columns.amount, label)).filter(|(_, label)| !label.is_empty());
         for (column, sign) in self.cells(row, Role::Currency).chain(label) {
-            // Wise says in which of two columns the amount's currency is.
+            // In Wise files, this cell selects which of two columns holds the amount's currency.
             let sign = match sign {
                 _ if sign.eq_ignore_ascii_case("target") => continue,
                 _ if sign.eq_ignore_ascii_case("source") => self
@@ -378,7 +378,7 @@ None => Ok(()),
         Ok(named)
     }
 
-    /// Returns true if a comma without quotes has cut the amount in two, as in `12,50` or `1,250.00`.
+    /// Returns true if an unquoted comma has split the amount across two cells, as in `12,50` or `1,250.00`.
     fn is_split(&self, row: &Record, amount: &str) -> bool {
         let next = row.get(self.columns.amount + 1).unwrap_or_default();
         let is_cut = self.table.separator == ','
@@ -470,14 +470,14 @@ None => Ok(()),
         Err(SheetError::of_row(row.number, cause))
     }
 
-    /// Reads whether the account is for savings, and whether the recipient is a company.
+    /// Parses whether the account is a savings account and whether the recipient is a company.
     fn read_kinds(&self, row: &Record, payment: &mut Row) -> Result<()> {
         for role in [Role::AccountKind, Role::Kind] {
             for (column, text) in self.cells(row, role) {
                 if Word::of(text) == Some(Word::Other) {
                     return Err(self.table.error(row, column, NO_TRANSFER));
                 }
-                // A single letter under `Type` may stand for anything.
+                // A single letter under `Type` is ambiguous.
                 let words = Word::all_in(text);
                 let has =
                     |word| words.contains(&word) && (role == Role::AccountKind || text.len() > 2);
@@ -501,7 +501,7 @@ None => Ok(()),
         Ok(())
     }
 
-    /// Reads the transaction code of ACH, which may also stand under a header such as `Transaction type`.
+    /// Parses the ACH transaction code, which may also appear under a header such as `Transaction type`.
     fn read_code(&self, row: &Record, payment: &mut Row) -> Result<()> {
         let is_us = payment.routing.is_some();
         let kinds = self
@@ -564,7 +564,7 @@ fn has_cents(text: &str) -> bool {
     matches!(parts[..], [_, decimals, power] if power.parse().is_ok_and(|power: u8| decimals.len() >= usize::from(power) + 2))
 }
 
-/// Checks a routing number, and restores the leading zero that spreadsheets drop.
+/// Validates a routing number, restoring the leading zero that spreadsheets drop.
 fn routing_with_zero(text: &str) -> std::result::Result<String, String> {
     routing(text).or_else(|cause| routing(&format!("0{text}")).map_err(|_| cause))
 }

@@ -1,4 +1,4 @@
-//! The words of headers and cells, in English, German, French, Spanish and Dutch.
+//! Header and cell vocabulary in English, German, French, Spanish and Dutch.
 
 use holdfast_money::{
     table::{Currencies, split_brackets},
@@ -11,9 +11,9 @@ use std::sync::LazyLock;
 pub(super) enum Role {
     Id,
     Recipient,
-    /// A word for the recipient alone, such as `Payee`. The column has names or ids.
+    /// A bare word for the recipient, such as `Payee`. The column holds names or ids.
     Party,
-    /// The number of an employee or a vendor.
+    /// An employee or vendor number.
     StaffNumber,
     Holder,
     Name,
@@ -29,7 +29,7 @@ pub(super) enum Role {
     /// A BIC or a routing number.
     BankCode,
     AccountKind,
-    /// The transaction code of ACH.
+    /// The ACH transaction code.
     Code,
     Kind,
     Street,
@@ -60,12 +60,12 @@ pub(super) enum Role {
     Rail,
     Method,
     Status,
-    /// A mark on the rows that must not be paid.
+    /// A flag for rows that must not be paid.
     Stop,
-    /// A mark on the rows that may be paid.
+    /// A flag for rows that may be paid.
     Go,
     Direction,
-    /// Anything about the payer. This is the last role.
+    /// Any payer field. Must be the last variant.
     Own,
 }
 
@@ -75,7 +75,8 @@ impl Role {
     }
 }
 
-/// Headers without words for the recipient, for `number` and for a currency. Of two columns, the earlier phrase wins.
+/// Header phrases, with words for the recipient, `number` and currencies removed. If two columns match a role, the
+/// earlier phrase wins.
 static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     use Role::*;
     Vocabulary::new(&[
@@ -290,7 +291,7 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     ])
 });
 
-// These lists have keys, which are separated by spaces.
+// These lists hold space-separated keys.
 const PAYEES: &str = "recipient beneficiary payee receiver creditor counterparty vendor supplier contractor destination target to \
     zahlungsempfanger zahlungsempfangers empfanger empfangers begunstigter begunstigten \
     kreditor lieferanten lieferant gegen ziel beneficiaire destinataire \
@@ -300,7 +301,7 @@ const PAYERS: &str = "payer payor debtor sender source from our own my ordering 
     auftraggebers auftraggeberkonto auftragskonto absender eigene eigenes zahler arbeitgeber donneur emetteur debiteur payeur \
     ordenante origen opdrachtgever eigen";
 const NUMBERS: &str = "number nummer numero num no nr n #";
-/// The words that may stand between the parts of a header.
+/// Connecting words allowed between the parts of a header.
 const LINKS: [&str; 9] = ["", "s", "of", "for", "des", "du", "de", "del", "van"];
 
 /// The meaning of a header.
@@ -309,9 +310,9 @@ pub(super) struct Header {
     pub role: Role,
     /// The phrase's position among those of its role.
     pub rank: usize,
-    /// True if it says that it is the recipient's, as `Payee IBAN` does.
+    /// Whether the header explicitly refers to the recipient, as in `Payee IBAN`.
     pub names_payee: bool,
-    /// The currency that it names, which counts only for an amount.
+    /// The currency in the header. Only used for amounts.
     pub currency: Option<Currencies>,
 }
 
@@ -366,7 +367,7 @@ impl Header {
     }
 }
 
-/// Looks up a key, which may have a word for `number` beside an account or an invoice.
+/// Looks up a key. Account and invoice keys may include a word for `number`.
 fn look_up(key: &str) -> Option<(Role, usize)> {
     use Role::*;
     let numbered = || without(key, NUMBERS).filter_map(|rest| ROLES.ranked(rest));
@@ -380,7 +381,7 @@ fn look_up(key: &str) -> Option<(Role, usize)> {
     })
 }
 
-/// Looks up a key that has a word for the recipient.
+/// Looks up a key that contains a word for the recipient.
 fn of_payee(key: &str) -> Option<(Role, usize)> {
     without(key, PAYEES)
         .chain(without(key, STAFF))
@@ -394,7 +395,7 @@ fn of_payee(key: &str) -> Option<(Role, usize)> {
         })
 }
 
-/// Returns all that can remain of a key if one of these words is cut from its start or its end.
+/// Returns every remainder of `key` after stripping one of `words` as a prefix or suffix.
 fn without<'a>(key: &'a str, words: &'static str) -> impl Iterator<Item = &'a str> {
     let cut = move |word| {
         let (after, before) = (key.strip_prefix(word), key.strip_suffix(word));
@@ -415,7 +416,7 @@ fn has_word(text: &str, keys: &str) -> bool {
         .any(|word| keys.split(' ').any(|key| key == word))
 }
 
-/// Returns true for a header that belongs to a payroll.
+/// Returns true if the header indicates a payroll file.
 pub(super) fn is_of_payroll(header: &str) -> bool {
     let key = key(header);
     STAFF.split(' ').any(|word| key.contains(word))
@@ -426,7 +427,7 @@ pub(super) fn is_of_payroll(header: &str) -> bool {
         )
 }
 
-/// Returns true for a header that has a word for `amount`.
+/// Returns true if the header contains a word for `amount`.
 pub(super) fn names_amount(header: &str) -> bool {
     let key = key(header);
     ["amount", "betrag", "montant", "importe", "bedrag"]
@@ -435,7 +436,7 @@ pub(super) fn names_amount(header: &str) -> bool {
         && !key.contains("imported")
 }
 
-/// Returns true for a header that speaks of what is left to pay.
+/// Returns true if the header refers to an outstanding balance.
 pub(super) fn names_balance(header: &str) -> bool {
     const LEFT: &str = "balance bal open outstanding remaining remainder unpaid owed owing offen offene offener offenes ausstehend \
         rest restsumme restschuld restforderung saldo restsaldo solde reste restant pendiente openstaand";
@@ -444,7 +445,7 @@ pub(super) fn names_balance(header: &str) -> bool {
             && !has_word(header, "days tage date since seit hours pto vacation leave")
 }
 
-/// Returns true for a header that speaks of a payment that is still to come.
+/// Returns true if the header refers to an upcoming payment.
 pub(super) fn names_pay_date(header: &str) -> bool {
     const COMING: &str = "pay payment payout execute execution schedule scheduled planned send release transfer zahlen zahlung \
         ausfuhren geplant paiement virement pago betalen";
@@ -466,9 +467,9 @@ pub(super) fn is_credit(cell: &str) -> bool {
 pub(super) enum Word {
     Yes,
     No,
-    /// The status of something that is still to be paid.
+    /// A status meaning that the row is still to be paid.
     Open,
-    /// The status of something that must not be paid.
+    /// A status meaning that the row must not be paid.
     Closed,
     Checking,
     Savings,
@@ -476,7 +477,7 @@ pub(super) enum Word {
     Person,
     /// An ordinary bank transfer.
     Transfer,
-    /// Something that no transfer should pay, such as a direct debit.
+    /// An item that must not be paid by transfer, such as a direct debit.
     Other,
     Now,
     Total,
@@ -537,7 +538,7 @@ impl Word {
         WORDS.get(&key(cell))
     }
 
-    /// Returns the meanings of a cell's single words.
+    /// Returns the meanings of the individual words in a cell.
     pub fn all_in(cell: &str) -> Vec<Word> {
         words(cell)
             .iter()

@@ -1,6 +1,7 @@
-//! Reads the messages about earlier payments: pain.002, pacs.002, camt.056 and camt.029.
+//! Parses messages that refer to earlier payments: pain.002, pacs.002, camt.056 and camt.029.
 //!
-//! They speak of a transaction, its batch and its group. Such `levels` are listed from the inside out, and the nearest value counts.
+//! These messages nest transactions in batches and groups. `levels` lists them innermost first, and the innermost value
+//! wins.
 
 use super::{
     Collector,
@@ -13,7 +14,8 @@ use std::mem::take;
 const MESSAGE_ID: [&str; 2] = ["OrgnlGrpInf/OrgnlMsgId", "OrgnlMsgId"];
 const STATUS: [&str; 3] = ["TxSts", "PmtInfSts", "GrpSts"];
 
-/// Lists a transaction or a batch with the levels above it. `groups` is the name of the elements for the original messages.
+/// Returns a transaction or batch followed by its enclosing levels. `groups` names the elements that describe the
+/// original messages.
 fn levels<'a>(element: Element<'a>, groups: &str) -> Vec<Element<'a>> {
     let mut levels = vec![element];
     let mut outer = element.parent();
@@ -61,7 +63,7 @@ pub(super) fn nearest_reason(levels: &[Element], name: &str) -> Reason {
 pub(super) struct Statuses(Vec<Status>);
 
 impl Statuses {
-    /// Adds the status of the first of the levels, if it has or inherits one.
+    /// Adds the status of the innermost level, if it has or inherits one.
     fn add(&mut self, level: Level, levels: &[Element]) -> Result<(), Fault> {
         let code_of = |one: &Element| one.value(&STATUS).map(str::to_ascii_uppercase);
         let mut reason = reason(levels[0], "StsRsnInf");
@@ -112,7 +114,7 @@ impl Collector for Statuses {
 #[derive(Default)]
 pub(super) struct Recalls {
     recalls: Vec<Recalled>,
-    /// A whole message is recalled, so the control data count transactions that are not listed.
+    /// Whether a whole message is recalled, in which case the control data includes unlisted transactions.
     has_group: bool,
 }
 
@@ -152,7 +154,7 @@ pub(super) struct Resolutions(Vec<Resolution>);
 
 impl Collector for Resolutions {
     fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
-        // A batch or a group is an answer of its own only if nothing is listed below it.
+        // A batch or group is a resolution in itself only if it lists nothing below it.
         let mut levels = match (element.name(), element.last_child()) {
             ("OrgnlPmtInfAndSts", Some("TxInfAndSts")) => return Ok(Fate::Drop),
             ("TxInfAndSts" | "OrgnlPmtInfAndSts", _) => levels(element, "OrgnlGrpInfAndSts"),

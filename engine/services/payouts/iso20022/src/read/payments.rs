@@ -1,4 +1,4 @@
-//! Reads the messages that move money: pain.001, pacs.008 and pacs.004.
+//! Parses messages that move money: pain.001, pacs.008 and pacs.004.
 
 use super::{
     Collector, answers,
@@ -11,7 +11,7 @@ use std::mem::take;
 #[derive(Default)]
 pub(super) struct Payments {
     payments: Vec<Payment>,
-    /// The number of payments in the batches that have ended.
+    /// The number of payments in completed batches.
     checked: usize,
 }
 
@@ -37,7 +37,7 @@ impl Collector for Payments {
 }
 
 fn payment(transaction: Element, message: Element) -> Result<Payment, Fault> {
-    // A batch, or else the header, gives the values that its transactions share.
+    // Values shared by all transactions come from the batch, or else from the header.
     let batch = Some(transaction.parent()).filter(|parent| parent.name() == "PmtInf");
     let shared = batch.or_else(|| message.find("GrpHdr"));
     let leaf = |paths: &[&str]| transaction.leaf(paths).or_else(|| shared?.leaf(paths));

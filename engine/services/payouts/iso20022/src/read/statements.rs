@@ -10,11 +10,11 @@ use holdfast_money::Currency;
 use std::mem::take;
 
 const ACCOUNT: [&str; 2] = ["Acct/Id/IBAN", "Acct/Id/Othr/Id"];
-/// The sub-families of bank transaction codes for returns, and for fees.
+/// Bank transaction code sub-families for returns and for fees.
 const RETURNS: [&str; 5] = ["RRTN", "ARET", "UPDD", "UPCQ", "RPCR"];
 const CHARGES: [&str; 4] = ["CHRG", "FEES", "COMM", "COMT"];
 
-/// The statements so far, and the parts of the open statement and its open entry.
+/// The completed statements, and the partial state of the current statement and entry.
 #[derive(Default)]
 pub(super) struct Statements {
     statements: Vec<Statement>,
@@ -65,7 +65,7 @@ impl Statements {
         let mut details = take(&mut self.details);
         details.shrink_to_fit();
         let are_returns = !details.is_empty() && details.iter().all(|one| one.returned.is_some());
-        // The references of one batch would misname an entry that books several.
+        // If an entry books several batches, the references of any single one would be misleading.
         let mut batches = take(&mut self.batches);
         let only = batches.pop().filter(|_| batches.is_empty());
         let (refs, count) = only.unwrap_or_default();
@@ -120,7 +120,7 @@ fn detail(detail: Element) -> Result<Detail, Fault> {
         .is_some()
         || has_code(detail, &RETURNS)
         || has_code(entry, &RETURNS);
-    // The direction of a return or a reversal is that of the money, but the parties keep their first roles.
+    // A return or reversal has the direction of the money movement, but the parties keep their original roles.
     let is_undoing = is_return || entry.optional(&["RvslInd"], flag)? == Some(true);
     let roles = if (sign > 0) == is_undoing {
         [CREDITOR, DEBTOR]
@@ -139,7 +139,7 @@ fn detail(detail: Element) -> Result<Detail, Fault> {
     })
 }
 
-/// Finds the party in the expected role. Some banks swap the roles, which shows in the IBANs.
+/// Finds the counterparty in the expected role. Some banks swap the roles, which is detected from the IBANs.
 fn other_party(
     detail: Element,
     [expected, opposite]: [values::Role; 2],
@@ -199,7 +199,7 @@ fn statement(element: Element, message: Element, entries: Vec<Entry>) -> Result<
     })
 }
 
-/// Checks the number of entries and the sums of credits and debits. Banks may leave out the entries that are not booked.
+/// Checks the entry count and the credit and debit sums. Banks may exclude unbooked entries from them.
 fn check_summary(statement: Element, entries: &[Entry]) -> Result<(), Fault> {
     let Some(summary) = statement.find("TxsSummry") else {
         return Ok(());
@@ -219,7 +219,7 @@ const OPENING: [&str; 2] = ["OPBD", "PRCD"];
 const CLOSING: [&str; 1] = ["CLBD"];
 const INTERIM: [&str; 1] = ["ITBD"];
 
-/// A booked balance as a statement gives it.
+/// A booked balance as reported in a statement.
 struct Stated<'a> {
     element: Element<'a>,
     code: &'a str,
@@ -235,7 +235,8 @@ impl<'a> Balances<'a> {
         let mut balances = Vec::new();
         for element in statement.all("Bal") {
             let code = element.value(&["Tp/CdOrPrtry/Cd"]).unwrap_or_default();
-            // Older statements mark the ends of their pages with interim balances. In a report, those are the balances of the moment.
+            // Older statements mark page boundaries with interim balances. In a report, interim balances are
+            // point-in-time balances.
             let ends_page = INTERIM.contains(&code) && statement.name() == "Stmt";
             if ends_page || OPENING.contains(&code) || CLOSING.contains(&code) {
                 let Money { amount, currency } = signed(element)?;
@@ -252,13 +253,13 @@ impl<'a> Balances<'a> {
         Ok(Balances(balances))
     }
 
-    /// The balances of some codes, in the order of the codes.
+    /// Returns the balances with the given codes, in the order of `codes`.
     fn find(&self, codes: &[&str]) -> impl Iterator<Item = &Stated<'a>> {
         let of_code = |code| self.0.iter().filter(move |one| one.code == code);
         codes.iter().copied().flat_map(of_code)
     }
 
-    /// Checks that the booked entries lead from the first balance of this page to its last.
+    /// Checks that this page's first balance plus the booked entries equals its last balance.
     fn check(&self, entries: &[Entry]) -> Result<(), Fault> {
         let of_page = |codes: &[&str]| self.find(codes).min_by_key(|one| !one.is_intermediate);
         let mut interim = self.find(&INTERIM);

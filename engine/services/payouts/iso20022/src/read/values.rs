@@ -1,4 +1,4 @@
-//! The values and components that the messages share.
+//! Parsers for values and components shared by all messages.
 
 use super::xml::Element;
 use crate::{Address, Fault, Money, Party, Reason, Refs};
@@ -13,10 +13,10 @@ const PLACEHOLDERS: [&str; 6] = [
     "UNKNOWN",
     "N/A",
 ];
-/// The length at which banks cut remittance information into parts.
+/// The length at which banks split remittance information.
 const PART_LENGTH: usize = 140;
 
-/// Makes the fault of a value that is not of the expected kind.
+/// Builds the error for a value that is not of the expected kind.
 pub(super) fn not_a(element: Element, kind: &str) -> Fault {
     element.fault(format!("`{:.40}` is no {kind}", element.content()))
 }
@@ -34,7 +34,7 @@ pub(super) fn flag(element: Element) -> Result<bool, Fault> {
     }
 }
 
-/// Reads a date, or the day of a time as it is written, whatever its zone.
+/// Parses a date, or the date part of a timestamp, ignoring its time zone.
 pub(super) fn date(element: Element) -> Result<Date, Fault> {
     let read = || {
         let (day, rest) = element.content().split_at_checked(10)?;
@@ -92,7 +92,7 @@ pub(super) fn refs(parent: Element) -> Refs {
     }
 }
 
-/// Reads the code and the texts of all children of a name, such as `StsRsnInf`.
+/// Reads the reason code and texts from all children called `name`, such as `StsRsnInf`.
 pub(super) fn reason(parent: Element, name: &str) -> Reason {
     let codes = [
         "Rsn/Cd",
@@ -138,7 +138,7 @@ pub(super) fn remittance(transaction: Element) -> String {
     one_line([&text, transaction.value(&["AddtlTxInf"]).unwrap_or("")])
 }
 
-/// The elements of a party, its account and its bank.
+/// The element paths of a party, its account and its bank.
 pub(super) type Role = [&'static str; 3];
 pub(super) const DEBTOR: Role = ["Dbtr", "DbtrAcct", "DbtrAgt/FinInstnId"];
 pub(super) const CREDITOR: Role = ["Cdtr", "CdtrAcct", "CdtrAgt/FinInstnId"];
@@ -159,7 +159,7 @@ pub(super) fn party(parent: Element, role: Role) -> Party {
     }
 }
 
-/// Reads an address. Its lines of free text become part of the street.
+/// Reads an address. Free-text address lines are appended to the street.
 fn address(address: Element) -> Address {
     let lines = ["StrtNm", "BldgNb", "AdrLine"].into_iter();
     let street = one_line(lines.flat_map(|name| address.all(name).map(Element::content)));
@@ -172,7 +172,7 @@ fn address(address: Element) -> Address {
     }
 }
 
-/// Compares a stated count, if there is one, with the true one.
+/// Checks the declared count, if any, against the actual count.
 pub(super) fn check_count(stated: Option<Element>, found: usize) -> Result<(), Fault> {
     match stated {
         Some(stated) if count::<usize>(stated)? != found => Err(stated.fault(format!(
@@ -183,7 +183,7 @@ pub(super) fn check_count(stated: Option<Element>, found: usize) -> Result<(), F
     }
 }
 
-/// Compares a stated sum, if there is one, with that of the amounts. A control sum disregards currencies and signs.
+/// Checks the declared sum, if any, against the amounts. A control sum ignores currencies and signs.
 pub(super) fn check_sum(
     stated: Option<Element>,
     amounts: impl Iterator<Item = Money>,
@@ -201,7 +201,7 @@ pub(super) fn check_sum(
     }
 }
 
-/// Checks `NbOfTxs`, `CtrlSum` and the total of settlement in a header.
+/// Checks `NbOfTxs`, `CtrlSum` and the total settlement amount in a header.
 pub(super) fn check_totals(
     header: Element,
     amounts: impl ExactSizeIterator<Item = Money> + Clone,

@@ -1,7 +1,7 @@
-//! Streams a message through a small tree, and finds values in it.
+//! Streaming XML parser that keeps a small tree for value lookups.
 //!
-//! A visitor sees each element when it ends, with its children, its ancestors and their earlier children. It drops the elements that
-//! repeat, so the tree holds the headers and one transaction.
+//! The visitor is called when each element closes, and can access its children, its ancestors and their earlier
+//! children. It drops repeating elements, so the tree holds only the headers and one transaction.
 
 use crate::Fault;
 use holdfast_xml::{ErrorKind, Options, Parser};
@@ -9,7 +9,7 @@ use std::iter::successors;
 
 const OPTIONS: Options = {
     let mut options = Options::STRICT;
-    // Banks put a header before the root element, and control characters into texts.
+    // Some banks put a header before the root element, or control characters in text.
     options.lenient = true;
     options.max_depth = 48;
     options.max_elements = 100_000;
@@ -18,16 +18,16 @@ const OPTIONS: Options = {
     options.max_text = 65_536;
     options
 };
-/// The elements whose number a path always shows.
+/// Elements whose index is always shown in a path.
 const NUMBERED: [&str; 5] = ["CdtTrfTxInf", "TxInfAndSts", "TxInf", "Ntry", "TxDtls"];
 
-/// The visitor's decision about an element.
+/// Whether the visitor keeps an element in the tree.
 pub(super) enum Fate {
     Keep,
     Drop,
 }
 
-/// Parses a document, and shows each element to `visit` when it ends.
+/// Parses a document, calling `visit` on each element when it closes.
 pub(super) fn parse(
     bytes: &[u8],
     mut visit: impl FnMut(Element) -> Result<Fate, Fault>,
@@ -68,65 +68,65 @@ impl<'a> Element<'a> {
         self.0.name()
     }
 
-    /// The number of its ancestors.
+    /// Returns the number of ancestors.
     pub fn depth(self) -> usize {
         self.0.depth()
     }
 
-    /// The parent. The outermost element is its own.
+    /// Returns the parent, or the element itself if it is the root.
     pub fn parent(self) -> Element<'a> {
         self.0.parent().map_or(self, Element)
     }
 
-    /// The element and its ancestors, from the inside out.
+    /// Returns the element and its ancestors, innermost first.
     pub fn lineage(self) -> impl Iterator<Item = Element<'a>> {
         successors(Some(self.0), |inner| inner.parent()).map(Element)
     }
 
-    /// The name of the last child, even if that was dropped.
+    /// Returns the name of the last child, even if that child was dropped.
     pub fn last_child(self) -> Option<&'a str> {
         self.0.last_child()
     }
 
-    /// The text before the first child, without white space around it.
+    /// Returns the trimmed text before the first child.
     pub fn content(self) -> &'a str {
         self.0.own_text().next().unwrap_or_default().trim()
     }
 
-    /// The names and values of the attributes, up to the first malformed one.
+    /// Returns the attribute names and values, up to the first malformed attribute.
     pub fn attributes(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.0.attributes()
     }
 
-    /// The children of a name.
+    /// Returns the children called `name`.
     pub fn all(self, name: &str) -> impl Iterator<Item = Element<'a>> {
         let children = self.0.children().map(Element);
         children.filter(move |child| child.name() == name)
     }
 
-    /// The first element at a path such as `Acct/Id/IBAN`.
+    /// Returns the first element at a path such as `Acct/Id/IBAN`.
     pub fn find(self, path: &str) -> Option<Element<'a>> {
         self.0.find(path).map(Element)
     }
 
-    /// The first element with a value at one of the paths.
+    /// Returns the first non-empty element at one of the paths.
     pub fn leaf(self, paths: &[&str]) -> Option<Element<'a>> {
         let mut found = paths.iter().filter_map(|path| self.find(path));
         found.find(|element| !element.content().is_empty())
     }
 
-    /// Like [`Element::leaf`], for a value that must be there.
+    /// Like [`Element::leaf`], but fails if the value is missing.
     pub fn need(self, paths: &[&str]) -> Result<Element<'a>, Fault> {
         let missing = || self.fault(format!("{} is missing", paths[0]));
         self.leaf(paths).ok_or_else(missing)
     }
 
-    /// The first value at one of the paths.
+    /// Returns the first value at one of the paths.
     pub fn value(self, paths: &[&str]) -> Option<&'a str> {
         self.leaf(paths).map(Element::content)
     }
 
-    /// A copy of [`Element::value`].
+    /// Like [`Element::value`], but returns an owned string.
     pub fn text(self, paths: &[&str]) -> Option<String> {
         self.value(paths).map(str::to_owned)
     }
@@ -140,7 +140,7 @@ impl<'a> Element<'a> {
         self.leaf(paths).map(convert).transpose()
     }
 
-    /// The path from below the child of `Document`, or from the top for an element outside that.
+    /// Returns the path relative to the child of `Document`, or to the root for an element outside it.
     pub fn path(self) -> String {
         let is_inside = |step: &Element| step.depth() == 0 || step.parent().name() != "Document";
         let outer = self.lineage().skip(1).take_while(is_inside);
