@@ -1,4 +1,4 @@
-//! The commands of the log, their errors, and the results of tasks.
+//! Replicated log commands, their errors, and task results.
 
 use crate::types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest};
 use holdfast_invoice::{Currency, Date};
@@ -8,16 +8,17 @@ use serde_json::{Map, Value};
 pub use holdfast_tables::rejection::CommandError;
 pub(crate) use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
 
-/// An order with the time at the node that proposed it. The log's own time would stay ahead after one wrong clock.
+/// An operation with the proposing node's timestamp. The log's own time is not used, because one wrong clock would
+/// leave it permanently ahead.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
-    /// Nanoseconds since 1970.
+    /// Nanoseconds since the Unix epoch.
     pub now: u64,
     #[serde(with = "as_json")]
     pub order: Order,
 }
 
-/// Writes a member as a text of JSON, since postcard cannot leave members out.
+/// Serialises a field as a JSON string, because postcard cannot omit fields.
 mod as_json {
     use super::{Deserialize, Deserializer, Order, Serializer, de, ser};
 
@@ -30,11 +31,11 @@ mod as_json {
     }
 }
 
-/// A change of the tables. Invoices are named by id or number.
+/// A change to the tables. Invoices are identified by id or number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Order {
-    /// Sets members of a record. `defaults` are set where it has none.
+    /// Sets fields of a record. `defaults` apply to fields that are not set.
     Put {
         kind: String,
         id: String,
@@ -46,7 +47,7 @@ pub enum Order {
         kind: String,
         id: String,
     },
-    /// Sets the logo, in Base64, or removes it.
+    /// Sets the Base64-encoded logo, or removes it.
     Logo(Option<String>),
     Create(Draft),
     Replace {
@@ -83,7 +84,7 @@ pub enum Order {
     Collect {
         invoice: String,
     },
-    /// The provider reports that it has received money.
+    /// Records a payment reported by the provider.
     Collected {
         invoice: String,
         intent: String,
@@ -92,44 +93,44 @@ pub enum Order {
     },
     Subscribe(SubscribeRequest),
     Change(ChangeRequest),
-    /// Ends a subscription before a day, or with its period.
+    /// Cancels a subscription effective on a date, or at the end of its period.
     Cancel {
         id: String,
         from: Option<Date>,
     },
     Statement(Vec<BankLine>),
-    /// Assigns a bank line to invoices, or to none.
+    /// Assigns a bank line to invoices, or dismisses it if there are none.
     Assign {
         line: String,
         invoices: Vec<String>,
     },
-    /// Tries the waiting and failed tasks of an invoice again, or those of all.
+    /// Retries the waiting and failed tasks of one invoice, or of all invoices.
     Retry {
         invoice: Option<String>,
     },
-    /// Drops the waiting and failed tasks of an invoice that can be dropped.
+    /// Drops an invoice's waiting and failed tasks where that is safe.
     DropTasks {
         invoice: String,
     },
     /// Makes all waiting tasks due.
     Wake,
     Pause,
-    /// Pauses as a restore does, after a recovery that may have lost commands.
+    /// Pauses billing as a restore does, after a recovery that may have lost commands.
     Recovered,
-    /// Lets billing go on, and believes the clock.
+    /// Resumes billing, and accepts the proposer's clock as correct.
     Resume,
-    /// Does a bounded part of what has come due.
+    /// Runs a bounded batch of due work.
     Tick,
-    /// Puts some held entries back into the outbox.
+    /// Moves a batch of held entries back into the outbox.
     Release,
-    /// Books the entries again that were booked after so many others.
+    /// Rebooks the entries with a booking sequence number above `after`.
     BookAgain {
         after: i64,
     },
 }
 
 impl Order {
-    /// Returns true if it dates something by the proposer's clock.
+    /// Returns whether the command derives a date from the proposer's clock.
     pub(crate) fn is_dated(&self) -> bool {
         use Order::*;
         !matches!(
@@ -154,27 +155,27 @@ impl Order {
 /// The result of a command.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Outcome {
-    /// The place of the invoice that it has made or changed.
+    /// The row id of the invoice that was created or changed.
     pub place: i64,
-    /// The number of things that it did, or 0 if it was a repetition.
+    /// The number of items processed, or 0 for a duplicate command.
     pub done: u32,
 }
 
-/// The result of a task's turn in the outbox.
+/// The result of running a task in the outbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Report {
     Done,
-    /// It has not worked, or its result is unknown. It is to be tried again.
+    /// The task failed or its outcome is unknown, and it should be retried.
     Later(String),
-    /// It cannot work.
+    /// The task failed permanently.
     Failed(String),
-    /// It was not tried, since billing stands still.
+    /// The task was not attempted because billing is paused.
     Braked(String),
-    /// The node keeps no ledger.
+    /// The node has no ledger.
     NoLedger,
-    /// The provider has made a charge with this id, and not moved money yet.
+    /// The provider has created a charge with this id, but has not moved money yet.
     Prepared(String),
-    /// The provider has moved the money of the charge with this id.
+    /// The provider has collected the charge with this id.
     Charged(String),
 }

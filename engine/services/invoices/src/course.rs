@@ -1,5 +1,5 @@
-//! The brake on billing. Numbers, mail and charges cannot be taken back, so they stop when a clock has jumped or a backup was restored,
-//! until an operator has looked.
+//! The safety interlock for billing. Invoice numbers, emails and charges are irreversible, so after a clock jump or a
+//! restore they stop until an operator resumes billing.
 
 use crate::{
     Invoices, Mutant,
@@ -14,16 +14,16 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use serde::{Deserialize, Serialize};
 
-/// The kind of its record.
+/// The record kind of the billing state.
 pub(crate) const COURSE: &str = "course";
-/// The most days by which a clock may be ahead of the last day that a leader has seen, and behind it.
+/// The maximum number of days that a clock may be ahead of, or behind, the latest date seen by a leader.
 const AHEAD: i64 = 31;
 const BEHIND: i64 = 2;
 
-/// The state of billing. It is there from the first invoice on.
+/// The billing state. It exists from the first invoice onwards.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Course {
-    /// The last day that a leader has seen.
+    /// The latest date seen by a leader.
     pub day: Date,
     pub pause: Option<Pause>,
 }
@@ -36,14 +36,14 @@ pub(crate) enum Pause {
     Restore,
 }
 
-/// The result of comparing a node's clock with the course.
+/// The result of comparing a node's clock with the billing state.
 #[derive(Clone, Debug)]
 pub(crate) struct Bearing {
     pub course: Option<Course>,
-    /// The day by the node's clock, or the course's if the clock is in doubt.
+    /// The date according to the node's clock, or the stored date if the clock is suspect.
     pub today: Date,
     pub is_clock_in_doubt: bool,
-    /// The reason why billing stands still, with the remedy.
+    /// The reason billing is paused, and how to resume it.
     pub brake: Option<String>,
 }
 
@@ -76,7 +76,8 @@ impl Bearing {
     }
 }
 
-/// Pauses invoices as a restore does, if there are any. The node calls it after a recovery, before it starts the worker.
+/// Pauses billing as a restore does, if there are any invoices. The node calls this after a recovery, before it starts
+/// the worker.
 pub fn pause_after_recovery<'a>(
     host: &'a Host,
     tables: &'a TablesHandle,

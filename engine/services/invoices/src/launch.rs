@@ -1,4 +1,4 @@
-//! Starts the worker of invoices.
+//! Starts the invoices worker.
 
 use crate::{InvoicesSection, Outside, Worker, api::SERVICE, lifecycle::lifecycle};
 use holdfast_api::launch::{

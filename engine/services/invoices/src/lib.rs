@@ -1,15 +1,15 @@
-//! Invoices from draft to paid.
+//! Invoicing, from draft to payment.
 //!
-//! [`Invoices`] is a service of tables. One command changes an invoice, draws its number, records the event, and writes the *tasks*
-//! that follow from it: an entry for the ledger, mail, webhooks, a charge. The leader's [`Worker`] performs tasks through the outbox,
-//! at least once, under ids that make a repetition harmless.
+//! [`Invoices`] is a service built on the replicated tables. A single command changes an invoice, assigns its number,
+//! records the event, and writes the resulting *tasks*: a ledger entry, emails, webhook calls, a charge. The leader's
+//! [`Worker`] runs tasks through the outbox at least once, with ids that make them idempotent.
 //!
-//! These hold after every command:
-//! - The numbers of a series have no gaps, and none is given twice.
+//! These invariants hold after every command:
+//! - The numbers of a series have no gaps or duplicates.
 //! - The document of a finalised invoice never changes.
 //! - `payable - paid + refunded - credited - written_off = open - overpaid`, and an invoice's entries add up to these amounts.
 //!
-//! [`api`] has the operations for clients. Arithmetic and file formats are in the crate `holdfast-invoice`.
+//! [`api`] has the client operations. Arithmetic and file formats are in the `holdfast-invoice` crate.
 
 pub mod api;
 mod apply;

@@ -1,4 +1,4 @@
-//! Alarms and metrics of invoices.
+//! Alarms and metrics for invoices.
 
 use crate::backlog;
 use holdfast_api::{
@@ -9,7 +9,7 @@ use holdfast_api::{
 use holdfast_host::BoxFuture;
 use std::sync::Arc;
 
-/// Returns the hooks that report the backlog of a node that works on invoices.
+/// Returns the hooks that report the backlog on a node that runs the invoices worker.
 pub(crate) fn lifecycle(backend: Arc<Backend>) -> Arc<dyn Lifecycle> {
     Arc::new(Monitor(backend))
 }

@@ -1,4 +1,4 @@
-//! Reads that are more than one row, each with a bound on its work.
+//! Multi-row queries, each with bounded cost.
 
 use crate::{
     Mutant,
@@ -11,19 +11,19 @@ use holdfast_invoice::Date;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 
-/// The most invoices whose words one page searches, and the most summaries that it decodes.
+/// The maximum number of invoices searched, and of summaries decoded, per page.
 const SEARCHED: i64 = 40_000;
 const DECODED: usize = 1_500;
-/// A task that is under way for so long raises the alarm.
+/// A task that runs for this long raises an alarm.
 const SLOW_SECONDS: u64 = 45;
 
-/// The conditions of a list of invoices. All must hold.
+/// The filter for an invoice listing. All conditions must hold.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filter {
     pub status: Option<Status>,
     pub customer: Option<String>,
     pub is_unpaid: bool,
-    /// In small letters, and without accents.
+    /// The search text, in lower case and without accents.
     pub search: Option<String>,
     pub since: Option<Date>,
     pub until: Option<Date>,
@@ -41,7 +41,7 @@ impl Filter {
             && self.until.is_none_or(|until| it.issue_date <= until)
     }
 
-    /// Finds places before one by the best index, the newest first. Returns them, and the place down to which it has looked.
+    /// Finds row ids below `before` using the best index, newest first. Returns them and the lowest row id scanned.
     fn candidates(
         &self,
         tables: Reader<'_>,
@@ -75,7 +75,8 @@ impl Filter {
     }
 }
 
-/// Reads a page of invoices, the newest first. Returns the place before which the next page begins, too. A page may be short.
+/// Reads a page of invoices, newest first. Also returns the exclusive upper row id for the next page. A page may be
+/// short.
 pub(crate) fn invoices(
     tables: Reader<'_>,
     filter: &Filter,
@@ -104,10 +105,10 @@ pub(crate) fn invoices(
     Ok((page, (reached > 1).then_some(reached)))
 }
 
-/// The work that the scheduler has before it.
+/// The scheduler's pending work.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Due {
-    /// A task, an invoice or a subscription has come due.
+    /// Whether a task, an invoice or a subscription is due.
     pub is_due: bool,
     pub has_waiting: bool,
     pub has_held: bool,
@@ -139,16 +140,16 @@ pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Resul
     )
 }
 
-/// The work that is not done, for operators. Each count stops at 10,000.
+/// A summary of unfinished work for operators. Each count is capped at 10,000.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// The number of tasks in each state but `done`.
+    /// The number of tasks in each state except `done`.
     pub tasks: Vec<(&'static str, u64)>,
-    /// The one thing that most needs an operator.
+    /// The most urgent problem that needs operator action.
     pub trouble: Option<String>,
 }
 
-/// Reads the work that is not done, as this node has it.
+/// Reads the backlog from this node's local state.
 pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Option<Backlog>> {
     let now = host.unix_time().as_nanos();
     let read = move |tables: Reader<'_>| {
@@ -170,7 +171,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
     Box::pin(async move { tables.read(Consistency::Stale, read).await.ok() })
 }
 
-/// Says what most needs an operator.
+/// Returns the most urgent problem that needs operator action.
 fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
     if let Some(brake) = Bearing::read(tables, now, None)?.brake {
         return Ok(Some(brake));

@@ -1,4 +1,4 @@
-//! Invoices as files: writing them in each format, and checking and reading those of others.
+//! Invoice files: export in each format, and validation and parsing of third-party files.
 
 use crate::{store, types::Status};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -12,7 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// A format in which an invoice is written.
+/// An invoice export format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Format {
@@ -29,7 +29,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// The names of all formats, in their order.
+    /// The names of all formats, in declaration order.
     pub const NAMES: [&str; 5] = ["pdf", "ubl", "cii", "html", "text"];
 
     /// Finds a format by its name.
@@ -45,7 +45,7 @@ impl Format {
             .find(|format| Format::NAMES[*format as usize] == name)
     }
 
-    /// Its media type, and the ending of its files.
+    /// Returns the media type and the file extension.
     pub fn media(self) -> (&'static str, &'static str) {
         match self {
             Format::Pdf => ("application/pdf", "pdf"),
@@ -56,7 +56,7 @@ impl Format {
     }
 }
 
-/// Reads invoices for writing them. It keeps the last logo decoded, and clones share that.
+/// Loads invoices for rendering. Caches the last decoded logo; clones share the cache.
 #[derive(Clone, Default)]
 pub struct Printer(Arc<Mutex<Option<(String, Logo)>>>);
 
@@ -89,10 +89,10 @@ impl Printer {
     }
 }
 
-/// A document with all that its files show.
+/// A document with everything needed to render it.
 pub(crate) struct Printable {
     pub document: Document,
-    /// The amount for its QR code, in place of the payable one.
+    /// The amount for the QR code, overriding the payable amount.
     pub open: Option<i64>,
     logo: Option<Logo>,
     is_void: bool,
@@ -103,7 +103,8 @@ impl Printable {
         file_name(self.document.number.as_deref().unwrap_or("draft"), format)
     }
 
-    /// Says why there is no e-invoice of it. Programs would book such a file, so a draft and a void invoice have none.
+    /// Returns the reason this document cannot be an e-invoice, if any. Drafts and void invoices cannot, because
+    /// accounting software would book them.
     fn hindrance(&self) -> Option<String> {
         let currency = self.document.currency;
         Some(match () {
@@ -121,7 +122,7 @@ impl Printable {
         })
     }
 
-    /// Writes it. The same document gives the same bytes.
+    /// Renders the document. The output is deterministic.
     pub fn write(&self, format: Format) -> Result<Vec<u8>, String> {
         let document = &self.document;
         let text = match (format, self.hindrance()) {
@@ -145,7 +146,7 @@ impl Printable {
     }
 }
 
-/// Makes a file's name in ASCII from an invoice's number.
+/// Derives an ASCII file name from an invoice number.
 pub fn file_name(number: &str, format: Format) -> String {
     let stem = number.replace(
         |letter: char| !letter.is_ascii_alphanumeric() && letter != '_',
@@ -154,10 +155,10 @@ pub fn file_name(number: &str, format: Format) -> String {
     format!("{stem}.{}", format.media().1)
 }
 
-/// Writes the e-invoice of somebody else for people.
+/// Renders a third-party e-invoice in a human-readable format.
 ///
 /// # Errors
-/// The reason why it cannot be read, or written so.
+/// The file cannot be read, or cannot be rendered in this format.
 pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
     let document = read(file)?;
     match format {
@@ -193,7 +194,7 @@ fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
 /// Reads UBL, CII or Factur-X.
 ///
 /// # Errors
-/// The cause and its place.
+/// A message with the cause and its location.
 pub fn read(file: &[u8]) -> Result<Document, String> {
     holdfast_invoice::read(&xml_of(file)?).map_err(|error| error.to_string())
 }
@@ -229,7 +230,7 @@ pub struct Finding {
 /// Checks UBL, CII or Factur-X against the rules of EN 16931.
 ///
 /// # Errors
-/// The reason why the file is none of these.
+/// The file is not in any of these formats.
 pub fn validate(file: &[u8]) -> Result<Validation, String> {
     let report = holdfast_en16931::validate(&xml_of(file)?).map_err(|error| error.to_string())?;
     let (is_valid, syntax) = (report.is_valid(), report.syntax.to_string());

@@ -1,4 +1,4 @@
-//! The section `[invoices]` of a node's configuration.
+//! The `[invoices]` section of a node's configuration.
 
 use crate::render::Format;
 use serde::Deserialize;
@@ -60,7 +60,7 @@ impl fmt::Debug for Secret {
 }
 
 impl InvoicesSection {
-    /// Tells what cannot work, naming the key.
+    /// Validates the settings. Returns a message naming the invalid key, if any.
     pub fn fault(&self) -> Option<String> {
         let url = |text: &str, schemes: [&str; 2]| {
             let url = Url::parse(text).ok();

@@ -1,4 +1,4 @@
-//! Rows of the tables as values, for commands and queries alike.
+//! Typed access to table rows, shared by commands and queries.
 
 use crate::{
     command::{Applied, invalid, not_found},
@@ -10,14 +10,14 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
-/// The kind of the records that hold logos by their hash, and of the one that names the present logo.
+/// The kind of the records that store logos by hash, and of the record that points to the current logo.
 pub(crate) const LOGO: &str = "logo";
 
 pub(crate) fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")
 }
 
-/// The name of a variant, as JSON has it.
+/// Returns the JSON name of an enum variant.
 pub fn word(variant: &impl Serialize) -> String {
     match serde_json::to_value(variant) {
         Ok(Value::String(word)) => word,
@@ -25,7 +25,7 @@ pub fn word(variant: &impl Serialize) -> String {
     }
 }
 
-/// A text in small letters and without accents, as it is searched.
+/// Normalises a text for searching: lower case, without accents.
 pub(crate) fn folded(text: &str) -> String {
     text.to_lowercase()
         .nfkd()
@@ -33,19 +33,19 @@ pub(crate) fn folded(text: &str) -> String {
         .collect()
 }
 
-/// A hash by which a request is recognised when it comes again.
+/// Returns a hash for detecting a repeated request.
 pub(crate) fn fingerprint(request: &impl Serialize) -> i64 {
     xxhash_rust::xxh3::xxh3_64(json(request).as_bytes()).cast_signed()
 }
 
-/// Decodes a column of JSON.
+/// Decodes a JSON column.
 pub(crate) fn column<T: DeserializeOwned>(row: &Row<'_>, at: usize) -> Result<T, SqlError> {
     let value = row.get_ref(at)?;
     serde_json::from_str(value.as_str_or_null()?.unwrap_or("null"))
         .map_err(|error| SqlError::FromSqlConversionFailure(at, value.data_type(), error.into()))
 }
 
-/// Decodes a row that is one column of JSON.
+/// Decodes a row with a single JSON column.
 pub(crate) fn body<T: DeserializeOwned>(row: &Row<'_>) -> Result<T, SqlError> {
     column(row, 0)
 }
@@ -66,7 +66,7 @@ pub(crate) fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R
     any_record(tables, R::KIND, id)
 }
 
-/// Reads records in the order of their ids.
+/// Reads records ordered by id.
 pub(crate) fn records<R: Record>(
     tables: Reader<'_>,
     after: &str,
@@ -81,7 +81,7 @@ pub(crate) fn seller(tables: Reader<'_>) -> Result<Seller, SqlError> {
     Ok(record(tables, SELLER)?.unwrap_or_default())
 }
 
-/// An invoice with its place in the tables.
+/// An invoice with its row id.
 #[derive(Clone, Debug)]
 pub(crate) struct Placed {
     pub place: i64,
@@ -120,7 +120,7 @@ pub(crate) fn by_number(tables: Reader<'_>, number: &str) -> Result<Option<Place
     )
 }
 
-/// Finds an invoice by its id or its number. `id:` or `number:` before the name decides between two.
+/// Finds an invoice by id or number. The prefix `id:` or `number:` resolves an ambiguity.
 pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
     let found = match name.split_once(':') {
         Some(("id", id)) => by_id(tables, id)?,
@@ -179,11 +179,11 @@ pub(crate) fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription
     found.ok_or_else(|| not_found(format!("subscription `{id}` not found")))
 }
 
-/// A task with its row.
+/// A task with its row id.
 #[derive(Clone, Debug)]
 pub(crate) struct TaskRow {
     pub row: i64,
-    /// The place of its invoice.
+    /// The row id of its invoice.
     pub place: i64,
     pub lane: String,
     pub task: Task,
@@ -215,7 +215,7 @@ pub(crate) fn tasks(tables: Reader<'_>, place: i64) -> Result<Vec<TaskRow>, SqlE
     )
 }
 
-/// The count of the entry that the ledger has confirmed last.
+/// Returns the booking sequence number of the last entry confirmed by the ledger.
 pub(crate) fn last_booked(tables: Reader<'_>) -> Result<i64, SqlError> {
     tables.one(
         "SELECT ifnull(max(booked), 0) FROM invoices_tasks WHERE booked IS NOT NULL",
@@ -224,7 +224,7 @@ pub(crate) fn last_booked(tables: Reader<'_>) -> Result<i64, SqlError> {
     )
 }
 
-/// The row of the task that a row of the outbox stands for. The payload is eight bytes, which postcard leaves as they are.
+/// Decodes the task's row id from an outbox payload. The payload is eight bytes, which postcard leaves unchanged.
 pub(crate) fn task_of(payload: &[u8]) -> i64 {
     i64::from_le_bytes(payload.try_into().expect("the service has written it"))
 }

@@ -1,4 +1,4 @@
-//! `engine invoices create`: a draft from a file and from flags.
+//! `engine invoices create`: creates a draft from a file and flags.
 
 use super::{Connection, Failure, about, contents, print_json};
 use clap::Args;
@@ -86,7 +86,7 @@ struct Flags {
     send: bool,
 }
 
-/// Reads the members of a draft from JSON or from a spreadsheet.
+/// Reads the fields of a draft from JSON or a spreadsheet.
 fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, Value>, Failure> {
     let bytes = contents(file)?;
     let text = holdfast_text::decode_unicode(bytes.to_vec()).ok();
@@ -124,7 +124,7 @@ fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, 
 }
 
 impl Create {
-    /// Makes the draft. `known` has the members of the one that it replaces.
+    /// Builds the draft. `known` holds the fields of the draft being replaced.
     fn draft(&self, mut known: Map<String, Value>) -> Result<Draft, Failure> {
         let mut all = self
             .file

@@ -25,9 +25,9 @@ use std::{
     time::Duration,
 };
 
-/// The most bytes of a file that a command reads.
+/// The maximum size of an input file, in bytes.
 const MAX_FILE_BYTES: u64 = 64 << 20;
-/// The longest time that a node may take for a bank statement.
+/// The timeout for importing a bank statement.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Subcommand)]
@@ -87,7 +87,7 @@ pub struct Target {
     out: Option<PathBuf>,
 }
 
-/// Names the file in an error of reading it.
+/// Returns a closure that prefixes an error with the file name.
 fn about<E: ToString>(file: &Path) -> impl Fn(E) -> Failure {
     move |why| Failure::Incomplete(format!("{}: {}", file.display(), why.to_string()))
 }
@@ -96,7 +96,7 @@ fn contents(file: &Path) -> Result<Vec<u8>, Failure> {
     read_input(file, MAX_FILE_BYTES).map_err(about(file))
 }
 
-/// A request with a file. Sending it again has no second effect.
+/// Builds an idempotent request that uploads a file.
 fn upload(method: Method, path: &str, bytes: Vec<u8>) -> Call {
     Call {
         body: bytes::Bytes::from(bytes).into(),
@@ -148,7 +148,7 @@ impl Target {
         let file = match self.out {
             Some(file) => Some(file).filter(|file| file != Path::new("-")),
             None if format != Format::Pdf => None,
-            // It may be the original, or its copy for people.
+            // The existing file may be the original or its human-readable copy.
             None if is_file && exists(&name) => {
                 return Err(about(&name)(
                     "file already exists; name it with --out to overwrite it",
@@ -168,7 +168,7 @@ impl Target {
         }
     }
 
-    /// Returns the file from a node, and its usual name.
+    /// Downloads the file from a node. Returns its contents and default name.
     async fn fetch(
         &self,
         format: Format,

@@ -1,4 +1,4 @@
-//! The arithmetic of an invoice: from quantities, prices and rates to its lines, its VAT and its totals.
+//! Invoice arithmetic: computes lines, VAT and totals from quantities, prices and rates.
 
 use crate::{
     Adjustment, Category, Currency, Gross, Line, MAX_AMOUNT, Number, Tax, TaxTotal, Totals,
@@ -8,15 +8,15 @@ use crate::{
 use rust_decimal::Decimal;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The decimals, beyond the currency's, of a net price that is derived from one with VAT.
+/// The maximum extra decimal places, beyond the currency's, of a net price derived from a gross price.
 const PRICE_DECIMALS: u32 = 6;
 
-/// An amount is beyond [`MAX_AMOUNT`].
+/// An amount exceeds [`MAX_AMOUNT`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("an amount would have more than 15 digits")]
 pub struct TooLarge;
 
-/// Says whether prices, discounts and charges include VAT.
+/// Whether prices, discounts and charges include VAT.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Prices {
     /// VAT is added.
@@ -29,9 +29,9 @@ pub enum Prices {
 /// The size of a discount or a charge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Size {
-    /// So many minor units.
+    /// A fixed amount in minor units.
     Amount(i64),
-    /// So many percent of the line, or of the document's lines.
+    /// A percentage of the line, or of the sum of the document's lines.
     Percent(Number),
 }
 
@@ -42,35 +42,36 @@ pub struct Reduction {
     pub is_charge: bool,
     /// The reason.
     pub reason: Option<String>,
-    /// Its size.
+    /// The amount or percentage.
     pub size: Size,
-    /// Its VAT, for one on the document. Without it, it is split between the rates of the lines, by their amounts.
+    /// The VAT of a document-level discount or charge. If `None`, it is split across the lines' rates in proportion to
+    /// their amounts.
     pub tax: Option<Tax>,
 }
 
 /// A line to compute.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Item {
-    /// Its texts, quantity, price and VAT. Its amounts and adjustments are replaced.
+    /// The texts, quantity, price and VAT. The amounts and adjustments are overwritten.
     pub line: Line,
-    /// Its discounts and charges.
+    /// Line-level discounts and charges.
     pub reductions: Vec<Reduction>,
 }
 
-/// Everything from which the amounts of a document follow.
+/// The inputs for computing a document's amounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Basis {
     /// The currency.
     pub currency: Currency,
-    /// The kind of its prices: with VAT or without.
+    /// Whether prices include VAT.
     pub prices: Prices,
     /// The lines.
     pub items: Vec<Item>,
-    /// Discounts and charges on the whole document.
+    /// Document-level discounts and charges.
     pub reductions: Vec<Reduction>,
-    /// The amount that was paid before.
+    /// The prepaid amount.
     pub prepaid: i64,
-    /// The payable amount is rounded to a multiple of this, such as 5 for Swiss francs. 0 and 1 change nothing.
+    /// The rounding increment for the payable amount, such as 5 for Swiss francs. 0 and 1 disable rounding.
     pub round_to: u32,
 }
 
@@ -79,9 +80,9 @@ pub struct Basis {
 pub struct Computed {
     /// The lines.
     pub lines: Vec<Line>,
-    /// Discounts and charges on the whole document, each with one rate.
+    /// Document-level discounts and charges, each with a single rate.
     pub adjustments: Vec<Adjustment>,
-    /// The VAT, by category and then from the highest rate down.
+    /// The VAT breakdown, sorted by category, then by descending rate.
     pub taxes: Vec<TaxTotal>,
     /// The totals.
     pub totals: Totals,
@@ -89,7 +90,8 @@ pub struct Computed {
 
 type Key = (Category, Number);
 
-/// Computes a document. VAT is rounded once for each rate. With gross prices, the total is the sum of the gross amounts to the cent.
+/// Computes a document. VAT is rounded once per rate. With gross prices, the total is exactly the sum of the gross
+/// amounts.
 ///
 /// # Errors
 /// [`TooLarge`]
@@ -137,7 +139,7 @@ pub fn compute(basis: Basis) -> Result<Computed, TooLarge> {
     })
 }
 
-/// Returns each category and rate of a document, with the reasons of all its lines.
+/// Returns each category and rate in a document, with the exemption reasons of its lines merged.
 fn rates(basis: &Basis) -> BTreeMap<Key, Tax> {
     let of_lines = basis.items.iter().map(|item| &item.line.tax);
     let of_document = basis.reductions.iter().filter_map(|one| one.tax.as_ref());
@@ -150,7 +152,8 @@ fn rates(basis: &Basis) -> BTreeMap<Key, Tax> {
         .collect()
 }
 
-/// Joins the reasons for an exemption, since the totals have one entry for a category. If the codes differ, they become text.
+/// Merges exemption reasons, because the VAT breakdown has one entry per category. Differing codes are converted to
+/// text.
 fn joined(taxes: &[&Tax]) -> Tax {
     let explained = || {
         taxes
@@ -188,14 +191,14 @@ fn sum(amounts: impl IntoIterator<Item = i64>) -> Result<i64, TooLarge> {
         .ok_or(TooLarge)
 }
 
-/// Rounds `amount × part / whole`.
+/// Returns `amount × part / of`, rounded.
 fn share(amount: i64, part: Decimal, of: Decimal) -> Result<i64, TooLarge> {
     let product = Decimal::from(amount).checked_mul(part);
     let share = product.and_then(|product| product.checked_div(of));
     share.and_then(whole).ok_or(TooLarge)
 }
 
-/// Computes a discount or a charge on this amount.
+/// Computes a discount or a charge on `base`.
 fn adjustment(reduction: &Reduction, base: i64) -> Result<Adjustment, TooLarge> {
     let (percent, amount) = match reduction.size {
         Size::Amount(amount) => (None, sum([amount])?),
@@ -222,7 +225,7 @@ fn line(
     }: Item,
     currency: Currency,
 ) -> Result<Line, TooLarge> {
-    // EN 16931 has no negative prices (BR-27).
+    // EN 16931 forbids negative prices (BR-27).
     if line.price < Number::ZERO {
         (line.price, line.quantity) = (-line.price, -line.quantity);
     }
@@ -238,7 +241,7 @@ fn line(
     Ok(line)
 }
 
-/// Computes a discount or a charge on the document: one part for each rate to which it applies.
+/// Computes a document-level discount or charge, split into one part per applicable rate.
 fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooLarge> {
     if let Some(tax) = &reduction.tax {
         let whole = adjustment(reduction, sum(lines.iter().map(|line| line.amount))?)?;
@@ -250,7 +253,7 @@ fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooL
         let (_, base) = bases.entry(line.tax.key()).or_insert((&line.tax, 0));
         *base = sum([*base, line.amount])?;
     }
-    // Rates with a negative sum get no part, unless all have one.
+    // Rates with a negative sum get no share, unless no sum is positive.
     let sign = if bases.values().any(|(_, base)| *base > 0) {
         1
     } else {
@@ -264,7 +267,7 @@ fn spread(reduction: &Reduction, lines: &[Line]) -> Result<Vec<Adjustment>, TooL
     let is_mixed = whole.percent.is_some() && bases.values().any(|(_, base)| *base < 0);
     let mut parts = Vec::new();
     for ((tax, base), amount) in bases.values().zip(allocate(whole.amount, &weights)) {
-        // A percentage of a negative amount is negative, which no allocation gives.
+        // A percentage of a negative amount is negative, which allocation cannot produce.
         let part = match is_mixed {
             true => adjustment(reduction, *base)?,
             false => Adjustment {
@@ -298,7 +301,7 @@ impl Rate<'_> {
         Ok((taxable, share(taxable, self.percent, Decimal::ONE_HUNDRED)?))
     }
 
-    /// Turns gross amounts into net ones that add up to the taxable amount. Returns that and its VAT.
+    /// Converts gross amounts to net amounts that add up to the taxable amount. Returns the taxable amount and its VAT.
     fn take_tax_out(&mut self, currency: Currency) -> Result<(i64, i64), TooLarge> {
         let with_tax = Decimal::ONE_HUNDRED
             .checked_add(self.percent)
@@ -327,7 +330,8 @@ impl Rate<'_> {
             line.amount = net(line.amount)?;
             line.adjustments.iter_mut().try_for_each(lessen)?;
         }
-        // Each amount was rounded alone. The lines with an amount and a quantity share the cents by which the sum is off.
+        // Each amount was rounded separately. Distribute the rounding difference over the lines with a non-zero amount
+        // and quantity.
         let mut rest = gross - tax - self.sum()?;
         if !weights.contains(&1)
             && let Some(first) = self.adjustments.first_mut()
@@ -342,7 +346,7 @@ impl Rate<'_> {
     }
 }
 
-/// Finds the price from which a line's net amount follows, with as few decimals as that takes.
+/// Returns the price with the fewest decimal places that yields the line's net amount.
 fn net_price(line: &Line, currency: Currency) -> Result<Number, TooLarge> {
     let base = line.amount - sum(line.adjustments.iter().map(signed))?;
     let exact = currency.major(base).0.checked_div(line.quantity.0);

@@ -1,4 +1,4 @@
-//! An invoice or a credit note in the terms of EN 16931. Comments name the standard's business terms (BT) and groups (BG).
+//! An invoice or a credit note, modelled on EN 16931. Comments cite the standard's business terms (BT) and groups (BG).
 
 use crate::{Currency, Date, Number, Period};
 use schemars::JsonSchema;
@@ -250,12 +250,12 @@ impl Category {
         Category::CeutaMelilla,
     ];
 
-    /// Its code in UNTDID 5305.
+    /// Returns the UNTDID 5305 code.
     pub fn code(self) -> &'static str {
         ["S", "Z", "E", "AE", "K", "G", "O", "L", "M"][self as usize]
     }
 
-    /// Returns true if its rate may be above 0.
+    /// Returns whether the rate may be above 0.
     pub fn has_rate(self) -> bool {
         use Category::*;
         matches!(self, Standard | CanaryIslands | CeutaMelilla)
@@ -278,7 +278,7 @@ pub struct Tax {
 }
 
 impl Tax {
-    /// The category and the rate. VAT is rounded once for each such pair.
+    /// Returns the category and the rate. VAT is rounded once per such pair.
     pub fn key(&self) -> (Category, Number) {
         (self.category, self.percent)
     }

@@ -1,11 +1,11 @@
-//! Invoices as data, without clocks or I/O.
+//! The invoice data model, without clocks or I/O.
 //!
-//! A [`Document`] is an invoice or a credit note in the terms of EN 16931, with every amount computed. [`compute`] makes its lines
-//! and totals from quantities, prices and rates. Amounts are whole numbers of the currency's minor unit, and halves are rounded away
-//! from zero.
+//! A [`Document`] is an invoice or a credit note modelled on EN 16931, with every amount computed. [`compute`] derives
+//! its lines and totals from quantities, prices and rates. Amounts are integers in the currency's minor unit, and
+//! halves are rounded away from zero.
 //!
-//! [`ubl::write`] and [`cii::write`] turn a document into XML, and [`read`] reads either syntax. [`sheet::read`] takes lines from a
-//! spreadsheet, and [`statement::read`] payments from a bank statement.
+//! [`ubl::write`] and [`cii::write`] serialise a document as XML, and [`read`] parses either syntax. [`sheet::read`]
+//! imports lines from a spreadsheet, and [`statement::read`] imports payments from a bank statement.
 
 pub mod cii;
 pub mod sheet;

@@ -1,4 +1,4 @@
-//! The lines of an invoice from a spreadsheet, in CSV or xlsx.
+//! Reads invoice lines from a CSV or xlsx spreadsheet.
 
 mod columns;
 mod layout;
@@ -17,11 +17,11 @@ use columns::{Column, Columns, cell};
 use layout::Layout;
 use rust_decimal::Decimal;
 
-/// The most lines that a sheet may have.
+/// The maximum number of lines in a sheet.
 pub const MAX_ROWS: usize = 10_000;
-/// No country's VAT is higher, in percent. It tells a rate from a fraction and from an amount.
+/// An upper bound on any country's VAT rate, in percent. Distinguishes a rate from a fraction or an amount.
 const MAX_RATE: i64 = 30;
-/// The most decimals of a price that is derived from a line's total.
+/// The maximum decimal places of a price derived from a line total.
 const MAX_PRICE_DECIMALS: u32 = 10;
 
 const SHAPE: Shape = Shape {
@@ -31,48 +31,48 @@ const SHAPE: Shape = Shape {
     max_lines: MAX_ROWS,
 };
 
-/// A line of an invoice as a sheet gives it.
+/// An invoice line as read from a sheet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Row {
-    /// Its row in the spreadsheet, counted from 1.
+    /// The 1-based row number in the spreadsheet.
     pub row: usize,
-    /// The name of the item. A row with only a description has that as its name.
+    /// The item name. Falls back to the description if the row has no name.
     pub name: Option<String>,
-    /// A longer text.
+    /// The item description.
     pub description: Option<String>,
-    /// The id of a product.
+    /// The product id.
     pub product: Option<String>,
-    /// The quantity, which is 1 if none is given.
+    /// The quantity. Defaults to 1.
     pub quantity: Number,
-    /// The unit as it is written. [`unit_code`](crate::unit_code) finds its code.
+    /// The unit as written. [`unit_code`](crate::unit_code) maps it to a code.
     pub unit: Option<String>,
-    /// The price of one unit.
+    /// The unit price.
     pub price: Option<Number>,
     /// The VAT: a rate in percent such as `19` or `5.5`, or a word such as `reduced`.
     pub tax: Option<String>,
     /// A discount in percent.
     pub discount_percent: Option<Number>,
-    /// A discount on the whole line, in the currency's main unit.
+    /// A discount on the whole line, in major currency units.
     pub discount_amount: Option<Number>,
 }
 
-/// The lines of a spreadsheet, and the facts that apply to all of them.
+/// The lines of a spreadsheet, and the properties common to all of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sheet {
     /// The lines. There is at least one.
     pub rows: Vec<Row>,
-    /// Net or gross, if the headers say so or the totals prove it.
+    /// Whether prices are net or gross, if the headers or totals determine it.
     pub prices: Option<Prices>,
-    /// The currency, if headers or cells name one clearly.
+    /// The currency, if headers or cells identify one unambiguously.
     pub currency: Option<Currency>,
-    /// The headers of the columns that were not used.
+    /// The headers of unused columns.
     pub ignored: Vec<String>,
 }
 
 /// Reads the lines of an invoice from CSV. The crate's README lists the headers and spellings.
 ///
 /// # Errors
-/// The file is no table of lines, a cell is wrong or has more than one reading, or a total does not follow from the lines.
+/// The file is not a table of invoice lines, a cell is invalid or ambiguous, or a total does not match the lines.
 pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
     read_with(bytes, &Options::default())
 }
@@ -80,7 +80,7 @@ pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
 /// Like [`read`], with options that override detection.
 ///
 /// # Errors
-/// Those of [`read`], or the file contradicts an option.
+/// The same as [`read`], or the file contradicts an option.
 pub fn read_with(bytes: &[u8], options: &Options) -> Result<Sheet, SheetError> {
     let table = Table::read_with(bytes, &SHAPE, options)?;
     let columns = Columns::of(&table)?;
@@ -132,9 +132,9 @@ struct Reader<'a> {
     table: &'a Table,
     columns: &'a Columns,
     marks: Marks,
-    /// The currencies that all signs so far allow.
+    /// The currencies consistent with all symbols seen so far.
     currencies: Option<Currencies>,
-    /// True once a line's total has turned out to be quantity × price plus VAT.
+    /// Whether a line total has been found to equal quantity × price plus VAT.
     totals_add_tax: bool,
 }
 
@@ -250,12 +250,12 @@ impl Reader<'_> {
         let Some(figure) = Figure::parse(text) else {
             return Ok(Some(text.to_owned()));
         };
-        // No rate has thousands, so the smaller reading is the right one.
+        // A rate never has a thousands separator, so the smaller interpretation is correct.
         let readings = [Mark::Point, Mark::Comma].map(|mark| figure.value(Some(mark)));
         let number = readings.into_iter().flatten().min().unwrap_or_default();
         let rate = match figure.label.as_str() {
             "%" => Some(number),
-            // The brackets of `Standard (19 %)` are no minus.
+            // The parentheses in `Standard (19 %)` do not denote a negative number.
             label if label.contains('%') => Some(Number(number.0.abs())),
             "" => [number.share(100, 1, 6), Some(number)]
                 .into_iter()
@@ -273,7 +273,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Adds the discount to a row. Of several readings, it takes the one that gives the line's total.
+    /// Adds the discount to a row. If it is ambiguous, picks the interpretation that yields the line total.
     fn with_discount(
         &mut self,
         record: &Record,
@@ -286,7 +286,7 @@ impl Reader<'_> {
         else {
             return Ok(row);
         };
-        // A column of amounts beside one of percentages shows the same discount again.
+        // An amount column next to a percentage column repeats the same discount.
         let percent = |percent| Row {
             discount_percent: Some(percent),
             discount_amount: None,
@@ -364,7 +364,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Returns `Net` if a total is that of the row, and `Gross` if it is that plus VAT.
+    /// Returns `Net` if `total` matches the row, and `Gross` if it matches the row plus VAT.
     fn fit(&self, row: &Row, total: Number) -> Option<Prices> {
         let expected = line_total(row, row.price?)?;
         let is_within = |expected: Decimal, minor_units| {
@@ -383,7 +383,7 @@ impl Reader<'_> {
         (may_add_tax && is_within(with_tax, 2)).then_some(Prices::Gross)
     }
 
-    /// Returns net or gross for the price and for the total, if their headers say so.
+    /// Returns whether the price and the total are net or gross, if their headers specify it.
     fn stated_prices(&self) -> (Option<Prices>, Option<Prices>) {
         let stated = |column: &Option<Column>| column.as_ref()?.prices;
         (stated(&self.columns.price), stated(&self.columns.total))
@@ -398,7 +398,7 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the size of a discount, which some sheets write as a negative number. A discount of 0 is none.
+/// Returns the absolute value of a discount, which some sheets write as a negative number, or `None` for 0.
 fn size(discount: Number) -> Option<Number> {
     (discount != Number::ZERO).then(|| Number(discount.0.abs()))
 }
@@ -408,7 +408,7 @@ fn rate(row: &Row) -> Option<Decimal> {
     Some(rate.0)
 }
 
-/// Returns the part of a line's amount that its percentage of discount leaves.
+/// Returns the fraction of a line's amount that remains after its percentage discount.
 fn kept(row: &Row) -> Decimal {
     Decimal::ONE - row.discount_percent.unwrap_or_default().0 / Decimal::ONE_HUNDRED
 }
@@ -422,7 +422,7 @@ fn line_total(row: &Row, price: Number) -> Option<Decimal> {
     amount.checked_sub(row.discount_amount.unwrap_or_default().0)
 }
 
-/// Finds the price that gives a line's total, with as few decimals as that takes.
+/// Returns the price with the fewest decimal places that yields the line total.
 fn price_for(row: &Row, total: Number, decimals: u32) -> Option<Number> {
     let before = total
         .0

@@ -8,54 +8,54 @@ use crate::{Currency, Date, Number, ReadError, table::SheetError, text::decode};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The most lines that a statement may have.
+/// The maximum number of lines in a statement.
 pub const MAX_LINES: usize = 100_000;
 
 /// A payment that the bank has booked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// An id that is the same whenever this booking comes in a file of this format. It has at most 40 ASCII characters.
+    /// An id that is stable across all files of this format that contain the booking. At most 40 ASCII characters.
     pub id: String,
-    /// The day of the booking.
+    /// The booking date.
     pub date: Date,
-    /// The amount in the currency's main unit. It is positive if money came in.
+    /// The amount in major currency units. Positive for incoming payments.
     pub amount: Number,
-    /// The currency, if the file names it.
+    /// The currency, if the file specifies it.
     pub currency: Option<Currency>,
-    /// The name of the other party: the payer of money that came in, or the payee of money that went out.
+    /// The counterparty's name: the payer of an incoming payment, or the payee of an outgoing one.
     pub payer: Option<String>,
-    /// The other party's IBAN, without spaces.
+    /// The counterparty's IBAN, without spaces.
     pub iban: Option<String>,
     /// All remittance information and references, on one line.
     pub text: String,
 }
 
-/// A statement cannot be read.
+/// An error reading a statement.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
-    /// A file in XML is wrong.
+    /// An XML file is invalid.
     #[error(transparent)]
     Camt(#[from] ReadError),
-    /// A file in MT940 is wrong.
+    /// An MT940 file is invalid.
     #[error("line {line}: {cause}")]
     Mt940 {
-        /// The line, counted from 1.
+        /// The 1-based line number.
         line: usize,
-        /// The cause, and what would be right.
+        /// The cause and the expected format.
         cause: String,
     },
-    /// Any other file is taken as CSV, and is wrong.
+    /// A file in any other format is invalid as CSV.
     #[error(transparent)]
     Csv(#[from] SheetError),
-    /// It has more than [`MAX_LINES`] lines.
+    /// The statement has more than [`MAX_LINES`] lines.
     #[error("the statement has more than {MAX_LINES} lines: export a shorter period")]
     TooLong,
 }
 
-/// Reads the booked payments of a statement, in the order of the file. The content tells the format.
+/// Reads the booked payments of a statement, in file order. The format is detected from the content.
 ///
 /// # Errors
-/// The file is no statement, or a date or an amount is wrong or has more than one reading.
+/// The file is not a bank statement, or a date or an amount is invalid or ambiguous.
 pub fn read(bytes: &[u8]) -> Result<Vec<Line>, StatementError> {
     let text = decode(bytes);
     let bookings = if text.trim_start().starts_with('<') {
@@ -88,9 +88,9 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Line>, StatementError> {
     Ok(lines.collect())
 }
 
-/// A line before it has its id.
+/// A statement line that has not been assigned an id yet.
 struct Booking {
-    /// The account of the statement, or nothing if the file does not name it.
+    /// The statement's account, or empty if the file does not specify it.
     account: String,
     /// The bank's own reference.
     reference: Option<String>,
@@ -103,9 +103,10 @@ struct Booking {
 }
 
 impl Booking {
-    /// Hashes the facts that identify it. Ids are stored, so neither these facts nor their spelling may change.
+    /// Hashes the identifying fields. Ids are persisted, so neither the fields nor their encoding may change.
     ///
-    /// The date and the amount count even beside a reference, since banks use references again, as for a payment's reversal.
+    /// The date and amount are included even if there is a reference, because banks reuse references, for example for
+    /// reversals.
     fn hash(&self) -> u128 {
         let (date, amount) = (self.date.to_string(), self.amount.trimmed().to_string());
         let mut facts = vec![self.account.as_str(), &date, &amount];
@@ -122,7 +123,7 @@ impl Booking {
     }
 }
 
-/// Returns false for the words that banks write in place of a reference.
+/// Returns false for the placeholders that banks write instead of a reference.
 fn is_reference(text: &str) -> bool {
     let placeholders = ["NONREF", "NOTPROVIDED", "NOT PROVIDED", "N/A"];
     !text.trim_matches(['0', ' ']).is_empty()

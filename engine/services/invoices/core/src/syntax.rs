@@ -1,4 +1,4 @@
-//! The decisions that UBL and CII share, for writing and for reading.
+//! Logic shared by the UBL and CII readers and writers.
 
 use crate::{
     Adjustment, Category, Currency, Date, DirectDebit, Document, Foreign, Kind, Language, Line,
@@ -6,29 +6,29 @@ use crate::{
     xml::{self, Element},
 };
 
-/// The identifier of the standard's core (BT-24), which is also that of Factur-X's profile EN 16931.
+/// The specification identifier of the core standard (BT-24), also used by the Factur-X EN 16931 profile.
 pub(crate) const SPECIFICATION: &str = "urn:cen.eu:en16931:2017";
-/// The number that is written for a document without one.
+/// The placeholder number for a document that has none.
 const DRAFT: &str = "DRAFT";
-/// The unit "one", for a line without another.
+/// The default unit code, meaning "one".
 const ONE: &str = "C62";
-/// The codes of UNTDID 1001 that EN 16931 takes as credit notes.
+/// The UNTDID 1001 codes that EN 16931 treats as credit notes.
 const CREDIT_NOTES: [&str; 13] = [
     "81", "83", "261", "262", "296", "308", "381", "396", "420", "458", "502", "503", "532",
 ];
-/// The codes of UNTDID 4461 for a direct debit.
+/// The UNTDID 4461 codes for a direct debit.
 const DIRECT_DEBITS: [&str; 2] = ["49", "59"];
-/// The codes of UNTDID 4461 for a payment by card.
+/// The UNTDID 4461 codes for a card payment.
 const CARDS: [&str; 3] = ["48", "54", "55"];
 
-/// Reads an invoice or a credit note in UBL or CII, with its amounts as they are stated. It checks no business rules.
+/// Reads a UBL or CII invoice or credit note, with its amounts as stated. Does not check business rules.
 ///
 /// # Errors
-/// The XML is something else, or a value that every invoice has is missing or wrong.
+/// The XML is not an e-invoice, or a mandatory value is missing or invalid.
 pub fn read(xml: &[u8]) -> Result<Document, ReadError> {
     xml::parse(xml, |root| {
         let content = match root.name() {
-            // The envelope of Peppol holds a header, and then the document.
+            // A Peppol envelope contains a header followed by the document.
             "StandardBusinessDocument" => root.children().last().unwrap_or(root),
             _ => root,
         };
@@ -64,18 +64,18 @@ pub(crate) fn read_kind(type_code: Option<String>) -> Kind {
     }
 }
 
-/// The values of a document from which its [`Foreign`] facts follow.
+/// The values from which a document's [`Foreign`] fields are derived.
 pub(crate) struct Stated {
     pub type_code: Option<String>,
     pub seller: Option<String>,
     pub payee: Option<String>,
-    /// The codes of all its means of payment.
+    /// All payment means codes.
     pub means: Vec<String>,
     pub debit: DirectDebit,
 }
 
 impl Stated {
-    /// Returns the facts that are not those of a plain document paid by transfer, if there are any.
+    /// Returns the fields that differ from a plain document paid by bank transfer, if any.
     pub fn foreign(self) -> Option<Foreign> {
         let has = |codes: &[&str]| self.means.iter().any(|one| codes.contains(&one.as_str()));
         let is_debit =
@@ -90,7 +90,7 @@ impl Stated {
     }
 }
 
-/// Returns the seller and the buyer with the facts that EN 16931 allows for each.
+/// Returns the seller and the buyer with only the fields that EN 16931 allows for each.
 pub(crate) fn parties(document: &Document) -> (Party, Party) {
     let (mut seller, mut buyer) = (document.seller.clone(), document.buyer.clone());
     let mut categories = document.taxes.iter().map(|one| one.tax.category);
@@ -106,7 +106,7 @@ pub(crate) fn parties(document: &Document) -> (Party, Party) {
     (seller, buyer)
 }
 
-/// Splits a street into the three lines of an address. Further lines join the third.
+/// Splits a street into three address lines. Extra lines are appended to the third.
 pub(crate) fn street_lines(street: Option<&str>) -> [String; 3] {
     let lines = street.unwrap_or_default().lines().map(str::trim);
     let mut lines = lines.filter(|line| !line.is_empty());
@@ -114,20 +114,20 @@ pub(crate) fn street_lines(street: Option<&str>) -> [String; 3] {
     [next(), next(), lines.collect::<Vec<_>>().join(", ")]
 }
 
-/// Joins the texts at these paths, one on each line.
+/// Joins the texts at these paths with newlines.
 pub(crate) fn read_lines(element: Element, paths: &[&str]) -> Option<String> {
     let lines: Vec<String> = paths.iter().flat_map(|path| element.texts(path)).collect();
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-/// Returns the code of UNTDID 4461 for a transfer to the document's account, if it has one.
+/// Returns the UNTDID 4461 code for a transfer to the document's account, if it has one.
 pub(crate) fn transfer_code(document: &Document) -> Option<&'static str> {
     let is_sepa = document.currency == Currency::EUR;
     let code = if is_sepa { "58" } else { "30" };
     document.payment.iban.as_ref().map(|_| code)
 }
 
-/// Returns an amount for writing. EN 16931 allows two decimals, so a third is written only if it is not 0.
+/// Converts an amount for output. EN 16931 allows two decimals, so a third is written only if it is not 0.
 pub(crate) fn amount(currency: Currency, amount: i64) -> Number {
     match currency.exponent() {
         0..=2 => currency.major(amount),
@@ -149,7 +149,7 @@ pub(crate) fn unless_zero(amount: i64) -> Option<i64> {
     (amount != 0).then_some(amount)
 }
 
-/// Returns the reason of a discount or a charge, which must have one (BR-33, BR-38).
+/// Returns the reason for a discount or a charge, which is mandatory (BR-33, BR-38).
 pub(crate) fn reason(adjustment: &Adjustment, language: Language) -> &str {
     let given = adjustment.reason.as_deref();
     let given = given.filter(|reason| {
@@ -201,7 +201,7 @@ pub(crate) fn read_unit(quantity: Element) -> String {
     quantity.attribute("unitCode").unwrap_or(ONE).to_owned()
 }
 
-/// Reads the quantity of a line and the price of one unit. `price` holds an amount and the quantity for which it is stated.
+/// Reads a line's quantity and unit price. `price` contains an amount and its base quantity.
 pub(crate) fn read_quantity_and_price(
     quantity: Element,
     price: Element,
@@ -221,7 +221,7 @@ pub(crate) fn read_quantity_and_price(
     })
 }
 
-/// Returns a period if both its ends are known.
+/// Returns a period if both its start and end are known.
 pub(crate) fn period(start: Option<Date>, end: Option<Date>) -> Option<Period> {
     Some(Period {
         start: start?,

@@ -3,7 +3,7 @@
 use crate::text::{Vocabulary, key};
 use std::sync::LazyLock;
 
-/// Codes with their English, German and French words.
+/// Unit codes with their English, German and French names.
 static UNITS: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
@@ -63,10 +63,10 @@ static UNITS: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
     ])
 });
 
-/// Returns the code of a unit from its name, its abbreviation or the code itself, in any case: HUR for `hours`, `Std.` or `heure`.
+/// Returns the unit code for a name, abbreviation or code, ignoring case: HUR for `hours`, `Std.` or `heure`.
 pub fn unit_code(word: &str) -> Option<&'static str> {
     let word = key(word);
-    // `ms` is no plural of `m`.
+    // `ms` is not the plural of `m`.
     let singular = word.strip_suffix('s').filter(|singular| singular.len() > 1);
     UNITS.get(&word).or_else(|| UNITS.get(singular?))
 }

@@ -1,11 +1,10 @@
-//! The XML of invoices and statements: finds values by the local names of elements, says where one is missing or wrong, and sets
-//! the style of what is written.
+//! XML helpers for invoices and statements: lookup by local element name, errors with locations, and the output style.
 
 use crate::{Currency, Date, Number};
 use holdfast_xml::{Options, Parser, Style, Writer};
 use std::str::FromStr;
 
-/// The deepest nesting of elements.
+/// The maximum element nesting depth.
 const MAX_DEPTH: usize = 64;
 
 /// Writes an indented document with this root element, whose attributes declare the namespaces.
@@ -16,7 +15,7 @@ pub(crate) fn document(
 ) -> String {
     let mut style = Style::COMPACT;
     style.indent = true;
-    // The rules of e-invoices forbid empty elements, so a blank text is left out.
+    // E-invoice rules forbid empty elements, so blank text is omitted.
     style.trim = |c| c.is_whitespace() || is_forbidden(c);
     style.escape = |c| match c {
         '"' => Some("&quot;"),
@@ -34,19 +33,19 @@ fn is_forbidden(c: char) -> bool {
     (c.is_control() && !matches!(c, '\t' | '\n' | '\r')) || matches!(c, '\u{FFFE}' | '\u{FFFF}')
 }
 
-/// XML cannot be read.
+/// An error reading XML.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}{}: {cause}", .element.as_ref().map_or(String::new(), |name| format!(", element {name}")))]
 pub struct ReadError {
-    /// The line, counted from 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// The local name of the element. XML that is not well-formed has none.
+    /// The local name of the element, or `None` if the XML is not well-formed.
     pub element: Option<String>,
-    /// The cause, in words.
+    /// A description of the cause.
     pub cause: String,
 }
 
-/// Parses XML in any encoding, and hands its root element to `read`. A DTD is refused.
+/// Parses XML in any encoding and passes its root element to `read`. Rejects a DTD.
 pub(crate) fn parse<T>(
     bytes: &[u8],
     read: impl FnOnce(Element<'_>) -> Result<T, ReadError>,
@@ -63,7 +62,7 @@ pub(crate) fn parse<T>(
     read(Element(document.root()))
 }
 
-/// An element. A path such as `a/b` names the elements `b` in its children `a`, in any namespace.
+/// An element. A path such as `a/b` selects the `b` children of its `a` children, in any namespace.
 #[derive(Clone, Copy)]
 pub(crate) struct Element<'a>(holdfast_xml::Element<'a>);
 
@@ -80,7 +79,7 @@ impl<'a> Element<'a> {
         self.0.children().map(Element)
     }
 
-    /// Returns all elements at a path, in the order of the file.
+    /// Returns all elements at a path, in document order.
     pub fn all(self, path: &str) -> impl Iterator<Item = Element<'a>> + use<'a> {
         let mut found = vec![self];
         for name in path.split('/') {
@@ -94,19 +93,19 @@ impl<'a> Element<'a> {
         self.all(path).next()
     }
 
-    /// Returns the first element at a path, or an error that says that it is missing.
+    /// Returns the first element at a path, or an error if there is none.
     pub fn need(self, path: &str) -> Result<Element<'a>, ReadError> {
         let missing = || self.error(format!("{path} is missing"));
         self.find(path).ok_or_else(missing)
     }
 
-    /// Returns its own text, trimmed.
+    /// Returns the element's own text, trimmed.
     pub fn content(self) -> String {
         let text: String = self.0.own_text().collect();
         text.trim().to_owned()
     }
 
-    /// Returns the texts at a path that are not blank.
+    /// Returns the non-blank texts at a path.
     pub fn texts(self, path: &str) -> impl Iterator<Item = String> + use<'a> {
         let texts = self.all(path).map(Element::content);
         texts.filter(|text| !text.is_empty())
@@ -154,7 +153,7 @@ impl<'a> Element<'a> {
         }
     }
 
-    /// Reads the day of an `xs:date` or an `xs:dateTime`.
+    /// Reads the date part of an `xs:date` or an `xs:dateTime`.
     pub fn date(self) -> Result<Date, ReadError> {
         let text = self.content();
         let day = match text.split_at_checked("2027-01-31".len()) {

@@ -1,4 +1,4 @@
-//! The collector of findings, with the small assertions that most rules are made of.
+//! Collects findings, and provides the assertions that most rules are built from.
 
 use crate::{
     Finding, Syntax,
@@ -19,7 +19,7 @@ use std::{
 const MAX_FINDINGS_PER_RULE: usize = 20;
 const MAX_FINDINGS: usize = 1000;
 
-/// The id of findings about values on which the official rules would stop, or that the XML Schema refuses.
+/// The rule id for values that would abort the official rules or that the XML Schema rejects.
 const XSD: &str = "XSD";
 
 /// The official id of a rule.
@@ -28,12 +28,12 @@ pub(crate) type RuleId = &'static str;
 /// A number that the invoice should state.
 #[derive(Clone, Copy)]
 pub(crate) struct Stated<'a> {
-    /// The element with the number, or the element that lacks it.
+    /// The element containing the number, or its parent if it is missing.
     pub node: Node<'a>,
     pub value: Option<Decimal>,
 }
 
-/// A type of XML Schema that is stricter than text.
+/// An XML Schema type that is stricter than a string.
 #[derive(Clone, Copy)]
 pub(crate) enum DataType {
     Decimal,
@@ -67,7 +67,7 @@ impl Checker {
         self.syntax
     }
 
-    /// Records a broken rule, at most once for each element.
+    /// Records a rule violation, at most once per element.
     #[cold]
     pub fn record(
         &self,
@@ -89,26 +89,26 @@ impl Checker {
         }
     }
 
-    /// Records a broken rule with its message from the rulebook.
+    /// Records a rule violation with its message from the rulebook.
     #[cold]
     pub fn fail(&self, rule: RuleId, node: Node<'_>) {
         self.fail_with(rule, node, format_args!(""));
     }
 
-    /// Records a broken rule with its message from the rulebook, followed by details.
+    /// Records a rule violation with its message from the rulebook, followed by details.
     #[cold]
     pub fn fail_with(&self, rule: RuleId, node: Node<'_>, details: fmt::Arguments<'_>) {
         let (severity, message) = RULEBOOK.describe(self.syntax, rule);
         self.record(rule, severity, node, format_args!("{message}{details}"));
     }
 
-    /// Records a broken rule and quotes the value at fault.
+    /// Records a rule violation and quotes the offending value.
     #[cold]
     pub fn fail_on(&self, rule: RuleId, node: Node<'_>, found: &str) {
         self.fail_with(rule, node, format_args!(" Found \"{}\".", excerpt(found)));
     }
 
-    /// Records a wrong number, unless a malformed number, which has its own finding, may be the cause.
+    /// Records an incorrect number, unless a malformed number, which is reported separately, may be the cause.
     #[cold]
     pub fn fail_number(&self, rule: RuleId, stated: Stated<'_>, expected: Option<Decimal>) {
         if self.has_malformed_number.get() {
@@ -142,12 +142,12 @@ impl Checker {
         }
     }
 
-    /// Asserts that there are no such elements.
+    /// Asserts that `nodes` is empty.
     pub fn forbid<'a>(&self, rule: RuleId, nodes: impl IntoIterator<Item = Node<'a>>) {
         nodes.into_iter().for_each(|node| self.fail(rule, node));
     }
 
-    /// Asserts that there is at most one such element.
+    /// Asserts that `nodes` has at most one element.
     pub fn at_most_one<'a>(&self, rule: RuleId, nodes: impl Iterator<Item = Node<'a>>) {
         self.forbid(rule, nodes.skip(1));
     }
@@ -223,7 +223,7 @@ impl Checker {
         }
     }
 
-    /// Asserts that the text of an element is a value of its type. This must run before any rule that computes.
+    /// Asserts that an element's text is valid for its type. Must run before any rule that does arithmetic.
     pub fn typed(&self, node: Node<'_>, data_type: DataType) {
         let text = node.text();
         let expected = match data_type {
@@ -247,7 +247,7 @@ impl Checker {
         );
     }
 
-    /// Returns the first of some elements where a rule needs a single value. A second one is a fatal finding.
+    /// Returns the first element where a rule needs a single value. Records a fatal finding if there is a second.
     pub fn one<'a>(&self, mut nodes: impl Iterator<Item = Node<'a>>) -> Option<Node<'a>> {
         let first = nodes.next()?;
         if let Some(second) = nodes.next() {
@@ -259,7 +259,7 @@ impl Checker {
         Some(first)
     }
 
-    /// Returns the trimmed text of the single element at a path, which is empty if there is none.
+    /// Returns the trimmed text of the single element at a path, or an empty string if there is none.
     pub fn trimmed<'a, const N: usize>(&self, node: Node<'a>, path: [Symbol; N]) -> &'a str {
         self.one(node.all(path)).map_or("", Node::trimmed)
     }
@@ -269,7 +269,7 @@ impl Checker {
         Stated::new(node, self.one(node.all(path)))
     }
 
-    /// Returns the findings in the order of a report.
+    /// Returns the findings in report order.
     pub fn into_findings(self, document: &Document<'_>) -> Vec<Finding> {
         let by_rule = self.failures.into_inner().into_iter();
         let mut failures: Vec<_> = by_rule
@@ -301,7 +301,7 @@ impl Checker {
 }
 
 impl<'a> Stated<'a> {
-    /// Reads the number in an element, or notes that the parent lacks it.
+    /// Parses the number in an element, or refers to the parent if the element is missing.
     pub fn new(parent: Node<'a>, element: Option<Node<'a>>) -> Self {
         Self {
             node: element.unwrap_or(parent),

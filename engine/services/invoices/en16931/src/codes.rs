@@ -7,17 +7,17 @@ use crate::{Syntax, rulebook::data_lines};
 use rustc_hash::FxHashMap;
 use std::sync::OnceLock;
 
-/// Returns whether a code is a country of ISO 3166-1, such as `DE`.
+/// Returns whether a code is an ISO 3166-1 country code, such as `DE`.
 pub fn is_country(code: &str) -> bool {
     COUNTRIES.is_common(code)
 }
 
-/// Returns whether two characters may start a VAT identifier (BR-CO-09): a country, or `EL` for Greece.
+/// Returns whether two characters are a valid VAT identifier prefix (BR-CO-09): a country code, or `EL` for Greece.
 pub fn is_vat_prefix(prefix: &str) -> bool {
     prefix == GREEK_VAT_PREFIX || is_country(prefix)
 }
 
-/// Returns whether a code is a currency of ISO 4217, such as `EUR`.
+/// Returns whether a code is an ISO 4217 currency code, such as `EUR`.
 pub fn is_currency(code: &str) -> bool {
     CURRENCIES.is_common(code)
 }
@@ -27,7 +27,7 @@ pub fn is_unit(code: &str) -> bool {
     UNITS.is_common(code)
 }
 
-/// Returns whether a code is a reason for an exemption from VAT, such as `VATEX-EU-AE`.
+/// Returns whether a code is a VAT exemption reason code, such as `VATEX-EU-AE`.
 pub fn is_exemption_reason(code: &str) -> bool {
     EXEMPTION_REASONS.is_common(code)
 }
@@ -60,7 +60,7 @@ lists! {
     VAT_CATEGORIES = "vat-categories";
 }
 
-/// A file of codes, indexed on first use. A code that only one syntax accepts ends in `:ubl` or `:cii` there.
+/// A code list file, indexed on first use. Codes accepted by only one syntax have the suffix `:ubl` or `:cii`.
 pub(crate) struct CodeList {
     file: &'static str,
     index: OnceLock<FxHashMap<&'static str, Option<Syntax>>>,
@@ -97,7 +97,7 @@ impl CodeList {
         self.contains(Syntax::Ubl, code) && self.contains(Syntax::Cii, code)
     }
 
-    /// Returns whether a text occurs anywhere in the UBL list, written out with spaces. Two UBL rules are this lax.
+    /// Returns whether `fragment` is a substring of the space-separated UBL list. Two UBL rules use this lax match.
     pub(crate) fn contains_fragment(&self, fragment: &str) -> bool {
         let write_out = || {
             let entries = self

@@ -1,11 +1,11 @@
 //! Checks UBL and CII invoices against the rules of EN 16931.
 //!
-//! [`validate`] reads the XML into one arena and runs the rules of its syntax. The rules have the ids and the verdicts
-//! of the official validation artefacts, quirks included; the README says what is checked and what is not.
+//! [`validate`] reads the XML into one arena and runs the rules of its syntax. Rule ids and results match the official
+//! validation artefacts, quirks included; the README lists what is and is not checked.
 //!
-//! - `xml` indexes the parsed document by the names that rules ask for, which `names` interns.
+//! - `xml` indexes the parsed document by the names that rules look up, which `names` interns.
 //! - `ubl` and `cii` hold the rules of each syntax; `model` and `vat` hold the logic that both share.
-//! - `occurrence` runs the rules that only forbid or count a path, which are tables in `data/`.
+//! - `occurrence` runs the cardinality rules, which are defined as tables in `data/`.
 //! - `checker` collects the findings, and `rulebook` has their severities and messages.
 #![allow(
     non_upper_case_globals,
@@ -31,10 +31,10 @@ use rulebook::RULEBOOK;
 use std::fmt;
 use xml::Document;
 
-/// The size of the largest document that [`validate`] reads.
+/// The maximum size of a document that [`validate`] accepts.
 pub const MAX_BYTES: usize = 64 << 20;
 
-/// Checks an invoice or a credit note, which may lie in a Peppol envelope, against all rules of its syntax.
+/// Checks an invoice or a credit note, optionally wrapped in a Peppol envelope, against all rules of its syntax.
 ///
 /// # Errors
 /// When the bytes are not well-formed XML, or the XML is not an invoice in UBL or CII.
@@ -66,7 +66,7 @@ fn read(source: &str) -> Result<(Syntax, Document<'_>), Unreadable> {
         syntax.map_err(|cause| Unreadable::new(element.line(), cause))
     };
 
-    // The root is judged first, so that a web page is refused as a web page and not for its first unclosed tag.
+    // Check the root first, so that a web page is rejected as HTML rather than for its first unclosed tag.
     let root = parser.root().map_err(Unreadable::of_xml)?;
     let is_envelope = root.name() == "StandardBusinessDocument";
     if !is_envelope {
@@ -90,7 +90,7 @@ fn read(source: &str) -> Result<(Syntax, Document<'_>), Unreadable> {
 pub struct Report {
     /// The syntax of the invoice.
     pub syntax: Syntax,
-    /// The broken rules: fatal ones first, then in document order. At most 20 for each rule and 1,000 in all.
+    /// The violations: fatal ones first, then in document order. At most 20 per rule and 1,000 in total.
     pub findings: Vec<Finding>,
 }
 
@@ -101,18 +101,18 @@ impl Report {
     }
 }
 
-/// One place where an invoice breaks a rule.
+/// A single rule violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The official id of the rule, or `XSD` for a value that is malformed or wrongly repeated.
+    /// The official rule id, or `XSD` for a malformed or wrongly repeated value.
     pub rule: &'static str,
-    /// True if the finding makes the invoice invalid. Otherwise it is a warning.
+    /// Whether the finding makes the invoice invalid. Otherwise it is a warning.
     pub is_fatal: bool,
-    /// The element at fault, or the one that lacks something, such as `/Invoice/InvoiceLine[2]/Price`.
+    /// The path of the offending or incomplete element, such as `/Invoice/InvoiceLine[2]/Price`.
     pub path: String,
-    /// The line on which that element starts, counted from 1.
+    /// The 1-based line on which that element starts.
     pub line: u32,
-    /// One or two sentences that say what is wrong.
+    /// A description of the violation in one or two sentences.
     pub message: String,
 }
 
@@ -126,7 +126,7 @@ pub enum Syntax {
 }
 
 impl Syntax {
-    /// Returns the id of each official rule of this syntax, and whether breaking it is fatal.
+    /// Returns the id of each official rule of this syntax, and whether a violation is fatal.
     pub fn rules(self) -> impl Iterator<Item = (&'static str, bool)> {
         let rules = RULEBOOK.rules(self);
         rules.map(|(id, severity)| (id, severity.is_fatal()))
@@ -157,7 +157,7 @@ impl fmt::Display for Syntax {
     }
 }
 
-/// The error for input that cannot be checked at all. Its text names the line and the cause.
+/// The error for input that cannot be validated at all. Its message includes the line and the cause.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {cause}")]
 pub struct Unreadable {

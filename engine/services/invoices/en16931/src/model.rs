@@ -1,4 +1,4 @@
-//! The parts of the business rules that read the same in both syntaxes, apart from those of the VAT categories.
+//! Business rule logic shared by both syntaxes, excluding the VAT category rules.
 
 use crate::{
     checker::{Checker, RuleId},
@@ -9,7 +9,7 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// The codes of the payment means that are credit transfers.
+/// The payment means codes for credit transfers.
 pub(crate) const CREDIT_TRANSFERS: &[&str] = &["30", "58"];
 
 /// The type code of a reference to an invoiced object (BT-18, BT-128).
@@ -32,7 +32,7 @@ pub(crate) enum Level {
     Line,
 }
 
-/// The names of the parts of an allowance or a charge in one syntax.
+/// The child element names of an allowance or a charge in one syntax.
 pub(crate) struct AdjustmentNames {
     pub amount: Symbol,
     pub base: Symbol,
@@ -52,7 +52,7 @@ impl Adjustment {
         })
     }
 
-    /// Returns the rule that asks for a VAT category at document level.
+    /// Returns the rule that requires a VAT category at document level.
     pub fn category_rule(self) -> RuleId {
         match self {
             Self::Allowance => "BR-32",
@@ -60,7 +60,7 @@ impl Adjustment {
         }
     }
 
-    /// Checks that there are an amount and a reason, and that the amounts have at most two decimal places.
+    /// Checks that an amount and a reason are present, and that the amounts have at most two decimal places.
     pub fn check(self, check: &Checker, node: Node<'_>, level: Level, names: &AdjustmentNames) {
         let (amount, reasons, amount_decimals, base_decimals) = match (level, self) {
             (Level::Document, Self::Allowance) => {
@@ -92,14 +92,14 @@ impl Adjustment {
     }
 }
 
-/// Checks the code of an exemption from VAT, in which case does not matter.
+/// Checks a VAT exemption reason code, ignoring case.
 pub(crate) fn check_exemption_code(check: &Checker, code: Node<'_>) {
     if !EXEMPTION_REASONS.contains(check.syntax(), &code.trimmed().to_uppercase()) {
         check.fail_on("BR-CL-22", code, code.text());
     }
 }
 
-/// Checks the media type of an attachment, in which white space matters.
+/// Checks the media type of an attachment. White space is significant.
 pub(crate) fn check_media_type(check: &Checker, attachment: Node<'_>) {
     if let Some(media_type) = attachment.attribute(mimeCode)
         && !MEDIA_TYPES.contains(check.syntax(), media_type)
@@ -108,7 +108,7 @@ pub(crate) fn check_media_type(check: &Checker, attachment: Node<'_>) {
     }
 }
 
-/// Checks that a card number is cut to ten characters, where a run of white space counts as one.
+/// Checks that a card number is truncated to ten characters, counting a run of white space as one.
 pub(crate) fn check_card_number(check: &Checker, number: Node<'_>) {
     check.require(
         "BR-51",
@@ -133,7 +133,7 @@ pub(crate) fn vat_prefix(identifier: &str) -> &str {
         .map_or(identifier, |(end, _)| &identifier[..end])
 }
 
-/// The distinct texts of some elements, for comparing many with many.
+/// The distinct texts of a set of elements, for many-to-many comparisons.
 pub(crate) struct Texts<'a>(BTreeSet<&'a str>);
 
 impl<'a> Texts<'a> {

@@ -17,7 +17,7 @@ pub(crate) enum Namespace {
     Rsm,
     Ram,
     Udt,
-    /// The place of attributes without a prefix, which keeps them apart from all elements.
+    /// A pseudo-namespace for unprefixed attributes, which keeps them distinct from elements.
     Attribute,
     Other,
 }
@@ -94,7 +94,7 @@ impl Vocabulary {
     }
 }
 
-/// Defines a module with a constant for each name. The symbols count up from the given one.
+/// Defines a module with a constant for each name. Symbols are numbered consecutively from the given value.
 macro_rules! symbols {
     ($module:ident from $first:expr; $($namespace:ident: $($name:ident)*;)*) => {
         pub(crate) mod $module {

@@ -1,7 +1,7 @@
-//! The rules that only limit how often a path may occur below some element.
+//! Cardinality rules, which only limit how often a path may occur below an element.
 //!
 //! A table has a section for each kind of element, and a line for each rule: id, severity, allowed count, path. The
-//! paths of a section form a trie, so the cost of a check follows the size of the invoice and not the number of rules.
+//! paths of a section form a trie, so the cost of a check depends on the size of the invoice, not the number of rules.
 
 use crate::{
     checker::{Checker, RuleId},
@@ -11,7 +11,7 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// The most rules in one section that need a counter. Rules that forbid a path need none.
+/// The maximum number of counters per section. Rules that forbid a path need no counter.
 const MAX_COUNTERS: usize = 32;
 
 /// Defines a struct with one field for each section of a table, named like the section.
@@ -35,7 +35,7 @@ pub(crate) use sections;
 pub(crate) struct Table(BTreeMap<&'static str, Section>);
 
 impl Table {
-    /// Parses a table that is part of this crate, and adds its names to the vocabulary.
+    /// Parses a built-in table and adds its names to the vocabulary.
     pub fn parse(file: &'static str, vocabulary: &mut Vocabulary) -> Self {
         let mut sections = BTreeMap::<_, Section>::new();
         let mut heading = "";

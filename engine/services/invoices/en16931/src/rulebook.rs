@@ -1,4 +1,4 @@
-//! The tables in `data/`, parsed once: the severities and messages of the rules, and the limits on occurrences.
+//! The tables in `data/`, parsed once: rule severities and messages, and cardinality limits.
 
 use crate::{
     Syntax, checker::RuleId, cii, names::Vocabulary, occurrence::Table, ubl, vat::CATEGORIES,
@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 pub(crate) static RULEBOOK: LazyLock<Rulebook> = LazyLock::new(Rulebook::load);
 
-/// The weight of a broken rule. Reports list findings in this order.
+/// The severity of a rule violation. Reports list findings in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Severity {
     Fatal,
@@ -15,7 +15,7 @@ pub(crate) enum Severity {
 }
 
 impl Severity {
-    /// Reads the letter that the tables use.
+    /// Parses the severity letter used in the tables.
     pub fn from_letter(letter: &str) -> Option<Self> {
         match letter {
             "F" => Some(Self::Fatal),
@@ -29,7 +29,7 @@ impl Severity {
     }
 }
 
-/// A rule whose logic is code.
+/// A rule implemented in code.
 struct Entry {
     /// The severity in each syntax that has the rule.
     severities: [Option<Severity>; 2],
@@ -58,7 +58,7 @@ impl Rulebook {
         }
     }
 
-    /// Returns the severity and the message of a rule whose logic is code.
+    /// Returns the severity and message of a rule implemented in code.
     pub fn describe(&self, syntax: Syntax, rule: RuleId) -> (Severity, &str) {
         let entry = self.coded.get(rule);
         let found =

@@ -1,20 +1,20 @@
-//! Numbers, dates and booleans as XML Schema spells them, and the arithmetic of the official rules.
+//! Parsing of XML Schema numbers, dates and booleans, and the arithmetic of the official rules.
 //!
-//! The official rules compute mostly with exact decimals, but in places with binary floating point. A verdict at the
-//! edge of a tolerance depends on which, so our rules use `f64` in the same places. Saxon, which runs the
-//! official rules, puts `-0.00` below zero in those comparisons, so a parsed zero keeps its sign.
+//! The official rules mostly use exact decimals, but sometimes binary floating point. Results at the edge of a
+//! tolerance depend on this, so our rules use `f64` in the same places. Saxon, which runs the official rules, orders
+//! `-0.00` below zero in those comparisons, so a parsed zero keeps its sign.
 
 use jiff::civil::Date;
 use rust_decimal::{Decimal, RoundingStrategy};
 use std::cmp::Ordering;
 
-/// The most digits before the decimal point. With it, no sum over a document can overflow a [`Decimal`].
+/// The maximum digits before the decimal point. Guarantees that no sum over a document overflows a [`Decimal`].
 pub(crate) const MAX_WHOLE_DIGITS: usize = 18;
 
-/// The most digits that a [`Decimal`] always holds. Later decimal places are dropped.
+/// The number of digits that always fit in a [`Decimal`]. Further decimal places are dropped.
 const MAX_DIGITS: usize = 28;
 
-/// Parses a decimal number: a sign, digits and a point, without an exponent or separators of thousands.
+/// Parses a decimal number: a sign, digits and a point, without an exponent or thousands separators.
 pub(crate) fn decimal(text: &str) -> Option<Decimal> {
     let (is_negative, digits) = match text.as_bytes().trim_ascii() {
         [b'-', digits @ ..] => (true, digits),
@@ -40,7 +40,7 @@ pub(crate) fn decimal(text: &str) -> Option<Decimal> {
     Some(number)
 }
 
-/// Compares a number from the document with zero. `-0.00` is less.
+/// Compares a number from the document with zero. `-0.00` is less than zero.
 pub(crate) fn sign(written: Decimal) -> Ordering {
     if written.is_sign_negative() {
         Ordering::Less
@@ -49,7 +49,7 @@ pub(crate) fn sign(written: Decimal) -> Ordering {
     }
 }
 
-/// Returns a number from the document in floating point, with the sign that a zero was written with.
+/// Converts a number from the document to floating point, preserving the sign of a zero.
 pub(crate) fn signed_float(written: Decimal) -> f64 {
     if written.is_sign_negative() {
         -float(written.abs())
@@ -58,7 +58,7 @@ pub(crate) fn signed_float(written: Decimal) -> f64 {
     }
 }
 
-/// Returns whether a number from the document equals a floating-point number, even in the sign of a zero.
+/// Returns whether a number from the document equals a floating-point number, including the sign of a zero.
 pub(crate) fn equals_float(written: Decimal, other: f64) -> bool {
     signed_float(written).total_cmp(&other).is_eq()
 }
@@ -69,7 +69,7 @@ pub(crate) fn has_two_decimals_at_most(text: &str) -> bool {
     after_point.nth(3).is_none()
 }
 
-/// Rounds to some decimal places. Halves go towards positive infinity, as in XPath.
+/// Rounds to `places` decimal places. Halves round towards positive infinity, as in XPath.
 pub(crate) fn round(value: Decimal, places: u32) -> Decimal {
     let strategy = if value.is_sign_negative() {
         RoundingStrategy::MidpointTowardZero
@@ -84,7 +84,7 @@ pub(crate) fn cents(value: Decimal) -> Decimal {
     round(value, 2)
 }
 
-/// Rounds to a whole number. Halves go towards positive infinity, as in XPath.
+/// Rounds to an integer. Halves round towards positive infinity, as in XPath.
 pub(crate) fn round_float(value: f64) -> f64 {
     let floor = value.floor();
     if value - floor < 0.5 {
@@ -106,7 +106,7 @@ pub(crate) fn float(value: Decimal) -> f64 {
     }
 }
 
-/// Returns the value of a floating-point number with all its binary noise, as Saxon converts it.
+/// Converts a floating-point number to a decimal, keeping its representation error, as Saxon does.
 pub(crate) fn exact(value: f64) -> Option<Decimal> {
     Decimal::from_f64_retain(value)
 }
@@ -143,7 +143,7 @@ fn zone_minutes(zone: &[u8]) -> Option<i64> {
     }
 }
 
-/// Returns whether a text has the form `YYYYMMDD`. As in the official rule, every month has 31 days.
+/// Returns whether a text has the form `YYYYMMDD`. Like the official rule, accepts up to 31 days in any month.
 pub(crate) fn is_compact_date(text: &str) -> bool {
     let digits = text.as_bytes().trim_ascii();
     let number = if digits.len() == 8 {
@@ -156,7 +156,7 @@ pub(crate) fn is_compact_date(text: &str) -> bool {
     })
 }
 
-/// Parses a few digits.
+/// Parses a short string of ASCII digits.
 fn natural(digits: &[u8]) -> Option<i64> {
     let add = |sum, digit: &u8| {
         digit

@@ -1,7 +1,7 @@
 //! The nine VAT categories, and the logic that their rules share in both syntaxes.
 //!
-//! Each category has ten rules with the same numbers: 1 ties its use to the VAT breakdown, 2 to 4 ask for the tax
-//! identifiers of the parties, 5 to 7 limit the rate, 8 and 9 check the amounts of the breakdown, and 10 its exemption
+//! Each category has ten rules with the same numbering: 1 ties its use to the VAT breakdown, 2 to 4 require the
+//! parties' tax identifiers, 5 to 7 constrain the rate, 8 and 9 check the breakdown's amounts, and 10 its exemption
 //! reason.
 
 use crate::{
@@ -46,7 +46,7 @@ pub(crate) const CATEGORIES: [Category; 9] = [
 /// The code of the Italian split payment, which has two rules of its own.
 pub(crate) const SPLIT_PAYMENT: &str = "B";
 
-/// The part of an invoice that names a category for its own amount.
+/// The kind of invoice element that assigns a VAT category to its own amount.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
     Line,
@@ -89,7 +89,7 @@ impl Category {
         self.facts().0
     }
 
-    /// Returns the id of one of the ten rules, counted from 1.
+    /// Returns the id of rule `number`, from 1 to 10.
     pub fn rule(self, number: usize) -> RuleId {
         self.facts().2[number - 1]
     }
@@ -117,12 +117,12 @@ impl Category {
         !self.is_taxed() && self != ZeroRated
     }
 
-    /// Returns the rule that asks for the parties' identifiers when the category is used in this place.
+    /// Returns the rule that requires the parties' identifiers when this kind of element uses the category.
     pub fn identifiers_rule(self, place: Place) -> RuleId {
         self.rule(2 + place as usize)
     }
 
-    /// Returns the rule that limits the rate in this place.
+    /// Returns the rule that constrains the rate for this kind of element.
     pub fn rate_rule(self, place: Place) -> RuleId {
         self.rule(5 + place as usize)
     }
@@ -153,7 +153,7 @@ impl Category {
         check.any_number(rule, tax, [rate], test);
     }
 
-    /// Checks that the breakdown of a category without tax states no tax.
+    /// Checks that the breakdown of an untaxed category has a tax amount of zero.
     pub fn check_no_tax(self, check: &Checker, breakdown: Node<'_>, tax: Symbol) {
         if !numbers(breakdown, [tax]).any(zero_test(check.syntax())) {
             check.fail_number(
@@ -164,7 +164,7 @@ impl Category {
         }
     }
 
-    /// Checks that a breakdown has an exemption reason, as text or as code, exactly if the category needs one.
+    /// Checks that a breakdown has an exemption reason, as text or code, if and only if the category needs one.
     pub fn check_exemption(self, check: &Checker, breakdown: Node<'_>, reasons: [Symbol; 2]) {
         let reason = reasons.into_iter().find_map(|name| breakdown.first([name]));
         check.require(
@@ -254,12 +254,12 @@ impl Sums {
     }
 }
 
-/// The sums of an invoice by category and, in categories with tax, by rate.
+/// The sums of an invoice by category and, for taxed categories, by rate.
 #[derive(Clone, Default)]
 pub(crate) struct Tally(BTreeMap<(Category, Option<Decimal>), Sums>);
 
 impl Tally {
-    /// Adds an amount. If its owner names several categories and rates, it counts once for each combination.
+    /// Adds an amount. If its element has several categories and rates, it is counted once per combination.
     pub fn add(
         &mut self,
         place: Place,
@@ -285,7 +285,7 @@ impl Tally {
         }
     }
 
-    /// Returns the sums of a category, if anything uses it. Only categories with tax have a rate here.
+    /// Returns the sums of a category, if it is used. Only taxed categories are keyed by rate.
     pub fn get(&self, category: Category, rate: Option<Decimal>) -> Option<Sums> {
         self.0.get(&(category, rate)).copied()
     }
@@ -298,7 +298,7 @@ fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     items
 }
 
-/// The distance from the computed tax that a stated tax may have.
+/// The allowed difference between the stated and the computed tax.
 #[derive(Clone, Copy)]
 pub(crate) enum Tolerance {
     BelowOne,
@@ -323,7 +323,7 @@ impl Breakdown<'_> {
         Some(cents(product))
     }
 
-    /// Returns the tax to name in a message.
+    /// Returns the expected tax, for use in a message.
     pub fn expected_tax(&self) -> Option<Decimal> {
         let (tax, taxable) = (self.unsigned_tax()?, self.taxable.value?);
         Some(if taxable.is_sign_negative() {
@@ -347,7 +347,7 @@ impl Breakdown<'_> {
         }
     }
 
-    /// Checks BR-CO-17, which holds for all categories. It treats a rate below 0.5% as no rate.
+    /// Checks BR-CO-17, which applies to all categories. It treats a rate below 0.5% as no rate.
     pub fn check_tax_in_any_category(&self, check: &Checker, tolerance: Tolerance) {
         let rounds_to_zero = |number| round(number, 0).is_zero();
         if !self.rate.is_none_or(rounds_to_zero) {

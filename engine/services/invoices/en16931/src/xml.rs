@@ -7,10 +7,10 @@ use std::{collections::BTreeMap, fmt::Write as _, iter};
 /// The position of an element in document order.
 pub(crate) type NodeId = u32;
 
-/// The id that stands for no element.
+/// The sentinel id for no element.
 const NONE: NodeId = NodeId::MAX;
 
-/// The facts about an element that a search for a path reads, packed for the cache.
+/// The per-element data that path searches read, packed for cache efficiency.
 #[derive(Clone, Copy)]
 struct Entry {
     symbol: Symbol,
@@ -22,19 +22,19 @@ struct Entry {
     namesake: NodeId,
 }
 
-/// The part of an XML document that lies below some element.
+/// A subtree of an XML document.
 pub(crate) struct Document<'s> {
     xml: holdfast_xml::Document<'s>,
     vocabulary: &'s Vocabulary,
     /// The entry of each element, by its id.
     entries: Vec<Entry>,
-    /// The first element of each symbol.
+    /// The first element with each symbol.
     firsts: Vec<NodeId>,
     root: NodeId,
 }
 
 impl<'s> Document<'s> {
-    /// Makes an element the root, and links the elements of each symbol below it.
+    /// Indexes the subtree at `root`, linking the elements that share a symbol.
     pub fn new(xml: holdfast_xml::Document<'s>, root: NodeId, vocabulary: &'s Vocabulary) -> Self {
         let end = xml.element(root).end();
         let unknown = Entry {
@@ -85,13 +85,13 @@ impl<'s> Document<'s> {
         (self.root..self.root().entry().end).map(|id| self.node(id))
     }
 
-    /// Returns the elements of one name at any depth, without visiting the others.
+    /// Returns the elements with a given name at any depth, without visiting other elements.
     pub fn every(&self, symbol: Symbol) -> impl Iterator<Item = Node<'_>> {
         let first = self.link(self.firsts[symbol.index()]);
         iter::successors(first, |node| self.link(node.entry().namesake))
     }
 
-    /// Returns the elements at a path below every element of one name.
+    /// Returns the elements at a path below every element with a given name.
     pub fn below<const N: usize>(
         &self,
         start: Symbol,
@@ -137,7 +137,7 @@ impl<'a> Node<'a> {
         self.element().name()
     }
 
-    /// Returns whether the local name ends in a word. It is inlined, so that a constant word needs no call to `memcmp`.
+    /// Returns whether the local name ends in `word`. Inlined so that a constant suffix needs no call to `memcmp`.
     #[inline(always)]
     pub fn name_ends_with<const N: usize>(self, word: &[u8; N]) -> bool {
         self.local_name().as_bytes().last_chunk() == Some(word)
@@ -153,7 +153,7 @@ impl<'a> Node<'a> {
         self.element().text()
     }
 
-    /// Returns the character data without the white space around it.
+    /// Returns the character data without surrounding white space.
     pub fn trimmed(self) -> &'a str {
         self.text().trim_ascii()
     }
@@ -186,7 +186,7 @@ impl<'a> Node<'a> {
         iter::successors(self.parent(), |node| node.parent())
     }
 
-    /// Returns whether the other element is this one or lies below it.
+    /// Returns whether `other` is this element or one of its descendants.
     pub fn contains(self, other: Self) -> bool {
         (self.id..self.entry().end).contains(&other.id)
     }
@@ -244,14 +244,14 @@ impl<'a> Node<'a> {
         self.all(path).any(|node| texts.contains(&node.text()))
     }
 
-    /// Returns the element that gets furthest along a path. That is the place to add what is missing.
+    /// Returns the deepest existing element along a path, which is where the missing part belongs.
     pub fn nearest(self, path: &[Symbol]) -> Self {
         let step = |node: Self, &symbol| node.first([symbol]).ok_or(node);
         path.iter().try_fold(self, step).unwrap_or_else(|last| last)
     }
 }
 
-/// A writer of paths such as `/Invoice/InvoiceLine[2]/Price`. It numbers the children of each parent only once.
+/// Formats paths such as `/Invoice/InvoiceLine[2]/Price`, caching the sibling positions for each parent.
 #[derive(Default)]
 pub(crate) struct Paths {
     /// For each parent, its children that share their name with a sibling, and their positions among those.

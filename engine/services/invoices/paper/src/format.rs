@@ -1,4 +1,4 @@
-//! Numbers, amounts and dates as each language writes them. Their spaces are no-break spaces.
+//! Localised formatting of numbers, amounts and dates, using no-break spaces.
 
 use crate::words;
 use holdfast_invoice::{Currency, Date, Language, Number, Period};
@@ -15,12 +15,12 @@ pub(crate) struct Format {
 }
 
 impl Format {
-    /// Writes an amount that is given in minor units.
+    /// Formats an amount given in minor units.
     pub fn amount(self, amount: i64) -> String {
         self.price(self.currency.major(amount))
     }
 
-    /// Writes a price with the currency's decimals, or with more if it has more.
+    /// Formats a price with at least the currency's number of decimals.
     pub fn price(self, price: Number) -> String {
         let (sign, digits) = self.digits(price, self.currency.exponent() as usize);
         // Other symbols, such as $ and ¥, belong to several currencies.
@@ -46,7 +46,7 @@ impl Format {
         }
     }
 
-    /// Writes a quantity with the name of its unit.
+    /// Formats a quantity with the name of its unit.
     pub fn quantity(self, quantity: Number, unit: &str) -> String {
         let (sign, digits) = self.digits(quantity, 0);
         match words::unit(unit, quantity, self.language) {
@@ -55,7 +55,7 @@ impl Format {
         }
     }
 
-    /// Writes a date. English names the month, since its readers disagree about the order of the figures.
+    /// Formats a date. English uses the month name, because the numeric order varies by region.
     pub fn date(self, date: Date) -> String {
         let (year, month, day) = date.parts();
         match self.language {
@@ -72,7 +72,7 @@ impl Format {
         format!("{} – {}", self.date(period.start), self.date(period.end))
     }
 
-    /// Returns the sign of a number, and its digits in groups with at least so many decimals.
+    /// Returns the sign of a number, and its grouped digits with at least `decimals` decimal places.
     fn digits(self, number: Number, decimals: usize) -> (&'static str, String) {
         let (separator, point) = match self.language {
             Language::En => (',', '.'),
@@ -90,12 +90,12 @@ impl Format {
     }
 }
 
-/// Writes an IBAN in groups of four.
+/// Formats an IBAN in groups of four.
 pub(crate) fn iban(iban: &str) -> String {
     grouped(iban, 0, 4, ' ')
 }
 
-/// Separates groups of `size` characters. The first group lacks `missing` of them.
+/// Separates groups of `size` characters. The first group is `missing` characters shorter.
 fn grouped(text: &str, missing: usize, size: usize, separator: char) -> String {
     let mut groups = String::new();
     for (at, c) in text.chars().enumerate() {

@@ -26,14 +26,14 @@ impl Page<'_> {
     }
 }
 
-/// Returns a page with the opening paragraphs, if there are any, and then the invoice.
+/// Returns a page with any opening paragraphs, followed by the invoice.
 pub(crate) fn page(sheet: &Sheet, title: &str, opening: &[String]) -> String {
     let page = Page {
         sheet,
         title,
         opening,
     };
-    // Askama writes numeric references. With named ones, a mail has the same bytes whichever version of a node sends it.
+    // Askama emits numeric character references. Named ones keep an email byte-identical across node versions.
     format!("{page}\n")
         .replace("&#60;", "&lt;")
         .replace("&#62;", "&gt;")

@@ -1,4 +1,4 @@
-//! The mail that brings an invoice or reminds of it.
+//! Invoice and reminder emails.
 
 use crate::{
     html,
@@ -9,39 +9,39 @@ use crate::{
 };
 use holdfast_invoice::{Document, Kind};
 
-/// The reason for a mail.
+/// The reason for an email.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occasion {
     /// The document was issued.
     Issued,
     /// The invoice is sent after it was paid or credited, in part or in full.
     Copy {
-        /// The amount that is still to pay, in minor units. It is 0 if nothing is.
+        /// The outstanding amount in minor units, or 0 if nothing is due.
         open: i64,
     },
     /// The invoice is not paid in full.
     Reminder {
-        /// The number of the reminder, from 1. The first one is the friendliest.
+        /// The reminder level, starting at 1. Level 1 has the mildest wording.
         level: u32,
-        /// The amount that is still to pay, in minor units.
+        /// The outstanding amount, in minor units.
         open: i64,
     },
 }
 
-/// A mail: a greeting, a few sentences, and then the whole invoice.
+/// An email: a greeting, a short message, and the full invoice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letter {
     /// The subject, on one line and without control characters.
     pub subject: String,
     /// The body as plain text of at most 78 columns.
     pub text: String,
-    /// The body as a page of HTML with inline styles.
+    /// The body as an HTML page with inline styles.
     pub html: String,
 }
 
-/// Writes the mail for a document, in its language.
+/// Composes the email for a document, in the document's language.
 pub fn letter(document: &Document, occasion: Occasion) -> Letter {
-    // The message names the amount to pay, which in a reminder may be less than the invoice's.
+    // Omit the summary: the message states the amount due, which in a reminder may be less than the invoice's.
     let mut sheet = Sheet {
         summary: None,
         ..Sheet::new(document)
@@ -83,7 +83,7 @@ pub fn letter(document: &Document, occasion: Occasion) -> Letter {
     }
 }
 
-/// Returns the sentences that present a document and ask for its open amount.
+/// Returns the sentences that introduce a document and request payment of the outstanding amount.
 fn announcement(document: &Document, open: i64) -> Vec<String> {
     let (words, format) = (Words::of(document.language), Author::new(document).format);
     let Some(number) = &document.number else {
@@ -109,7 +109,7 @@ fn announcement(document: &Document, open: i64) -> Vec<String> {
     sentences
 }
 
-/// Returns the sentences that ask for the open amount.
+/// Returns the sentences of a payment reminder.
 fn reminder(document: &Document, level: u32, open: i64) -> Vec<String> {
     let (words, author) = (Words::of(document.language), Author::new(document));
     let (statement, request) = match level {

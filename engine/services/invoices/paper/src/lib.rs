@@ -1,9 +1,9 @@
-//! Invoices for people: as a PDF with Factur-X, as HTML, as text and as a mail.
+//! Human-readable invoices: PDF with Factur-X, HTML, plain text and email.
 //!
-//! A [`Document`] is first put into the words and formats of its language, and every format lays out that same result. The output
-//! depends on the input alone: there are no clocks, files or random numbers.
+//! A [`Document`] is first localised, and every output format lays out the same result. The output is deterministic: it
+//! does not depend on clocks, files or random numbers.
 //!
-//! PDFs need the cargo feature `pdf`. Without it, the functions for them return [`PaperError::NoPdf`].
+//! PDF support requires the `pdf` cargo feature. Without it, the PDF functions return [`PaperError::NoPdf`].
 
 mod format;
 mod html;
@@ -21,7 +21,7 @@ use holdfast_invoice::{Category, Document, Language};
 use sheet::Sheet;
 use words::Words;
 
-/// Returns the invoice as a whole page of HTML.
+/// Returns the invoice as a complete HTML page.
 pub fn html(document: &Document) -> String {
     let sheet = Sheet::new(document);
     html::page(&sheet, &sheet.heading(), &[])
@@ -32,39 +32,39 @@ pub fn text(document: &Document) -> String {
     text::page(&Sheet::new(document), &[])
 }
 
-/// Returns the words for the two lines of a change of plan: the unused time, and the remaining time.
+/// Returns the labels for the two proration lines of a plan change: unused time and remaining time.
 pub fn proration_words(language: Language) -> [&'static str; 2] {
     Words::of(language).proration
 }
 
-/// Returns the usual legal sentence for a category without VAT, or `None` if the category needs no reason.
+/// Returns the standard legal wording for a category without VAT, or `None` if the category needs no reason.
 pub fn exemption_words(category: Category, language: Language) -> Option<&'static str> {
     Words::of(language).exemption(category)
 }
 
-/// The parts of a PDF that are not in the document.
+/// PDF inputs that are not part of the document.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Extras<'a> {
     /// The seller's logo.
     pub logo: Option<&'a Logo>,
-    /// The document as CII of the profile EN 16931. It is attached as `factur-x.xml`.
+    /// The document as CII in the EN 16931 profile, attached as `factur-x.xml`.
     pub cii: Option<&'a str>,
-    /// True if the invoice was voided.
+    /// Whether the invoice was voided.
     pub is_void: bool,
-    /// The amount that is still due, in minor units. If it is set, the QR code asks for it, and there is no code for 0.
+    /// The outstanding amount, in minor units. If set, the QR code requests this amount; 0 omits the code.
     pub open: Option<i64>,
 }
 
-/// A reason why a PDF cannot be written or read.
+/// An error writing or reading a PDF.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PaperError {
-    /// The cargo feature `pdf` is off.
+    /// The `pdf` cargo feature is disabled.
     #[error("this build has no PDF support")]
     NoPdf,
-    /// The logo cannot be printed, for this reason.
+    /// The logo cannot be rendered.
     #[error("the logo {0}")]
     Logo(String),
-    /// The PDF could not be written, for this reason.
+    /// The PDF could not be written.
     #[error("the PDF could not be written: {0}")]
     Write(String),
     /// The bytes are not a PDF.
@@ -73,13 +73,13 @@ pub enum PaperError {
     /// The PDF needs a password.
     #[error("the PDF is encrypted, which an electronic invoice must not be")]
     Encrypted,
-    /// The PDF cannot be read, for this reason.
+    /// The PDF is corrupt.
     #[error("the PDF is corrupt: {0}")]
     Damaged(String),
-    /// A part of the PDF is too large when it is unpacked.
+    /// A stream in the PDF is too large when decompressed.
     #[error("a stream in the PDF decompresses to more than {limit} bytes")]
     TooLarge {
-        /// The most bytes that this part may have.
+        /// The maximum decompressed size, in bytes.
         limit: usize,
     },
     /// The PDF is readable, but has no invoice XML.
@@ -89,7 +89,8 @@ pub enum PaperError {
     NoAttachment,
 }
 
-/// A logo that is checked and decoded once, for any number of PDFs: that takes longer than writing one. Clones share its pixels.
+/// A validated, decoded logo. Decoding takes longer than writing a PDF, so reuse it across PDFs. Clones share the pixel
+/// data.
 #[derive(Clone, Debug)]
 pub struct Logo(pdf::Image);
 
@@ -97,7 +98,7 @@ impl Logo {
     /// Checks and decodes a PNG or a JPEG.
     ///
     /// # Errors
-    /// [`PaperError::Logo`] says what is wrong with it.
+    /// [`PaperError::Logo`] if the image is invalid or unsupported.
     pub fn new(bytes: &[u8]) -> Result<Logo, PaperError> {
         pdf::decode_logo(bytes).map(Logo)
     }
@@ -114,7 +115,7 @@ pub fn pdf(document: &Document, extras: &Extras<'_>) -> Result<Vec<u8>, PaperErr
 /// Returns the invoice XML that is attached to a Factur-X, ZUGFeRD or XRechnung PDF.
 ///
 /// # Errors
-/// If the bytes are no PDF, or if it is encrypted, damaged, too large when unpacked, or has no such attachment.
+/// If the input is not a PDF, or is encrypted, corrupt, too large when decompressed, or has no such attachment.
 pub fn attachment(pdf: &[u8]) -> Result<Vec<u8>, PaperError> {
     pdf::attachment(pdf)
 }

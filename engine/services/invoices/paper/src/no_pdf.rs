@@ -1,9 +1,9 @@
-//! The stand-in for the module `pdf` in a build without that feature.
+//! A stub for the `pdf` module in builds without that feature.
 
 use crate::{Extras, PaperError};
 use holdfast_invoice::Document;
 
-/// A decoded logo. This build has none.
+/// A decoded logo. Uninhabited in this build.
 #[derive(Clone, Debug)]
 pub(crate) enum Image {}
 

@@ -1,4 +1,4 @@
-//! The content of an invoice in the words and formats of its language. PDF, HTML and text only lay it out.
+//! The localised content of an invoice. The PDF, HTML and text renderers only lay it out.
 
 use crate::{
     format::{self, Format},
@@ -13,35 +13,35 @@ use holdfast_invoice::{
 const POSTCODE_LAST: [&str; 8] = ["AU", "CA", "GB", "IE", "IN", "JP", "NZ", "US"];
 const SUPERSCRIPTS: [&str; 9] = ["¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "⁸", "⁹"];
 
-/// The texts of an invoice, in the order of reading. They are not cleaned or escaped yet.
+/// The texts of an invoice, in reading order, not yet sanitised or escaped.
 pub(crate) struct Sheet {
     pub words: &'static Words,
-    /// The kind of the document, such as "Invoice" or "Credit note".
+    /// The document type, such as "Invoice" or "Credit note".
     pub title: &'static str,
     pub number: Option<String>,
-    /// A word that warns against taking the document for a valid one.
+    /// A label that marks the document as a draft or as void.
     pub stamp: Option<&'static str>,
-    /// The seller's name, and then the lines of the address.
+    /// The seller's name, followed by the address lines.
     pub seller: Vec<String>,
-    /// The buyer's name, and then the lines of the address.
+    /// The buyer's name, followed by the address lines.
     pub buyer: Vec<String>,
     /// The number, dates and references.
     pub facts: Vec<Fact>,
     /// The main message: the amount and its due date, or a warning.
     pub summary: Option<String>,
-    /// A sentence that names the corrected invoice.
+    /// A sentence that identifies the corrected invoice.
     pub correction: Option<String>,
     pub rows: Vec<Row>,
     pub sums: Vec<Sum>,
     /// Footnotes about VAT.
     pub footnotes: Vec<String>,
-    /// The seller's notes, and then the terms of payment.
+    /// The seller's notes, followed by the payment terms.
     pub notes: Vec<String>,
-    /// The account to pay into. It is empty if there is none, or nothing to pay.
+    /// The bank details for payment. Empty if there are none or nothing is due.
     pub account: Vec<Fact>,
-    /// The ways to reach the seller.
+    /// The seller's contact details.
     pub contact: Vec<String>,
-    /// The seller's numbers for VAT, at the tax office and in the register.
+    /// The seller's VAT id, tax number and company registration number.
     pub identifiers: Vec<String>,
     pub legal: Option<String>,
 }
@@ -57,7 +57,7 @@ pub(crate) struct Row {
     pub name: String,
     /// The description, product, period, discounts and charges.
     pub details: Vec<String>,
-    /// The quantity, unit price, rate of VAT and amount.
+    /// The quantity, unit price, VAT rate and amount.
     pub figures: [String; 4],
 }
 
@@ -71,11 +71,11 @@ pub(crate) struct Sum {
 /// The emphasis of a line of the totals.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Emphasis {
-    /// A step towards a total.
+    /// An intermediate amount.
     Step,
     /// A total.
     Total,
-    /// A part of the total above it.
+    /// A component of the total above it.
     Part,
 }
 
@@ -148,13 +148,13 @@ impl Sheet {
         ))
     }
 
-    /// Returns the heads of the columns of [`Row::figures`].
+    /// Returns the column headings for [`Row::figures`].
     pub fn figure_heads(&self) -> [&'static str; 4] {
         let words = self.words;
         [words.quantity, words.price, words.vat, words.amount]
     }
 
-    /// Returns the seller's facts as paragraphs, for a footer without columns.
+    /// Returns the seller's details as paragraphs, for a footer without columns.
     pub fn footer(&self) -> Vec<String> {
         let groups = [&self.seller, &self.contact, &self.identifiers];
         let groups = groups.into_iter().filter(|group| !group.is_empty());
@@ -165,13 +165,13 @@ impl Sheet {
     }
 }
 
-/// Keeps the facts that have a value.
+/// Keeps the entries that have a value.
 fn facts(all: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Vec<Fact> {
     let known = |(label, value): (_, Option<String>)| value.map(|value| Fact { label, value });
     all.into_iter().filter_map(known).collect()
 }
 
-/// Returns the text that a transfer is to carry.
+/// Returns the payment reference for a transfer.
 pub(crate) fn payment_reference(document: &Document) -> Option<&String> {
     document
         .payment
@@ -187,14 +187,14 @@ pub(crate) fn account_name(document: &Document) -> &String {
     holder.or(payee).unwrap_or(&document.seller.name)
 }
 
-/// Puts the parts of one document into words.
+/// Localises the parts of one document.
 pub(crate) struct Author<'a> {
     document: &'a Document,
     words: &'static Words,
     pub format: Format,
-    /// True if prices and amounts are shown with VAT.
+    /// Whether prices and amounts are shown including VAT.
     is_gross: bool,
-    /// The reasons for charging no VAT, in the order of their footnotes.
+    /// The VAT exemption reasons, in footnote order.
     reasons: Vec<(&'a Tax, &'a str)>,
 }
 
@@ -218,7 +218,7 @@ impl<'a> Author<'a> {
         }
     }
 
-    /// Names an invoice by its number and its date.
+    /// Formats a reference to an invoice from its number and date.
     pub fn dated(&self, number: &str, date: Option<Date>) -> String {
         let Some(date) = date.map(|date| self.format.date(date)) else {
             return number.to_owned();
@@ -230,7 +230,7 @@ impl<'a> Author<'a> {
         self.document.kind == Kind::Invoice && self.document.totals.payable > 0
     }
 
-    /// Returns the lines of an address. The country is left out if the whole trade stays within it.
+    /// Returns the lines of an address. The country is omitted if both seller and buyer are in it.
     fn address(&self, address: &Address) -> Vec<String> {
         let [street, postcode, city, region] = [
             &address.street,
@@ -292,7 +292,7 @@ impl<'a> Author<'a> {
         self.foreign().is_some_and(|it| it.direct_debit.is_some())
     }
 
-    /// Returns the title for a code of UNTDID 1001 that has its own.
+    /// Returns the specific title for the document's UNTDID 1001 type code, if there is one.
     fn special_title(&self) -> Option<&'static str> {
         let words = self.words;
         Some(match self.foreign()?.type_code.as_deref()? {
@@ -329,7 +329,7 @@ impl<'a> Author<'a> {
         if self.is_direct_debit() {
             return Some(fill(self.words.debit_summary, &[("amount", &amount)]));
         }
-        // Beside an account, a card is only one of the ways to pay.
+        // If there is also a bank account, a card is only one of the payment options.
         if self.foreign().is_some_and(|it| it.is_paid_by_card)
             && self.document.payment.iban.is_none()
         {
@@ -368,7 +368,7 @@ impl<'a> Author<'a> {
         }
     }
 
-    /// Writes a rate of VAT with the mark of its footnote.
+    /// Formats a VAT rate with its footnote marker.
     fn rate(&self, tax: &Tax) -> String {
         let rate = match tax.category {
             Category::OutsideScope => "–".to_owned(),
@@ -410,7 +410,7 @@ impl<'a> Author<'a> {
         }
     }
 
-    /// Names a discount or a charge with its percentage, and with its VAT if the document has several rates.
+    /// Labels a discount or a charge with its percentage, and with its VAT if the document has several rates.
     fn adjustment(&self, adjustment: &Adjustment) -> Sum {
         let usual = match adjustment.is_charge {
             true => self.words.charge,
@@ -489,7 +489,7 @@ impl<'a> Author<'a> {
         } else {
             sums.push(self.sum(words.net, totals.net, Emphasis::Step));
             sums.extend(taxes);
-            // The profile MINIMUM of Factur-X states the VAT without its rates.
+            // The Factur-X MINIMUM profile states the VAT without its rates.
             if document.taxes.is_empty() && totals.tax != 0 {
                 sums.push(self.sum(words.vat, totals.tax, Emphasis::Step));
             }

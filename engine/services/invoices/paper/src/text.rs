@@ -6,16 +6,16 @@ use crate::{
 };
 use unicode_width::UnicodeWidthStr;
 
-/// The longest line that RFC 5322 recommends for mail.
+/// The maximum line length that RFC 5322 recommends for email.
 const COLUMNS: usize = 78;
-/// The columns between two cells.
+/// The gap between two cells, in columns.
 const GAP: usize = 2;
-/// Descriptions get lines of their own if the figures leave them fewer columns than this.
+/// The minimum width of the description column. Below it, descriptions get their own lines.
 const NARROWEST_DESCRIPTION: usize = 24;
-/// The columns to the left of the totals.
+/// The indentation of the totals, in columns.
 const SUMS_INDENT: usize = 24;
 
-/// Returns the opening paragraphs, if there are any, and then the invoice.
+/// Returns any opening paragraphs, followed by the invoice.
 pub(crate) fn page(sheet: &Sheet, opening: &[String]) -> String {
     let mut sections: Vec<Vec<String>> = opening.iter().map(|text| paragraphs([text])).collect();
     let rule = vec!["=".repeat(COLUMNS)];
@@ -51,7 +51,7 @@ pub(crate) fn page(sheet: &Sheet, opening: &[String]) -> String {
         .collect()
 }
 
-/// Replaces typographic spaces and minus signs by those that people type and search for.
+/// Replaces typographic spaces and minus signs with their searchable ASCII equivalents.
 pub(crate) fn plain(text: &str) -> String {
     text.replace(['\u{a0}', '\u{202f}'], " ").replace('−', "-")
 }
@@ -72,7 +72,7 @@ fn indented(text: &str, indent: usize, columns: usize) -> Vec<String> {
     lines.map(|line| " ".repeat(indent) + &line).collect()
 }
 
-/// Returns a line of so many columns with a text at each end.
+/// Returns a line `columns` wide, with one text aligned left and the other right.
 fn spread(left: &str, right: &str, columns: usize) -> String {
     let gap = columns.saturating_sub(left.width() + right.width());
     format!("{left}{}{right}", " ".repeat(gap))

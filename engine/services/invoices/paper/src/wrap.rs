@@ -1,12 +1,12 @@
-//! Cleaning of texts, and breaking them into lines.
+//! Text sanitising and line wrapping.
 
 /// Returns true for a space at which a line may break.
 fn is_gap(c: char) -> bool {
     c.is_whitespace() && !matches!(c, '\u{a0}' | '\u{2007}' | '\u{202f}')
 }
 
-/// Returns true for a character that must not reach a page or a mail header: controls, noncharacters, and the controls of the writing
-/// direction, which could reverse the figures after them.
+/// Returns true for a character that must not reach a page or an email header: controls, noncharacters, and
+/// bidirectional controls, which could reverse the digits after them.
 fn is_unprintable(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
@@ -26,7 +26,7 @@ pub(crate) fn one_line(text: &str) -> String {
     line
 }
 
-/// Returns the lines that the author of the text made, each cleaned by [`one_line`].
+/// Splits a text at its explicit line breaks, and sanitises each line with [`one_line`].
 pub(crate) fn hard_lines(text: &str) -> impl Iterator<Item = String> {
     text.trim().lines().map(one_line)
 }

@@ -1,4 +1,4 @@
-//! Money that others report: bank statements, and the events of Stripe.
+//! Externally reported payments: bank statements and Stripe events.
 
 use super::{
     AtRow, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, command, outcome, outside,
@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 
-/// The lines of a statement in one command.
+/// The maximum number of statement lines per command.
 const LINES_AT_ONCE: usize = 100;
 
 /// The result of importing a bank statement.
@@ -41,7 +41,7 @@ pub struct StatementReply {
 }
 
 impl StatementReply {
-    /// Writes it for people.
+    /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let count = |state| self.lines.iter().filter(|line| line.state == state).count();
         let (matched, unmatched, known) = (
@@ -61,7 +61,7 @@ impl StatementReply {
 pub struct ImportStatement;
 
 impl ImportStatement {
-    /// Its path.
+    /// The request path.
     pub const PATH: &str = "/v1/invoices/statements";
     pub(super) const OPERATION: Operation = super::files::upload(
         Method::POST,
@@ -86,14 +86,14 @@ fn line(tables: Reader<'_>, id: &str) -> Applied<Option<BankLine>> {
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Query::parse(call.head.uri.query())?.finish()?;
     let body = call.read_body().await?;
-    // The lines' ids make a repetition harmless, and the commands cannot share one key.
+    // Line ids make the import idempotent, and its commands cannot share one idempotency key.
     let caller = Caller {
         idempotency: None,
         ..call.caller(&[])?
     };
     let all = statement::read(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
     let mut all: Vec<BankLine> = all.into_iter().map(BankLine::unmatched).collect();
-    // Banks may list the newest first, and a return must come behind its payment.
+    // Banks may list the newest line first, but a returned payment must be applied after the original.
     all.sort_by_key(|line| line.amount <= Number::ZERO);
     let mut reply = StatementReply {
         new: 0,
@@ -236,7 +236,7 @@ async fn handle_assign(
     }
 }
 
-/// The path to which Stripe posts events. Their signature stands for a key.
+/// The Stripe webhook endpoint. Events are authenticated by their signature instead of an API key.
 pub(super) const STRIPE: &[Path] = &[Path {
     template: "/stripe/events",
     label: "invoices",
@@ -277,7 +277,7 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
         .and_then(|header| header.to_str().ok());
     let now = call.backend.host.unix_time().as_nanos() / 1_000_000_000;
     if let Err(why) = check_signature(&secret.0, header.unwrap_or_default(), &body, now) {
-        // Anybody can send these, so the log gets one line a minute.
+        // Unauthenticated clients can trigger this, so log at most one line per minute.
         if outside(call.parts)
             .warned_in
             .swap(now / 60, Ordering::Relaxed)

@@ -1,4 +1,4 @@
-//! Sets, reads, lists and deletes records.
+//! Operations that set, read, list and delete records.
 
 use super::{
     AtId, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
@@ -60,7 +60,7 @@ async fn list<R: Record>(
     Ok(Page::answer((records, next)))
 }
 
-/// Describes the operation that adds or changes a record.
+/// Describes an operation that creates or updates a record.
 const fn setting<T: Typed>(
     id: &'static str,
     verb: &'static str,

@@ -1,4 +1,4 @@
-//! Operations of operators that concern all invoices.
+//! Administrative operations that affect all invoices.
 
 use super::{OF_CHANGES, WRITES, propose};
 use crate::command::Order;

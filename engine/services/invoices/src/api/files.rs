@@ -1,4 +1,4 @@
-//! Operations whose request or reply is a file.
+//! Operations whose request or response is a file.
 
 use super::{
     ImportStatement, OF_CHANGES, OF_READS, PATH, READS, WRITES, command, outcome, outside, read,
@@ -26,12 +26,12 @@ use http::{HeaderValue, Method, Response, StatusCode, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The path of the logo.
+/// The request path for the logo.
 pub const LOGO_PATH: &str = "/v1/invoices/logo";
-/// The most bytes of a logo. Every PDF has it.
+/// The maximum logo size in bytes. Every PDF embeds the logo.
 pub const MAX_LOGO_BYTES: usize = 512 << 10;
 
-/// An operation that takes a file. The texts are its id, its summary, and the formats of the file.
+/// Describes an upload operation, given its id, its summary, and the accepted file formats.
 pub(super) const fn upload(
     method: Method,
     [id, summary, about]: [&'static str; 3],

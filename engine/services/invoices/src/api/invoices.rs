@@ -1,4 +1,4 @@
-//! The life of an invoice.
+//! Operations for the invoice lifecycle.
 
 use super::{Need, OF_CHANGES, OF_READS, READS, WRITES, propose, read, read_back, require, show};
 use crate::{
@@ -15,7 +15,7 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most addresses of one mail.
+/// The maximum number of recipients per email.
 const MAX_ADDRESSES: usize = 20;
 
 fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoice> {
@@ -26,7 +26,7 @@ fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoi
     })
 }
 
-/// Proposes an order, and answers with the invoice that it has made or changed.
+/// Proposes a command, and responds with the invoice that it created or changed.
 async fn change(asked: &RequestContext<'_>, order: Order) -> Result<Answer<Invoice>, Problem> {
     let (outcome, is_replayed) = propose(asked, order).await?;
     let invoice = read_back(asked.backend, move |tables| {
@@ -39,14 +39,14 @@ async fn change(asked: &RequestContext<'_>, order: Order) -> Result<Answer<Invoi
     Ok(Answer::from(invoice.await?).replayed(is_replayed))
 }
 
-/// Makes a handler from a function that checks a request and returns its order.
+/// Builds a handler from a function that validates a request and returns its command.
 fn proposing<'a, Q: Send + 'a>(
     order: fn(&RequestContext<'_>, Q) -> Result<Order, Problem>,
 ) -> impl FnOnce(RequestContext<'a>, Q) -> Carrying<'a, Invoice> {
     move |asked, request| Box::pin(async move { change(&asked, order(&asked, request)?).await })
 }
 
-/// Describes a change whose reply is an invoice.
+/// Describes a write operation whose response is an invoice.
 const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<T::Reply>("The document and its state.");
     Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)

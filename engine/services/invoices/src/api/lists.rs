@@ -1,4 +1,4 @@
-//! Lists of invoices, of their events, and of tasks that are not done.
+//! Operations that list invoices, events and unfinished tasks.
 
 use super::{AtRow, OF_READS, PAGE, Page, READS, show};
 use crate::{
@@ -175,7 +175,7 @@ pub struct OpenTask {
     pub task: Task,
 }
 
-/// The place of a task in that list: its state and its row.
+/// A cursor into the task list: the task's state and row id.
 #[derive(Serialize, Deserialize)]
 struct AtTask(String, i64);
 

@@ -1,4 +1,4 @@
-//! The operations for clients.
+//! The client API.
 
 mod bank;
 mod catalog;
@@ -111,13 +111,13 @@ const PATH: Path = Path {
 
 const READS: Scope = Scope::new("invoices:read");
 const WRITES: Scope = Scope::new("invoices:write");
-/// Problem kinds of reads and of changes.
+/// The problem kinds that reads and writes can return.
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
-/// The items of a page if the request names no limit, and the most.
+/// The default and maximum page size.
 const PAGE: usize = 100;
 
-/// A cursor of a list that is ordered by rows.
+/// A cursor for a list ordered by row id.
 #[derive(Serialize, Deserialize)]
 struct AtRow(i64);
 
@@ -125,7 +125,7 @@ impl Position for AtRow {
     const LIST: u8 = 22;
 }
 
-/// A cursor of a list that is ordered by ids.
+/// A cursor for a list ordered by id.
 #[derive(Default, Serialize, Deserialize)]
 struct AtId(String);
 
@@ -164,7 +164,7 @@ fn command(backend: &Backend, order: Order) -> Command {
     }
 }
 
-/// Returns the outcome of a command, and whether an earlier request has done it.
+/// Returns the outcome of a command, and whether an earlier request already applied it.
 fn outcome(carried: Carried<Invoices>) -> Result<(Outcome, bool), Problem> {
     let outcome = carried.outcome?;
     Ok((outcome, carried.replayed || outcome.done == 0))
@@ -188,7 +188,8 @@ async fn read<T: Send + 'static>(
         .await??)
 }
 
-/// Reads what a command has just written. If that fails, the client must not take the command for undone.
+/// Reads what a command has just written. A failure is reported as an unknown outcome, so that the client does not
+/// assume the command failed.
 async fn read_back<T: Send + 'static>(
     backend: &Backend,
     look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
@@ -199,7 +200,7 @@ async fn read_back<T: Send + 'static>(
     Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)
 }
 
-/// Refuses work for which this node's configuration lacks a key.
+/// Rejects a request that needs a setting missing from this node's configuration.
 fn require(asked: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
     let section = &outside(asked.parts).section;
     let mut wanted = needs.iter().filter(|(is_wanted, _)| *is_wanted);
@@ -214,7 +215,7 @@ fn require(asked: &RequestContext<'_>, needs: &[(bool, Need)]) -> Result<(), Pro
     lack.map_or(Ok(()), |lack| Err(Problem::new(P::WrongStatus, lack)))
 }
 
-/// Something outside that a request needs.
+/// An external service that a request depends on.
 enum Need {
     Mail,
     Provider,

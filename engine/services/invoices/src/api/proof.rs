@@ -1,4 +1,4 @@
-//! Lists every record of an invoice, and compares it with the ledger.
+//! Builds an invoice's audit trail and reconciles it with the ledger.
 
 use super::{InvoiceRequest, OF_READS, READS, outside, read, show};
 use crate::{
@@ -134,7 +134,7 @@ impl Proof {
         Ok(())
     }
 
-    /// Compares the invoice with its payments and its entries.
+    /// Reconciles the invoice with its payments and ledger entries.
     fn add_up(&mut self) {
         let it = &self.invoice;
         let mut compare = |what: &str, sum: i64, stated: i64| {
@@ -184,7 +184,7 @@ operations! {
 }
 
 async fn prove(asked: RequestContext<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
-    // The tables first: the ledger then has at least what they call done.
+    // Read the tables first, so that the ledger contains at least every entry they mark as done.
     let mut proof = read(asked.backend, request.consistency, move |tables| {
         Proof::read(tables, &request.invoice)
     })

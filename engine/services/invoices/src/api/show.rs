@@ -1,4 +1,4 @@
-//! Replies as text for people.
+//! Formats responses as human-readable text.
 
 use super::Proof;
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
 };
 use holdfast_api::show::lines;
 
-/// Writes an invoice in one line that begins with its number, or the id of a draft.
+/// Formats an invoice as one line, starting with its number, or its id if it is a draft.
 pub(super) fn row(it: &Summary) -> String {
     let rest = match (it.open, it.overpaid) {
         (0, 0) => String::new(),
@@ -26,7 +26,7 @@ pub(super) fn row(it: &Summary) -> String {
     )
 }
 
-/// Writes the state of an invoice.
+/// Formats the state of an invoice.
 pub(super) fn state(it: &Summary) -> String {
     let mut told = vec![("id", it.id.clone()), ("status", word(&it.status))];
     let amounts = [

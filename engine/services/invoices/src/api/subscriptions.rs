@@ -1,4 +1,4 @@
-//! Begins, changes, cancels and reads subscriptions.
+//! Operations that create, change, cancel and read subscriptions.
 
 use super::{
     AtId, Need, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,

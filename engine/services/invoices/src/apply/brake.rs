@@ -1,4 +1,4 @@
-//! Keeps the [course](crate::course), and does what has come due unless billing is paused.
+//! Maintains the [billing pause state](crate::course), and runs due work unless billing is paused.
 
 use super::ApplyContext;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 use holdfast_tables::SqlError;
 
 impl ApplyContext<'_, '_> {
-    /// The course as it stands, or as it begins now.
+    /// Returns the current billing state, or an initial one for today.
     fn course(&self) -> Course {
         self.bearing.course.unwrap_or(Course {
             day: self.today,
@@ -54,7 +54,7 @@ impl ApplyContext<'_, '_> {
         self.wake_all().map(drop)
     }
 
-    /// Does a bounded part of what has come due. Returns the number of things that it did.
+    /// Runs a bounded batch of due work. Returns the number of items processed.
     pub(super) fn tick(&mut self) -> Result<usize, SqlError> {
         if self.today > self.course().day {
             self.write_record(

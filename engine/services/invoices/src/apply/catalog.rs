@@ -1,4 +1,4 @@
-//! Changes of records.
+//! Record updates.
 
 use super::{ApplyContext, compose::is_blank};
 use crate::{
@@ -10,7 +10,7 @@ use holdfast_tables::SqlError;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// The most webhooks, since each event makes a task for each.
+/// The maximum number of webhooks. Each event creates one task per webhook.
 pub(super) const MAX_WEBHOOKS: usize = 20;
 
 fn whole<R: Record>(members: &Map<String, Value>) -> Applied<R> {
@@ -85,7 +85,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Sets the logo of later invoices. Earlier logos stay for the invoices that show them.
+    /// Sets the logo for future invoices. Earlier logos are kept for the invoices that use them.
     pub(super) fn set_logo(&mut self, logo: Option<String>) -> Applied {
         let hash = |logo: &String| format!("{:032x}", xxhash_rust::xxh3::xxh3_128(logo.as_bytes()));
         if let Some(logo) = &logo {
@@ -94,7 +94,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.write_record(LOGO, SELLER, &logo.as_ref().map(hash))?)
     }
 
-    /// The id of the present logo.
+    /// Returns the id of the current logo.
     pub(super) fn logo(&self) -> Result<Option<String>, SqlError> {
         Ok(store::any_record(self.tables(), LOGO, SELLER)?.flatten())
     }

@@ -1,4 +1,4 @@
-//! Makes the document of a draft from the records. Nothing is written here.
+//! Builds a draft's document from the records, without writing anything.
 
 use super::ApplyContext;
 use crate::{
@@ -15,25 +15,25 @@ use holdfast_invoice::{
 };
 
 const DUE_DAYS: u32 = 30;
-/// The unit of things that are counted.
+/// The unit code for countable items.
 pub(super) const PIECES: &str = "C62";
 
-/// The choices that hold for all lines of a document.
+/// The settings that apply to all lines of a document.
 struct Setting<'a> {
     currency: Currency,
     language: Language,
-    /// The day whose rates apply.
+    /// The date that determines the VAT rates.
     day: Date,
-    /// The VAT that comes before that of a product.
+    /// The VAT that overrides a product's VAT.
     tax: Option<&'a RateName>,
 }
 
-/// Returns true for a character that a document does not show.
+/// Returns true for a character that is invisible in a document.
 pub(super) fn is_blank(letter: char) -> bool {
     letter.is_whitespace() || letter.is_control()
 }
 
-/// A text, unless it is blank.
+/// Returns the trimmed text, or `None` if it is blank.
 pub(super) fn said(text: &Option<String>) -> Option<String> {
     text.as_deref()
         .map(|text| text.trim_matches(is_blank))
@@ -51,7 +51,7 @@ impl ApplyContext<'_, '_> {
         store::record(self.tables(), id)?.ok_or_else(unknown)
     }
 
-    /// Makes a document without a number. `more` are further lines, whose amounts are computed with the others.
+    /// Builds a document without a number. `more` holds additional lines, which are computed with the others.
     pub(super) fn compose(&self, draft: &Draft, more: &[Line]) -> Applied<Document> {
         let (seller, customer) = (&self.seller, self.customer(&draft.customer)?);
         if seller.name.is_none() {
@@ -221,7 +221,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Reads discounts and charges, in this order.
+    /// Converts the discounts, followed by the charges.
     fn reductions(
         &self,
         path: &str,
@@ -255,7 +255,7 @@ impl ApplyContext<'_, '_> {
         Ok(reductions)
     }
 
-    /// Finds the VAT that a name stands for on a day.
+    /// Resolves a rate name to the VAT in effect on a date.
     pub(super) fn tax(
         &self,
         RateName(name): &RateName,
@@ -288,7 +288,7 @@ impl ApplyContext<'_, '_> {
     }
 }
 
-/// Reads a percentage, or a category that has no rate.
+/// Parses a percentage, or a category that has no rate.
 fn unnamed_rate(name: &str) -> Result<TaxRate, String> {
     if let Some(category) = category_named(name).filter(|category| !category.has_rate()) {
         return Ok(TaxRate {

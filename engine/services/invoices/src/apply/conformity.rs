@@ -1,10 +1,11 @@
-//! The rules of EN 16931 that a computed document can still break, each with the member that mends it.
+//! The EN 16931 rules that a computed document can still violate. Each error names the field to fix.
 //!
-//! The validator is not used here. Its rules follow the standard's releases, and replicas of two versions must decide alike.
+//! The validator is not used here: its rules change with releases of the standard, and replicas running different
+//! versions must reach the same result.
 
 use holdfast_invoice::{Category, Document, Line, Number, Tax};
 
-/// Says why a document must not be issued.
+/// Returns the reason a document must not be issued, if any.
 pub(super) fn fault(document: &Document) -> Option<String> {
     if document.lines.is_empty() {
         return Some("`lines`: BR-16: an invoice needs at least one line".to_owned());

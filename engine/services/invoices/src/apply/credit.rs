@@ -19,7 +19,7 @@ use holdfast_invoice::{
 };
 use holdfast_planted::planted;
 
-/// The most credit notes of one invoice.
+/// The maximum number of credit notes per invoice.
 const MAX_CREDIT_NOTES: usize = 100;
 
 fn gross(rate: &TaxTotal) -> i64 {
@@ -42,7 +42,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Issues a credit note, for these lines if there are any. Any rejection happens before anything is written.
+    /// Issues a credit note, for `lines` if there are any. Any rejection happens before anything is written.
     pub(super) fn issue_credit(
         &mut self,
         request: &CreditRequest,
@@ -99,7 +99,7 @@ impl ApplyContext<'_, '_> {
         Ok(note)
     }
 
-    /// The amounts of an invoice by rate, less those of its credit notes.
+    /// Returns an invoice's amounts by rate, minus those of its credit notes.
     fn left_to_credit(&self, invoice: &Placed, original: &Document) -> Applied<Vec<TaxTotal>> {
         let mut left = original.taxes.clone();
         let notes = store::credit_notes(self.tables(), &invoice.summary.id)?;
@@ -131,7 +131,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Makes the document. Its parties are those of the invoice.
+    /// Builds the credit note's document, with the same parties as the invoice.
     fn credit_note(
         &self,
         request: &CreditRequest,
@@ -169,7 +169,7 @@ impl ApplyContext<'_, '_> {
     }
 }
 
-/// Computes the lines of a credit note: those that were asked for, all of the invoice, or one for each rate.
+/// Computes the lines of a credit note: the requested lines, all lines of the invoice, or one line per rate.
 fn amounts(
     request: &CreditRequest,
     items: Vec<Item>,
@@ -244,10 +244,10 @@ fn amounts(
     .map_err(|error| invalid(error.to_string()))
 }
 
-/// Gives the last credit note of a rate the VAT that is left of it, and the very last one the invoice's rounding. Otherwise cents would stay
-/// open, since each credit note is rounded alone.
+/// Gives the last credit note for a rate that rate's remaining VAT, and the final credit note the invoice's rounding
+/// amount. Otherwise cents would remain outstanding, because each credit note is rounded separately.
 fn take_the_rest(amounts: &mut Computed, original: &Document, left: &[TaxTotal]) {
-    // EN 16931 lets VAT be off by less than a whole unit of the currency (BR-CO-17).
+    // EN 16931 tolerates a VAT difference of less than one major currency unit (BR-CO-17).
     let slack = 10_i64.pow(original.currency.exponent()) / 2;
     let is_net = amounts.lines.iter().all(|line| line.gross.is_none());
     for rate in amounts.taxes.iter_mut().filter(|_| is_net) {
@@ -276,7 +276,7 @@ fn take_the_rest(amounts: &mut Computed, original: &Document, left: &[TaxTotal])
     };
 }
 
-/// Refuses a credit note that takes back more at a rate than is left of it.
+/// Rejects a credit note that exceeds the remaining amount at any rate.
 fn check_within(invoice: &Summary, amounts: &Computed, left: &[TaxTotal]) -> Applied {
     if amounts.totals.total <= 0 {
         return Err(invalid(
@@ -285,7 +285,7 @@ fn check_within(invoice: &Summary, amounts: &Computed, left: &[TaxTotal]) -> App
     }
     for rate in &amounts.taxes {
         let known = left.iter().find(|known| known.tax.key() == rate.tax.key());
-        // VAT that is rounded in parts may add up to a cent more, so either amount may be the one that fits.
+        // VAT rounded in parts may add up to a cent more, so accept if either the net or the gross amount fits.
         if known.is_some_and(|known| rate.taxable <= known.taxable || gross(rate) <= gross(known)) {
             continue;
         }

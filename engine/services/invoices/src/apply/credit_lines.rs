@@ -1,4 +1,4 @@
-//! The lines of a credit note, from those of its invoice.
+//! Derives the lines of a credit note from those of its invoice.
 
 use super::{
     ApplyContext,
@@ -10,12 +10,12 @@ use crate::{
 };
 use holdfast_invoice::{Adjustment, Document, Item, Line, Number, Reduction, Size, Tax};
 
-/// The amount of a line as its prices were given: with VAT or without.
+/// Returns a line's amount as entered: gross or net.
 pub(super) fn as_given(line: &Line) -> i64 {
     line.gross.map_or(line.amount, |gross| gross.amount)
 }
 
-/// The VAT of a line with the reason for its exemption, which only the totals have.
+/// Returns a line's VAT with its exemption reason, which only the VAT breakdown stores.
 pub(super) fn whole_tax(document: &Document, tax: &Tax) -> Tax {
     let rate = document
         .taxes
@@ -24,7 +24,7 @@ pub(super) fn whole_tax(document: &Document, tax: &Tax) -> Tax {
     rate.map_or(tax, |rate| &rate.tax).clone()
 }
 
-/// Finds the line of the invoice that is meant, if any is.
+/// Finds the invoice line that a credit line refers to, if any.
 fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<Option<&'a Line>> {
     let lines = &original.lines;
     if let Some(place) = asked.line {
@@ -49,7 +49,7 @@ fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<
     }
 }
 
-/// The part of a line's discounts and charges, and of the invoice's discounts, that goes with some of its quantity.
+/// Prorates a line's discounts and charges, and the invoice-level discounts, to `quantity`.
 fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Reduction>> {
     let at_rate = |tax: &Tax| tax.key() == line.tax.key();
     let all_lines: i64 = original
@@ -129,7 +129,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Makes a line that the invoice does not have, such as an allowance for a delay.
+    /// Builds a line that is not on the invoice, such as an allowance for a delay.
     fn other_item(&self, original: &Document, path: &str, asked: &CreditLine) -> Applied<Item> {
         let (Some(name), Some(price)) = (said(&asked.name), asked.price) else {
             return Err(invalid(format!(

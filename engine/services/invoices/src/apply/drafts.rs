@@ -1,4 +1,4 @@
-//! Drafts, and the step that makes them final.
+//! Drafts and their finalisation.
 
 use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
@@ -11,10 +11,10 @@ use holdfast_invoice::{Document, Kind};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The kind of the records that hold the `first` of a series until it is drawn.
+/// The kind of record that holds the `first` of a series until that number is assigned.
 const FIRST: &str = "first";
 
-/// The next number of a series. It is taken only when its invoice is written.
+/// The next number of a series. It is consumed only when its invoice is written.
 pub(super) struct NextNumber {
     series: String,
     form: String,
@@ -22,7 +22,7 @@ pub(super) struct NextNumber {
     text: String,
 }
 
-/// The summary of a document that is not final yet.
+/// Builds the summary of a document that is not finalised yet.
 pub(super) fn draft_summary(id: String, document: &Document) -> Summary {
     Summary {
         id,
@@ -54,7 +54,7 @@ pub(super) fn draft_summary(id: String, document: &Document) -> Summary {
 }
 
 impl ApplyContext<'_, '_> {
-    /// Finds what the same request has made before under this id.
+    /// Returns the outcome of an earlier identical request with this id, if any.
     pub(super) fn repeated(&self, id: Option<&str>, request: i64) -> Applied<Option<Outcome>> {
         let sql = "SELECT place, request FROM invoices JOIN invoices_documents USING (place) WHERE id = ?1";
         match self
@@ -95,7 +95,7 @@ impl ApplyContext<'_, '_> {
         self.go_on(invoice, &draft, document)
     }
 
-    /// Keeps a draft, or issues and mails it if it says so.
+    /// Saves a draft, or finalises and emails it if the draft requests that.
     fn go_on(&mut self, invoice: &mut Placed, draft: &Draft, document: Document) -> Applied {
         Self::describe(invoice, &document);
         if !draft.finalize && !draft.send {
@@ -144,7 +144,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Finalises a draft with the records as they are now. An invoice that is final stays as it is.
+    /// Finalises a draft using the current records. Does nothing if the invoice is already finalised.
     pub(super) fn finalize(&mut self, invoice: &mut Placed) -> Applied {
         let Some(draft) = store::draft(self.tables(), invoice.place)? else {
             if planted!(self.mutant, FinalizedAgain) {
@@ -167,7 +167,7 @@ impl ApplyContext<'_, '_> {
         )
     }
 
-    /// Checks that a document may be issued, and finds its number. Nothing is written.
+    /// Checks that a document may be issued, and determines its number. Writes nothing.
     pub(super) fn check(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
         self.check_brake()?;
         self.plausible("issue_date", document.issue_date, 366)?;
@@ -225,7 +225,7 @@ impl ApplyContext<'_, '_> {
             .map(drop)
     }
 
-    /// Has a series go on at a number.
+    /// Makes a series continue at `first`.
     pub(super) fn jump(&self, series: &Series, first: u32) -> Applied {
         let (before, _, behind) = series.form(self.today).expect("the series was checked");
         match self.last_count(&format!("{before}{{}}{behind}"))? {
@@ -236,7 +236,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Gives a document that was [checked](Self::check) its number, and freezes it.
+    /// Assigns a [checked](Self::check) document its number, and makes it immutable.
     pub(super) fn issue(
         &mut self,
         invoice: &mut Placed,
@@ -260,7 +260,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Makes the rows of a new invoice. Its document and its summary are to be written next.
+    /// Inserts the rows of a new invoice. The caller must then write its document and summary.
     pub(super) fn insert(&self, summary: Summary, request: i64) -> Result<Placed, SqlError> {
         let sql = "INSERT INTO invoices (id, customer, corrects, status, open, summary) VALUES (?1, ?2, ?3, 'draft', 0, '')";
         let place = self

@@ -10,7 +10,7 @@ use holdfast_invoice::Date;
 use holdfast_tables::SqlError;
 
 impl ApplyContext<'_, '_> {
-    /// Mails an invoice, to its customer if no address is given. A draft is finalised first.
+    /// Emails an invoice, to its customer if no address is given. A draft is finalised first.
     pub(super) fn send(&mut self, invoice: &mut Placed, to: Vec<String>) -> Applied {
         self.finalize(invoice)?;
         if invoice.summary.status == Status::Void {
@@ -49,7 +49,7 @@ impl ApplyContext<'_, '_> {
         self.add_task(invoice.place, id, Work::Mail(mail))
     }
 
-    /// Notes that an invoice has reached its customer on another way. A draft is finalised first.
+    /// Marks an invoice as sent by other means. A draft is finalised first.
     pub(super) fn mark_sent(&mut self, invoice: &mut Placed) -> Applied {
         self.finalize(invoice)?;
         match invoice.summary.sent_on {
@@ -66,7 +66,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Mails the next reminder now.
+    /// Emails the next reminder now.
     pub(super) fn remind(&mut self, invoice: &mut Placed) -> Applied {
         let it = &invoice.summary;
         if it.status != Status::Overdue {
@@ -104,8 +104,8 @@ impl ApplyContext<'_, '_> {
         )
     }
 
-    /// The day on which an invoice becomes overdue, or gets its next reminder. Only one that was mailed gets reminders, and they keep
-    /// their distance when the first is late.
+    /// Returns the date on which an invoice becomes overdue or gets its next reminder. Only emailed invoices get
+    /// reminders, and the intervals between them are preserved if one is late.
     pub(super) fn next_day(&self, it: &Summary) -> Option<Date> {
         let due = it.due_date.filter(|_| it.open > 0)?;
         if it.status != Status::Overdue {
@@ -117,7 +117,7 @@ impl ApplyContext<'_, '_> {
         Some(it.reminded_on.unwrap_or(sent).max(due).plus(gap.into()))
     }
 
-    /// Has the scheduler look at all overdue invoices, since the days of the reminders have changed.
+    /// Makes the scheduler re-evaluate all overdue invoices after the reminder schedule has changed.
     pub(super) fn review_reminders(&self) -> Result<(), SqlError> {
         self.change
             .execute(
@@ -127,7 +127,7 @@ impl ApplyContext<'_, '_> {
             .map(drop)
     }
 
-    /// Works on some invoices whose day has come. Returns their number.
+    /// Processes a batch of invoices that have become overdue or need a reminder. Returns the count.
     pub(super) fn dun_due(&mut self) -> Result<usize, SqlError> {
         let sql = "SELECT place, summary FROM invoices WHERE next_day <= ?1 ORDER BY next_day, place LIMIT ?2";
         let mut due = self

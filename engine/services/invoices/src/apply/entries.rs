@@ -1,4 +1,4 @@
-//! The entries that changes of an invoice make in the ledger.
+//! Ledger entries for changes to an invoice.
 
 use crate::{
     store::word,
@@ -7,10 +7,10 @@ use crate::{
 use holdfast_invoice::{Currency, Date, Document};
 use std::collections::BTreeMap;
 
-/// The accounts whose balances follow from the state of the invoices.
+/// The accounts whose balances are determined by the state of the invoices.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Account {
-    /// Open amounts.
+    /// Outstanding amounts.
     Receivable,
     /// Overpaid amounts.
     CustomerCredit,
@@ -25,7 +25,7 @@ impl Account {
         Account::BadDebts,
     ];
 
-    /// An invoice's part of the account's debits less its credits.
+    /// Returns an invoice's contribution to the account's balance, debits minus credits.
     pub(crate) fn share(self, invoice: &Summary) -> i64 {
         match self {
             Account::Receivable => invoice.open,
@@ -35,7 +35,7 @@ impl Account {
     }
 }
 
-/// The name of such an account in the ledger.
+/// Returns the ledger name of an account.
 pub(crate) fn account(account: Account, currency: Currency) -> String {
     let name = match account {
         Account::Receivable => "assets:receivable",
@@ -45,7 +45,7 @@ pub(crate) fn account(account: Account, currency: Currency) -> String {
     format!("{name}:{currency}")
 }
 
-/// One side of an entry: the sale, or the money. The other side is the change of the invoice's amounts.
+/// One side of an entry: the sale or the payment. The other side is the change in the invoice's amounts.
 pub(super) struct Cause {
     pub date: Date,
     pub description: String,
@@ -53,7 +53,7 @@ pub(super) struct Cause {
 }
 
 impl Cause {
-    /// The income and the VAT of a document. With the sign -1 they are taken back.
+    /// Returns the postings for a document's income and VAT. A `sign` of -1 reverses them.
     pub fn sale(document: &Document, sign: i64, description: String) -> Cause {
         let (currency, totals) = (document.currency, document.totals);
         let taxes = document.taxes.iter();
@@ -79,7 +79,7 @@ impl Cause {
         }
     }
 
-    /// The money of a payment or a refund.
+    /// Returns the posting for a payment or a refund.
     pub fn money(invoice: &Summary, payment: &Payment) -> Cause {
         let noun = if payment.amount < 0 {
             "Refund"
@@ -96,7 +96,7 @@ impl Cause {
         }
     }
 
-    /// Makes the entry for a change of an invoice, unless all its amounts are 0.
+    /// Builds the entry for a change to an invoice, or returns `None` if all amounts are 0.
     pub fn entry(self, before: &Summary, after: &Summary) -> Option<Entry> {
         let changes = Account::ALL.map(|one| {
             (

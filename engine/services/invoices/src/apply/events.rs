@@ -1,4 +1,4 @@
-//! The one way in which the state of an invoice changes.
+//! The single code path for changing the state of an invoice.
 
 use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants, matching::key};
 use crate::{
@@ -11,16 +11,16 @@ use holdfast_invoice::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// Computes what is open or overpaid, and the status that follows on a day.
+/// Computes the outstanding and overpaid amounts, and the resulting status as of `today`.
 fn derive(it: &mut Summary, today: Date) {
     let owed = it.payable - it.paid + it.refunded - it.credited;
-    // Money that comes after all lessens the loss.
+    // A payment received after a write-off reduces the loss.
     it.written_off = it.written_off.min(owed.max(0));
     (it.open, it.overpaid) = (owed.max(0) - it.written_off, (-owed).max(0));
     it.status = match it.status {
         fixed @ (Status::Draft | Status::Void | Status::Issued) => fixed,
         _ if it.open > 0 && it.due_date.is_some_and(|due| due < today) => Status::Overdue,
-        // A node whose clock is behind does not take it back.
+        // A node with a slow clock must not revert the overdue status.
         Status::Overdue if it.open > 0 => Status::Overdue,
         _ if it.open > 0 && it.paid > it.refunded => Status::PartlyPaid,
         _ if it.open > 0 && it.sent_on.is_some() => Status::Sent,
@@ -127,7 +127,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Writes the summary of an invoice, and the columns by which it is found.
+    /// Writes an invoice's summary and lookup columns.
     pub(super) fn save(&self, Placed { place, summary }: &Placed) -> Result<(), SqlError> {
         let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
                    WHERE place = ?1";

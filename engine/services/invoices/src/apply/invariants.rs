@@ -1,6 +1,6 @@
 //! The invariants of invoices and their tasks.
 //!
-//! They constrain what one change does, not the row that it finds, so a row written by an older version cannot violate them.
+//! They constrain state changes, not existing rows, so a row written by an older version cannot violate them.
 
 use crate::types::{Status, Summary, TaskState};
 
@@ -46,7 +46,7 @@ pub(super) fn assert_change(before: &Summary, after: &Summary) {
     );
 }
 
-/// Checks the count of a number that is about to be issued against the last one of its series.
+/// Checks that the counter of a number about to be issued exceeds the last one of its series.
 pub(super) fn assert_new_number(number: &str, count: i64, last: i64) {
     assert!(
         count > last,
@@ -54,7 +54,7 @@ pub(super) fn assert_new_number(number: &str, count: i64, last: i64) {
     );
 }
 
-/// Checks a task's change of state. A task that is done has had its effect, so it never runs again.
+/// Checks a task's state transition. A completed task has had its effect, so it never runs again.
 pub(super) fn assert_task_transition(id: &str, from: TaskState, to: TaskState) {
     use TaskState::{Done, Failed, Held, Queued, Running, Waiting};
 

@@ -1,4 +1,4 @@
-//! Matches the lines of bank statements to invoices. A line is matched only if there is no doubt.
+//! Matches bank statement lines to invoices. Only unambiguous lines are matched.
 
 use super::{
     ApplyContext,
@@ -14,16 +14,16 @@ use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The most runs of letters or digits that are read of a transfer's text, and the most that one number has.
+/// The maximum runs of letters or digits read from the remittance text, and the maximum runs per invoice number.
 const MAX_RUNS: usize = 400;
 const RUNS_OF_A_NUMBER: usize = 7;
-/// A number with fewer letters and digits may stand in a text by chance, so it counts only with the right amount.
+/// A number with fewer letters and digits may occur by chance, so it counts only if the amount also matches.
 const SURE_LENGTH: usize = 6;
-/// The most invoices with a line's amount that are looked at, and the most that are suggested.
+/// The maximum number of invoices with a matching amount to examine, and the maximum to suggest.
 const MAX_EQUAL: i64 = 200;
 const MAX_SUGGESTED: usize = 5;
 
-/// The letters and digits of a text in capitals.
+/// Returns the letters and digits of a text, in upper case.
 pub(super) fn key(text: &str) -> String {
     text.chars()
         .filter(|letter| letter.is_alphanumeric())
@@ -31,7 +31,7 @@ pub(super) fn key(text: &str) -> String {
         .collect()
 }
 
-/// The key of a name, however a bank has spelled its accents.
+/// Returns a key for a name that does not depend on how a bank transliterates accents.
 fn name_key(name: &str) -> String {
     key(&folded(name))
         .replace("AE", "A")
@@ -39,7 +39,8 @@ fn name_key(name: &str) -> String {
         .replace("UE", "U")
 }
 
-/// The keys of all that may be an invoice number in a text. Payers change separators, and banks break lines anywhere.
+/// Returns the keys of all candidate invoice numbers in a text. Payers change separators, and banks break lines
+/// anywhere.
 fn keys(text: &str) -> Vec<String> {
     let letters: Vec<char> = text.chars().collect();
     let runs = letters.chunk_by(|one, next| {
@@ -58,11 +59,11 @@ fn keys(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The invoices that a line pays, or those that it may be for and the reason for the doubt.
+/// The invoices that a line pays, or the candidates and the reason it was not matched.
 type Verdict = Result<Vec<Placed>, (Vec<Placed>, String)>;
 
 impl ApplyContext<'_, '_> {
-    /// Takes in lines that are new. Returns their number.
+    /// Imports the lines that are new. Returns the count.
     pub(super) fn import(&mut self, lines: Vec<BankLine>) -> Applied<usize> {
         let mut new = 0;
         for mut line in lines {
@@ -132,7 +133,7 @@ impl ApplyContext<'_, '_> {
         Ok(Err((named, doubt)))
     }
 
-    /// Finds the invoices whose payment an outgoing line may take back.
+    /// Finds the invoices whose payment an outgoing line may reverse.
     fn returned(&self, line: &BankLine, amount: i64) -> Result<Vec<Placed>, SqlError> {
         let mut named = if amount < 0 {
             self.named(&line.text, -amount)?
@@ -143,7 +144,7 @@ impl ApplyContext<'_, '_> {
         Ok(named)
     }
 
-    /// Finds the invoices whose numbers stand in a text.
+    /// Finds the invoices whose numbers appear in a text.
     fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
         let mut named: Vec<Placed> = Vec::new();
         for key in keys(text) {
@@ -172,7 +173,7 @@ impl ApplyContext<'_, '_> {
         }))
     }
 
-    /// Looks for the one open invoice with this amount whose customer has the payer's account or name.
+    /// Looks for a unique open invoice with this amount whose customer matches the payer's account or name.
     fn judge_by_payer(
         &self,
         line: &BankLine,
@@ -216,7 +217,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Pays invoices in their order. The last one gets all that is left.
+    /// Applies a payment to invoices in order. The last one receives the remainder.
     fn pay_from(
         &mut self,
         line: &mut BankLine,
@@ -250,7 +251,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Assigns a line to invoices by hand. Without any, it is dismissed.
+    /// Assigns a line to invoices manually. If `names` is empty, dismisses the line.
     pub(super) fn assign(&mut self, id: &str, names: &[String]) -> Applied {
         self.change.concerns(format!("bank line {id}"));
         let line = self.tables().first(

@@ -1,4 +1,4 @@
-//! Commands: pure functions of the tables and the command.
+//! Applies commands, as pure functions of the tables and the command.
 
 mod brake;
 mod catalog;
@@ -28,10 +28,10 @@ use crate::{
 use holdfast_invoice::Date;
 use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
 
-/// The most invoices, subscriptions or tasks that one command of the scheduler works on.
+/// The maximum number of invoices, subscriptions or tasks processed per scheduler command.
 const AT_ONCE: i64 = 100;
 
-/// The service of tables.
+/// The invoices service, built on the replicated tables.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Invoices {
     /// A planted bug.
@@ -99,12 +99,12 @@ impl Service for Invoices {
     }
 }
 
-/// One command at work: the tables, its time, and the seller.
+/// The context for applying one command: the tables, the command's time, and the seller.
 struct ApplyContext<'a, 'b> {
     change: &'a mut Change<'b>,
     now: u64,
     bearing: Bearing,
-    /// The day of the bearing.
+    /// The current date, from `bearing`.
     today: Date,
     seller: Seller,
     mutant: Option<Mutant>,
@@ -130,12 +130,12 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         **self.change
     }
 
-    /// Makes a new id.
+    /// Generates a new id.
     fn new_id(&mut self, prefix: &str) -> String {
         format!("{prefix}_{:032x}", self.change.new_id())
     }
 
-    /// Refuses a date that is most likely mistyped.
+    /// Rejects a date that is probably a typo.
     fn plausible(&self, member: &str, date: Date, days_ahead: i64) -> Applied<Date> {
         match date.parts().0 >= 2000 && date <= self.today.plus(days_ahead) {
             true => Ok(date),

@@ -1,4 +1,4 @@
-//! Money that comes in or goes back, and invoices for which none will come.
+//! Payments, refunds, voiding and write-offs.
 
 use super::{ApplyContext, compose::said, entries::Cause};
 use crate::{
@@ -11,10 +11,10 @@ use holdfast_invoice::{Currency, MAX_AMOUNT};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The most payments and refunds that clients can record for one invoice.
+/// The maximum number of payments and refunds that clients can record per invoice.
 const MAX_PAYMENTS: usize = 1_000;
 
-/// Refuses a draft, a void invoice and a credit note.
+/// Rejects a draft, a void invoice or a credit note.
 pub(super) fn only_standing(it: &Summary) -> Applied {
     match it.status {
         Status::Draft => Err(conflict(format!(
@@ -30,7 +30,7 @@ pub(super) fn only_standing(it: &Summary) -> Applied {
     }
 }
 
-/// The amount that a payment can settle.
+/// Returns the amount that a payment can settle.
 pub(super) fn unsettled(it: &Summary) -> i64 {
     it.open + it.written_off
 }
@@ -60,7 +60,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.take_payment(invoice, payment)?)
     }
 
-    /// Records money that went back: what was overpaid, or a payment that was returned or recorded by mistake.
+    /// Records a refund of an overpayment, or reverses a payment that was returned or recorded by mistake.
     pub(super) fn refund(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
         let it = &invoice.summary;
         let Some(refund) = self.asked_payment(invoice, request, it.overpaid, -1)? else {
@@ -81,7 +81,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.take_payment(invoice, refund)?)
     }
 
-    /// Reads the payment of a request, or with the sign -1 its refund. Returns `None` if it is recorded already.
+    /// Builds the payment for a request, or the refund if `sign` is -1. Returns `None` if it is already recorded.
     fn asked_payment(
         &mut self,
         invoice: &Placed,
@@ -126,7 +126,7 @@ impl ApplyContext<'_, '_> {
         }))
     }
 
-    /// Records a payment or a refund, unless the invoice has one with its id.
+    /// Records a payment or a refund, unless the invoice already has one with its id.
     pub(super) fn take_payment(
         &mut self,
         invoice: &mut Placed,
@@ -171,7 +171,7 @@ impl ApplyContext<'_, '_> {
                 it.name()
             )));
         }
-        // A charge that is not confirmed yet finds nothing open.
+        // A charge that is not prepared yet can be ignored: it will find no outstanding amount.
         if self
             .running_charge(invoice)?
             .is_some_and(|charge| charge.intent.is_some())
@@ -229,7 +229,7 @@ impl ApplyContext<'_, '_> {
         }))
     }
 
-    /// Has the provider charge what is open, unless it is doing that. A draft is finalised first.
+    /// Charges the outstanding amount through the provider, unless a charge is in progress. A draft is finalised first.
     pub(super) fn collect(&mut self, invoice: &mut Placed) -> Applied {
         self.finalize(invoice)?;
         let it = &invoice.summary;
@@ -271,7 +271,7 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Takes in the provider's own report of a payment.
+    /// Applies a payment reported by the provider.
     pub(super) fn reported(
         &mut self,
         invoice: &mut Placed,
@@ -298,7 +298,8 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Records money that the provider has. It is there whatever the invoice's status, so nothing refuses it.
+    /// Records money that the provider has collected. Never rejected, because the money has moved regardless of the
+    /// invoice's status.
     pub(super) fn charged(
         &mut self,
         invoice: &mut Placed,

@@ -1,4 +1,4 @@
-//! Subscriptions: an invoice for each period, and changes in the middle of one.
+//! Subscriptions: one invoice per period, and mid-period changes.
 
 use super::{
     AT_ONCE, ApplyContext,
@@ -19,9 +19,9 @@ use holdfast_invoice::{Currency, Date, Document, Line, Number, Period};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The most periods that a new subscription may have behind it.
+/// The maximum number of already started periods for a new subscription.
 const MAX_BACKLOG: u32 = 12;
-/// The most lines that changes may leave for the next invoice.
+/// The maximum number of proration lines pending for the next invoice.
 const MAX_PENDING: usize = 1_000;
 
 fn draft(terms: &SubscribeRequest, period: Period) -> Draft {
@@ -35,7 +35,7 @@ fn draft(terms: &SubscribeRequest, period: Period) -> Draft {
     }
 }
 
-/// Takes so many lines of a document, each with the whole of its VAT.
+/// Returns the first `count` lines of a document, each with its VAT exemption reason restored.
 fn first_lines(document: &Document, count: usize) -> Vec<Line> {
     let lines = document.lines.iter().take(count);
     lines
@@ -46,7 +46,8 @@ fn first_lines(document: &Document, count: usize) -> Vec<Line> {
         .collect()
 }
 
-/// Makes lines for the rest of a period of so many days. Their amounts are multiplied by a fraction, which is negative for a credit.
+/// Builds prorated lines for the rest of a period of `days` days. Amounts are multiplied by a fraction, which is
+/// negative for a credit.
 fn prorated(
     lines: &[Line],
     rest: Period,
@@ -121,7 +122,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.keep(&subscription)?)
     }
 
-    /// Makes the document of a period, and checks all that its invoice needs. Nothing is written.
+    /// Builds the document for a period, and checks all preconditions for invoicing it. Writes nothing.
     fn preview(&self, terms: &SubscribeRequest, period: Period) -> Applied<Document> {
         let document = self.compose(&draft(terms, period), &[])?;
         self.check(&document, terms.series.as_deref())?;
@@ -135,11 +136,11 @@ impl ApplyContext<'_, '_> {
         Ok(document)
     }
 
-    /// Reads a subscription that has not ended, and bills what is due, so that its current period is today's.
+    /// Loads a subscription and bills any due periods, so that its current period includes today.
     fn running(&mut self, id: &str) -> Applied<Subscription> {
         self.change.concerns(format!("subscription {id}"));
         let mut subscription = store::subscription(self.tables(), id)?;
-        // One that cannot be billed can still be mended or cancelled.
+        // A subscription that cannot be billed can still be corrected or cancelled.
         separated(self.catch_up(&mut subscription))?.ok();
         Ok(subscription)
     }
@@ -164,7 +165,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.keep(&it)?)
     }
 
-    /// Ends a subscription before a day, and credits the unused time. Without a day, it ends with its period.
+    /// Cancels a subscription effective `from`, and credits the unused time. Without a date, it ends with its period.
     pub(super) fn cancel(&mut self, id: &str, from: Option<Date>) -> Applied {
         let mut it = self.running(id)?;
         if it.status != Status::Ended {
@@ -183,7 +184,7 @@ impl ApplyContext<'_, '_> {
         Ok(self.keep(&it)?)
     }
 
-    /// The days of the current period from a day on, or from today, if there are any.
+    /// Returns the rest of the current period starting at `from` or today, if any days remain.
     fn rest(&self, it: &Subscription, from: Option<Date>) -> Applied<Option<Period>> {
         let Some(Period { start, end }) = it.current else {
             return Ok(None);
@@ -201,7 +202,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Credits the billed lines for the rest of the period, and charges others for it.
+    /// Credits the billed lines for the rest of the period, and charges `lines` instead.
     fn prorate(&self, it: &mut Subscription, rest: Period, lines: Vec<Line>) -> Applied {
         let days = it.terms.interval.period(it.start, it.periods - 1).days();
         let language = self
@@ -213,7 +214,7 @@ impl ApplyContext<'_, '_> {
             .terms
             .currency
             .expect("a subscription has its currency from the start");
-        // Time that a credit note has given back, or that a void invoice has never charged, is not credited again.
+        // Do not credit time that a credit note has already covered, or whose invoice is void.
         let billed_by = it
             .billed_by
             .take()
@@ -249,7 +250,8 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Bills the next period, or ends a cancelled subscription with what is pending. Any rejection happens before anything is written.
+    /// Bills the next period, or ends a cancelled subscription by billing its pending lines. Any rejection happens
+    /// before anything is written.
     fn bill(&mut self, it: &mut Subscription) -> Applied {
         let (is_last, period) = (it.status == Status::Ending, it.next_period());
         if is_last && it.pending.is_empty() {
@@ -312,7 +314,7 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Issues a credit note for the pending lines. Returns false if the last invoice has too little left for it.
+    /// Issues a credit note for the pending lines. Returns false if the last invoice has too little left to credit.
     fn credit_pending(&mut self, it: &Subscription, to: Option<String>) -> Result<bool, SqlError> {
         let lines: Vec<Line> = it
             .pending
@@ -342,7 +344,7 @@ impl ApplyContext<'_, '_> {
         Ok(note.is_ok())
     }
 
-    /// Refuses to delete a customer or a product that a subscription needs.
+    /// Rejects the deletion of a customer or a product that a subscription uses.
     pub(super) fn check_unused(&self, kind: &str, id: &str) -> Applied {
         let sql = "SELECT id FROM invoices_subscriptions AS it WHERE next_day IS NOT NULL AND CASE ?1
                        WHEN 'customer' THEN body ->> '$.terms.customer' = ?2
@@ -359,7 +361,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Bills one period of some subscriptions whose day has come. Returns their number.
+    /// Bills one period for each of a batch of due subscriptions. Returns the count.
     pub(super) fn bill_due(&mut self) -> Result<usize, SqlError> {
         let sql = "SELECT body FROM invoices_subscriptions WHERE next_day <= ?1 ORDER BY next_day, rowid LIMIT ?2";
         let mut due: Vec<Subscription> =

@@ -1,6 +1,7 @@
-//! Tasks: their order, their results, and their retries.
+//! Task ordering, results and retries.
 //!
-//! The outbox retries a task for some seconds. After that it waits here, since a row of the outbox keeps the leader busy with its lease.
+//! The outbox retries a task for a few seconds. After that the task waits here, because the leader must maintain a
+//! lease for each outbox row.
 
 use super::{AT_ONCE, ApplyContext, invariants};
 use crate::{
@@ -13,19 +14,19 @@ use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 use std::time::Duration;
 
-/// The pauses of a task that has not worked, in seconds: three days in all. Mail and webhooks are given up then.
+/// The retry backoff schedule in seconds, three days in total. Emails and webhooks fail after that.
 const PAUSES: [u64; 10] = [
     10, 60, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400,
 ];
-/// The longest pause of an entry or a charge, which are never given up.
+/// The maximum backoff for ledger entries and charges, which are retried indefinitely.
 const LONGEST_FOR_MONEY: u64 = 1_800;
-/// The pause of a task while billing stands still.
+/// The retry delay while billing is paused.
 const BRAKED: Duration = Duration::from_secs(3_600);
-/// The number of lanes in the outbox for entries, so that many share a sync of the ledger's log.
+/// The number of outbox lanes for ledger entries, so that many entries share one fsync of the ledger's log.
 const LEDGER_LANES: i64 = 24;
 
 impl ApplyContext<'_, '_> {
-    /// Adds a task behind those of its invoice and lane.
+    /// Queues a task behind the others for the same invoice and lane.
     pub(super) fn add_task(&self, place: i64, id: String, work: Work) -> Result<(), SqlError> {
         let lane = match &work {
             Work::Entry(_) => format!("ledger {}", place % LEDGER_LANES),
@@ -56,7 +57,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Starts the first task of a lane that has not ended, if it is queued.
+    /// Starts the first unfinished task of a lane, if it is queued.
     fn start_next(&self, place: i64, lane: &str) -> Result<(), SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_by_invoice
                    WHERE place = ?1 AND lane = ?2 AND state NOT IN ('done', 'failed') ORDER BY id LIMIT 1";
@@ -92,7 +93,7 @@ impl ApplyContext<'_, '_> {
             .map(drop)
     }
 
-    /// Takes in the result of a task's turn in the outbox.
+    /// Applies the result of running a task in the outbox.
     pub(super) fn settle(&mut self, row: i64, report: Report) -> Result<(), SqlError> {
         let mut it = store::task(self.tables(), row)?;
         if it.task.state != TaskState::Running {
@@ -122,7 +123,7 @@ impl ApplyContext<'_, '_> {
             (Report::Prepared(_), Work::Charge(charge), Some(invoice))
                 if invoice.summary.open > 0 =>
             {
-                // A part was paid meanwhile. Another amount needs another idempotency key.
+                // The invoice was partly paid in the meantime. A different amount needs a new idempotency key.
                 (charge.amount, it.task.id) = (invoice.summary.open, self.new_id("charge"));
                 return self.start(it);
             }
@@ -176,7 +177,7 @@ impl ApplyContext<'_, '_> {
         let (event, state) = match it.task.work {
             _ if failure.is_none() => (None, TaskState::Done),
             Work::Mail(_) => (Some(EventKind::SendFailed), TaskState::Failed),
-            // A declined card is nothing for an operator to mend.
+            // A declined card needs no operator action.
             Work::Charge(_) => (Some(EventKind::PaymentFailed), TaskState::Done),
             Work::Entry(_) | Work::Webhook { .. } => (None, TaskState::Failed),
         };
@@ -200,7 +201,7 @@ impl ApplyContext<'_, '_> {
         self.start_next(it.place, &it.lane)
     }
 
-    /// Drops an invoice's waiting and failed tasks, but for entries and for charges that may have moved money.
+    /// Drops an invoice's waiting and failed tasks, except ledger entries and charges that may have moved money.
     pub(super) fn drop_tasks(&mut self, invoice: &mut Placed) -> Applied {
         let mut dropped = 0;
         for it in store::tasks(self.tables(), invoice.place)? {
@@ -230,7 +231,7 @@ impl ApplyContext<'_, '_> {
         }
     }
 
-    /// Tries an invoice's waiting tasks now, and its failed ones once more.
+    /// Retries an invoice's waiting and failed tasks now.
     pub(super) fn retry(&mut self, invoice: &mut Placed) -> Applied {
         for mut it in store::tasks(self.tables(), invoice.place)? {
             match it.task.state {
@@ -250,26 +251,26 @@ impl ApplyContext<'_, '_> {
         Ok(())
     }
 
-    /// Makes all waiting tasks due. Returns their number. Like [`Self::retry`], it uses up none of their pauses.
+    /// Makes all waiting tasks due. Returns the count. Like [`Self::retry`], it does not advance their backoff.
     pub(super) fn wake_all(&self) -> Result<usize, SqlError> {
         let sql = "UPDATE invoices_tasks SET retry_at = 0, body = json_set(body, '$.delays', max(body ->> 'delays' - 1, 0)) WHERE retry_at > 0";
         self.change.execute(sql, [])
     }
 
-    /// Makes all failed tasks due. Returns their number.
+    /// Makes all failed tasks due. Returns the count.
     pub(super) fn retry_failed(&self) -> Result<usize, SqlError> {
         let sql = "UPDATE invoices_tasks SET state = 'waiting', retry_at = 0, body = json_set(body, '$.state', 'waiting', '$.delays', 0)
                    WHERE state <> 'done' AND state = 'failed'";
         self.change.execute(sql, [])
     }
 
-    /// Holds the entries again that were booked after so many others. Returns their number.
+    /// Returns the entries with a booking sequence number above `after` to the held state. Returns the count.
     pub(super) fn book_again(&self, after: i64) -> Result<usize, SqlError> {
         let sql = "UPDATE invoices_tasks SET booked = NULL, state = 'held', body = json_set(body, '$.state', 'held') WHERE booked > ?1";
         self.change.execute(sql, [after])
     }
 
-    /// Starts some waiting tasks whose time has come. Returns their number.
+    /// Starts a batch of waiting tasks that are due. Returns the count.
     pub(super) fn wake_due(&self) -> Result<usize, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks
                    WHERE retry_at <= ?1 ORDER BY retry_at, id LIMIT ?2";
@@ -280,7 +281,7 @@ impl ApplyContext<'_, '_> {
         )?)
     }
 
-    /// Starts some held entries. Returns their number.
+    /// Starts a batch of held entries. Returns the count.
     pub(super) fn release_held(&self) -> Result<usize, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = 'held' ORDER BY id LIMIT ?1";
         self.start_all(self.tables().all(sql, [AT_ONCE], store::task_row)?)
@@ -300,7 +301,7 @@ fn set_state(task: &mut Task, state: TaskState) {
     task.state = state;
 }
 
-/// The pause before a task's next turn, or `None` if it is given up.
+/// Returns the backoff before a task's next attempt, or `None` if its retries are exhausted.
 fn pause(task: &Task) -> Option<Duration> {
     let pause = PAUSES.get(task.delays as usize).copied();
     let seconds = match task.work {

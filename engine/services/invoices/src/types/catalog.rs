@@ -1,4 +1,4 @@
-//! The records from which invoices are made: the seller, customers, products, rates and series, and the webhooks that hear of them.
+//! The records that invoices are built from (seller, customers, products, rates and series), and webhooks.
 
 use super::{
     EventKind, RateName,
@@ -12,34 +12,35 @@ use std::collections::BTreeMap;
 
 /// The id of the only seller, and of its logo.
 pub(crate) const SELLER: &str = "seller";
-/// The longest term of payment, and the latest reminder, in days.
+/// The maximum payment term and reminder offset, in days.
 pub(super) const MAX_DAYS: u32 = 3_660;
 
-/// A record of the catalogue. A change has the members to set. The others stay, and an empty text removes one.
+/// A catalogue record. An update contains only the fields to set: omitted fields are unchanged, and an empty string
+/// clears a field.
 pub trait Record:
     Serialize + DeserializeOwned + JsonSchema + Default + Send + Sync + 'static
 {
-    /// The name of its kind, in the tables and in messages.
+    /// The name of the record kind, as used in the tables and in messages.
     const KIND: &'static str;
 
-    /// Its id.
+    /// Returns the record id.
     fn id(&self) -> &str;
 
-    /// Checks the members of a change, and writes them in their usual form.
+    /// Validates and normalises the fields of an update.
     ///
     /// # Errors
-    /// A message that names the member.
+    /// A message that names the invalid field.
     fn tidy(&mut self) -> Result<(), String>;
 
-    /// Says what a whole record lacks.
+    /// Validates a complete record. Returns a message if a field is missing or invalid.
     fn lack(&self) -> Option<&'static str>;
 
-    /// Returns the members that a record with this id has until they are set. `random` may become a secret.
+    /// Returns the default field values for a record with this id. `random` may be used to generate a secret.
     fn defaults(&self, _random: [u8; 32]) -> Self {
         Self::default()
     }
 
-    /// Removes what readers must not see.
+    /// Redacts the fields that readers must not see.
     fn hide(&mut self) {}
 }
 
@@ -123,7 +124,7 @@ pub struct Seller {
 }
 
 impl Seller {
-    /// The day at a time, in the seller's zone.
+    /// Returns the date of a timestamp in the seller's time zone.
     pub(crate) fn day(&self, nanos: u64) -> Date {
         let own = self
             .time_zone
@@ -133,7 +134,7 @@ impl Seller {
             .expect("every time has a day in UTC")
     }
 
-    /// The days of the reminders.
+    /// Returns the reminder schedule, in days after the due date.
     pub(crate) fn reminder_days(&self) -> Vec<u32> {
         self.reminders
             .as_deref()
@@ -143,7 +144,7 @@ impl Seller {
 
     pub(crate) fn party(&self) -> Party {
         let own = self.clone();
-        // BR-CO-26 wants an identifier, and a number at the tax office counts only in this place.
+        // BR-CO-26 requires an identifier, and a tax number satisfies it only in the `id` field.
         let is_unknown = own.vat_id.is_none() && own.registration.is_none();
         Party {
             name: own.name.unwrap_or_default(),
@@ -417,7 +418,7 @@ pub struct TaxRate {
 }
 
 impl TaxRate {
-    /// The rate on a day.
+    /// Returns the rate in effect on a date.
     pub(crate) fn percent_on(&self, day: Date) -> Number {
         let changes = self.changes.iter();
         let last = changes
@@ -430,7 +431,7 @@ impl TaxRate {
     }
 }
 
-/// Finds a category by its name, in any case and with any separator, or by its code.
+/// Finds a category by its code, or by its name regardless of case and separator.
 pub(crate) fn category_named(name: &str) -> Option<Category> {
     let word = name.to_ascii_lowercase().replace([' ', '_'], "-");
     let by_code = Category::ALL.into_iter().find(|one| one.code() == name);
@@ -507,7 +508,7 @@ pub struct Series {
 }
 
 impl Series {
-    /// The series that is there before anybody has set one.
+    /// Returns the built-in series with this id, used until it is configured.
     pub(crate) fn built_in(id: &str) -> Option<Series> {
         let pattern = match id {
             "invoice" => "INV-{year}-{0000}",
@@ -521,7 +522,7 @@ impl Series {
         })
     }
 
-    /// The text before the counter on a day, its width, and the text behind it.
+    /// Returns the prefix, counter width and suffix of the pattern for a date.
     pub(crate) fn form(&self, day: Date) -> Option<(String, usize, String)> {
         let (year, month, _) = day.parts();
         let pattern = self
@@ -583,7 +584,7 @@ pub struct Webhook {
 }
 
 impl Webhook {
-    /// Returns true if it is told of such an event.
+    /// Returns whether the webhook subscribes to this event type.
     pub(crate) fn hears(&self, kind: EventKind) -> bool {
         self.events
             .as_ref()
@@ -629,7 +630,7 @@ impl Record for Webhook {
 
     fn hide(&mut self) {
         self.secret = None;
-        // The password, the path or the query of a URL may be a secret, too.
+        // A URL's password, path or query may also be secret.
         let origin = self
             .url
             .as_deref()

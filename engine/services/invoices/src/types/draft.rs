@@ -1,4 +1,4 @@
-//! An invoice or a credit note as a client asks for it.
+//! Requests to create an invoice or a credit note.
 
 use super::{
     Money, RateName,
@@ -9,9 +9,9 @@ use holdfast_invoice::{Address, Currency, Date, Language, Number, Period, Prices
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most lines of an invoice.
+/// The maximum number of lines per invoice.
 pub const MAX_LINES: usize = 10_000;
-/// The most discounts, or charges, of a line or a document.
+/// The maximum number of discounts, and of charges, per line or document.
 const MAX_ADJUSTMENTS: usize = 100;
 
 /// An invoice to create, with prices and amounts written as they will appear on it. Omitted fields default to the
@@ -223,7 +223,7 @@ pub struct CreditLine {
 }
 
 impl Draft {
-    /// Checks what needs no records, and writes members in their usual form.
+    /// Runs the checks that need no stored records, and normalises the fields.
     pub(crate) fn tidy(&mut self) -> Result<(), String> {
         self.id.as_deref().map(check_own_id).transpose()?;
         check_days(self.due_days)?;
@@ -238,7 +238,7 @@ impl Draft {
         tidy_lines(&mut self.lines)
     }
 
-    /// Adds the lines of a spreadsheet, and takes over what its header says about prices.
+    /// Adds the lines of a spreadsheet, and adopts its currency and whether prices include VAT.
     pub fn add_sheet(&mut self, sheet: Sheet) {
         self.prices_include_tax |= sheet.prices == Some(Prices::Gross);
         self.currency = self.currency.or(sheet.currency);

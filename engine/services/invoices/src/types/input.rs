@@ -1,4 +1,4 @@
-//! Values as people write them in requests, and checks of single members.
+//! Parsing of user-supplied request values, and validation of individual fields.
 
 use holdfast_invoice::{Currency, MAX_AMOUNT, Number};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -6,9 +6,9 @@ use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// The longest id, in bytes.
+/// The maximum id length, in bytes.
 const MAX_ID: usize = 100;
-/// The paths below `/v1/invoices` that are no invoices.
+/// The reserved path segments below `/v1/invoices`.
 const TAKEN: [&str; 15] = [
     "bank-lines",
     "billing",
@@ -31,19 +31,19 @@ const TAKEN: [&str; 15] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Money {
-    /// A JSON number: minor units, as in replies.
+    /// A JSON number, in minor units as in responses.
     Minor(i64),
-    /// A JSON text: as it stands on an invoice, such as `"19.90"`.
+    /// A JSON string, written as on an invoice, such as `"19.90"`.
     Major(Number),
 }
 
 impl Money {
-    /// Returns the amount in minor units, which must not be negative. The error names the member.
+    /// Returns the amount in minor units, which must not be negative. The error names the field.
     pub(crate) fn minor(self, currency: Currency, member: &str) -> Result<i64, String> {
         let (amount, decimals) = (
             match self {
                 Money::Minor(amount) => Some(amount),
-                // 1.000 may be meant as a thousand.
+                // Reject extra decimals: 1.000 may mean one thousand.
                 Money::Major(number) => currency
                     .exact(number)
                     .filter(|_| number.0.scale() <= currency.exponent().max(2)),
@@ -116,7 +116,7 @@ impl JsonSchema for RateName {
     }
 }
 
-/// Reads a text that programs may give as a whole number, such as the number of an order.
+/// Deserialises a string that clients may also send as an integer, such as an order number.
 pub(super) fn text_or_number<'de, D: Deserializer<'de>>(
     from: D,
 ) -> Result<Option<String>, D::Error> {
@@ -126,7 +126,7 @@ pub(super) fn text_or_number<'de, D: Deserializer<'de>>(
     }
 }
 
-/// Checks an id that a client has chosen.
+/// Validates a client-chosen id.
 pub(crate) fn check_id(id: &str) -> Result<(), String> {
     let is_plain = id.trim() == id && !id.contains(char::is_control) && !matches!(id, "." | "..");
     match is_plain && (1..=MAX_ID).contains(&id.len()) {
@@ -137,7 +137,7 @@ pub(crate) fn check_id(id: &str) -> Result<(), String> {
     }
 }
 
-/// Checks the id of an invoice, a subscription or a payment. Ids with a colon are the service's own.
+/// Validates the id of an invoice, a subscription or a payment. Ids with a colon are reserved for the service.
 pub(crate) fn check_own_id(id: &str) -> Result<(), String> {
     check_id(id)?;
     match id.contains(':') || TAKEN.contains(&id) {
@@ -148,7 +148,7 @@ pub(crate) fn check_own_id(id: &str) -> Result<(), String> {
     }
 }
 
-/// Checks a mail address, and returns it with its domain in ASCII.
+/// Validates an email address, and returns it with its domain in ASCII.
 pub(crate) fn check_mail(member: &str, address: &str) -> Result<String, String> {
     let is_allowed =
         |letter: char| letter.is_ascii_alphanumeric() || ".!#$%&'*+-/=?^_`{|}~".contains(letter);
@@ -165,7 +165,7 @@ pub(crate) fn check_mail(member: &str, address: &str) -> Result<String, String> 
     })
 }
 
-/// Checks a country, and returns it in capitals.
+/// Validates a country code, and returns it in upper case.
 pub(super) fn check_country(member: &str, country: &str) -> Result<String, String> {
     let code = country.trim().to_ascii_uppercase();
     let hint = match code.as_str() {
@@ -191,7 +191,7 @@ pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, String> {
     }
 }
 
-/// Checks a VAT id, and returns it without spaces and points.
+/// Validates a VAT id, and returns it without spaces and dots.
 pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
     let compact = id.to_ascii_uppercase().replace([' ', '.', '\u{a0}'], "");
     let has_country = compact
@@ -205,7 +205,8 @@ pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
     }
 }
 
-/// Trims a member, and replaces it by what `check` makes of it. An empty text stays, since it removes the member from a record.
+/// Trims a field, and replaces it with the result of `check`. An empty string is kept, because it clears the field in a
+/// record.
 pub(super) fn tidy(
     member: &str,
     value: &mut Option<String>,

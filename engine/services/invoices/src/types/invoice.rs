@@ -1,4 +1,4 @@
-//! An invoice as it stands, its payments, and its events.
+//! An invoice's current state, payments and events.
 
 use super::{Draft, Money};
 use holdfast_invoice::{Currency, Date, Document, Kind};
@@ -96,7 +96,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Its number, or its id while it has none.
+    /// Returns the number, or the id if there is no number yet.
     pub fn name(&self) -> &str {
         self.number.as_deref().unwrap_or(&self.id)
     }

@@ -1,4 +1,5 @@
-//! Requests, replies and stored records. The tables and the log hold them as JSON, so members can be added behind defaults.
+//! Requests, responses and stored records. The tables and the log store them as JSON, so fields can be added if they
+//! have defaults.
 
 mod catalog;
 mod draft;

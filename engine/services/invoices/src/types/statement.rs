@@ -1,4 +1,4 @@
-//! Money that came in at the bank.
+//! Imported bank statement lines.
 
 use holdfast_invoice::{Currency, Date, Number, statement};
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! Invoices that repeat.
+//! Recurring invoices.
 
 use super::{DraftLine, check_own_id, draft::tidy_lines};
 use holdfast_invoice::{Currency, Date, Interval, Line, Period};
@@ -112,7 +112,7 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// The next period to bill.
+    /// Returns the next period to bill.
     pub fn next_period(&self) -> Period {
         self.terms.interval.period(self.start, self.periods)
     }

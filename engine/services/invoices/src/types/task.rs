@@ -1,4 +1,4 @@
-//! Work outside the tables that follows from a change of an invoice.
+//! External side effects triggered by changes to an invoice.
 
 use holdfast_invoice::{Currency, Date};
 use schemars::JsonSchema;
@@ -46,7 +46,7 @@ pub enum TaskState {
 }
 
 impl TaskState {
-    /// Returns true if nothing more will happen by itself.
+    /// Returns whether the task is finished, with no further automatic attempts.
     pub fn has_ended(self) -> bool {
         matches!(self, TaskState::Done | TaskState::Failed)
     }
@@ -74,7 +74,7 @@ pub enum Work {
 }
 
 impl Work {
-    /// Says in a few words what it is.
+    /// Returns a short description.
     pub fn name(&self) -> String {
         match self {
             Work::Entry(_) => "ledger entry".to_owned(),

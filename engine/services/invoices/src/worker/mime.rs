@@ -1,16 +1,17 @@
-//! Writes a mail with a text, its HTML and one file (RFC 5322, 2045, 2047). All of it is ASCII, in short lines.
+//! Encodes an email with a text part, an HTML part and one attachment (RFC 5322, 2045, 2047). The output is ASCII with
+//! short lines.
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::UnixTime;
 use holdfast_paper::Letter;
 
-/// The bytes of a line of Base64, and the most of a word in a header.
+/// The input bytes per Base64 line, and the maximum per encoded word in a header.
 const LINE_BYTES: usize = 57;
 const WORD_BYTES: usize = 39;
 
-/// A mail to write.
+/// An email to encode.
 pub(super) struct Message<'a> {
-    /// The same in every attempt, so that mail programs show a repeated mail once.
+    /// The message id. It is the same for every attempt, so that mail clients can discard duplicates.
     pub id: &'a str,
     pub time: UnixTime,
     /// The sender's name and address.
@@ -48,7 +49,7 @@ fn part(headers: &str, bytes: &[u8]) -> String {
     format!("Content-Type: {headers}\r\nContent-Transfer-Encoding: base64\r\n\r\n{lines}")
 }
 
-/// Joins two parts. Base64 has no `_`, so no part holds the boundary.
+/// Joins two parts. Base64 has no `_`, so no part contains the boundary.
 fn multipart(kind: &str, [first, second]: [String; 2]) -> String {
     format!(
         "Content-Type: multipart/{kind}; boundary=\"=_{kind}\"\r\n\r\n--=_{kind}\r\n{first}--=_{kind}\r\n{second}--=_{kind}--\r\n"
@@ -56,7 +57,7 @@ fn multipart(kind: &str, [first, second]: [String; 2]) -> String {
 }
 
 impl Message<'_> {
-    /// Writes it. No line begins with a point, so SMTP needs no stuffing.
+    /// Encodes the message. No line begins with a dot, so SMTP dot-stuffing is unnecessary.
     pub fn write(&self) -> String {
         let ((name, from), (file, media, bytes)) = (self.from, self.file);
         let text = part(

@@ -1,4 +1,4 @@
-//! The part of the service that acts on the leader: it performs tasks, and proposes what has come due.
+//! The worker that runs on the leader: it performs tasks and proposes commands for due work.
 
 mod mime;
 mod provider;
@@ -34,18 +34,18 @@ use std::{
     time::Duration,
 };
 
-/// The pauses before the outbox tries a task again. After the last one, the task waits in the service's tables.
+/// The delays between retries in the outbox. After the last one, the task waits in the service's tables.
 const QUICK_RETRIES: [Duration; 3] = [
     Duration::from_millis(250),
     Duration::from_secs(1),
     Duration::from_secs(3),
 ];
-/// The longest time that a web server may take to answer.
+/// The timeout for an HTTP request.
 const HTTP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The ledger, as this service needs it.
+/// The ledger interface that this service uses.
 pub trait Books: Send + Sync + 'static {
-    /// Books an entry, and opens the accounts that it needs. An id that was booked before has no second effect.
+    /// Books an entry, creating accounts as needed. Idempotent for a given id.
     fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>>;
 
     /// Reads the postings that were booked under an id, debits as positive amounts. Returns `None` if it was not booked, and no
@@ -56,47 +56,47 @@ pub trait Books: Send + Sync + 'static {
     ) -> BoxFuture<'a, Result<Option<BTreeMap<String, i64>>, NotBooked>>;
 }
 
-/// The reason why the ledger has not confirmed something. An entry may have been booked all the same.
+/// The reason the ledger did not confirm an operation. The entry may still have been booked.
 #[derive(Clone, Debug)]
 pub struct NotBooked(pub String);
 
-/// Everything beyond the tables that the service uses at one node.
+/// The service's dependencies on one node, other than the tables.
 pub struct Outside {
     /// The configuration.
     pub section: InvoicesSection,
-    /// The ledger, if the node keeps one.
+    /// The ledger, if the node has one.
     pub books: Option<Arc<dyn Books>>,
-    /// The addresses that webhooks may have.
+    /// The addresses that webhooks may connect to.
     pub addresses: Addresses,
-    /// The certificates that are trusted.
+    /// The trusted root certificates.
     pub roots: Roots,
-    /// The reader of invoices that are to be written.
+    /// The loader for invoices to render.
     pub printer: Printer,
-    /// The last minute in which an event with a wrong signature was logged.
+    /// The last minute in which an event with an invalid signature was logged.
     pub warned_in: AtomicU64,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
-/// The worker of one node. It acts while the node leads, and stops when it is dropped.
+/// A node's worker. It is active while the node is the leader, and stops when dropped.
 pub struct Worker {
     _pool: Pool,
     tasks: Vec<TaskHandle>,
 }
 
 impl Worker {
-    /// Starts it.
+    /// Starts the worker.
     ///
     /// # Errors
-    /// The reason why the certificates cannot be used.
+    /// The root certificates cannot be used.
     pub fn start(host: &Host, tables: TablesHandle, outside: &Outside) -> Result<Worker, String> {
         Worker::start_with(host, tables, outside, None)
     }
 
-    /// Starts it with a planted bug in the check before a charge.
+    /// Starts the worker with a planted bug in the check before a charge.
     ///
     /// # Errors
-    /// As [`Worker::start`].
+    /// The same as [`Worker::start`].
     pub fn start_with(
         host: &Host,
         tables: TablesHandle,
@@ -127,7 +127,7 @@ impl Worker {
             mutant: outside.mutant,
         };
         let mut tasks = vec![scheduler::spawn(host, &tables, outside)];
-        // The review at each change of leader would repair nearly every entry that this planted bug loses.
+        // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
         let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
             tasks.push(review::spawn(host, &tables, books));
@@ -150,7 +150,7 @@ impl Drop for Worker {
     }
 }
 
-/// The means with which tasks are performed.
+/// The clients and settings used to perform tasks.
 struct WorkerContext {
     host: Host,
     tables: TablesHandle,
@@ -290,7 +290,7 @@ impl WorkerContext {
         let (mut printable, invoice, from) = read.await?;
         printable.open = Some(invoice.open);
         let occasion = match mail.reminder {
-            // It was paid or cancelled while the mail waited.
+            // The invoice was paid or cancelled while the email was queued.
             Some(_) if invoice.open == 0 => return Ok(Report::Done),
             None if invoice.status == Status::Void => {
                 return Ok(Report::Failed("the invoice is void".to_owned()));

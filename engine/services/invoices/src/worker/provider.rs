@@ -1,7 +1,8 @@
-//! The interface of payment providers, and the check before a card is charged.
+//! The payment provider interface, and the check before a card is charged.
 //!
-//! A charge has two steps, and the log takes in the provider's id between them. So a repeated first step leaves an unused charge at
-//! worst, and a repeated second step asks about the same charge. Nothing depends on how long a provider remembers idempotency keys.
+//! A charge has two steps, and the provider's id is committed to the log between them. Repeating the first step
+//! therefore leaves an unused charge at worst, and repeating the second step refers to the same charge. Nothing depends
+//! on how long a provider retains idempotency keys.
 
 use super::WorkerContext;
 use crate::{
@@ -16,9 +17,9 @@ use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
 
-/// The reason why a step has not succeeded.
+/// The reason a step did not succeed.
 pub(super) enum Setback {
-    /// The provider has said no, and no money has moved.
+    /// The provider declined, and no money has moved.
     Declined(String),
     /// Money may have moved, or may still move.
     Unknown(String),
@@ -30,15 +31,15 @@ pub(super) enum Intent {
     /// No money has moved.
     Unconfirmed,
     Succeeded,
-    /// It was cancelled, and has the charge's amount.
+    /// Cancelled, with the same amount as the charge.
     Cancelled,
-    /// It was cancelled, and the charge has another amount now.
+    /// Cancelled, and the charge's amount has since changed.
     Superseded,
 }
 
 /// A payment provider.
 pub(super) trait Provider: Send + Sync {
-    /// Makes a charge that moves no money yet, and returns its id. `key` is the same in every attempt.
+    /// Creates a charge without moving money, and returns its id. `key` is the same for every attempt.
     fn prepare<'a>(
         &'a self,
         key: &'a str,
@@ -53,10 +54,10 @@ pub(super) trait Provider: Send + Sync {
         charge: &'a Charge,
     ) -> BoxFuture<'a, Result<Intent, Setback>>;
 
-    /// Moves the money of a prepared charge, unless that has happened.
+    /// Collects a prepared charge, unless it has already been collected.
     fn confirm<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
 
-    /// Makes sure that a prepared charge never moves money. Fails with [`Setback::Unknown`] if it is too late for that.
+    /// Ensures that a prepared charge never moves money. Fails with [`Setback::Unknown`] if it is too late to cancel.
     fn cancel<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
 }
 
@@ -65,9 +66,9 @@ enum Verdict {
     Passed,
     /// Billing is paused, for this reason.
     Paused(String),
-    /// Less than the charge's amount is open.
+    /// The outstanding amount is less than the charge.
     NotOwed,
-    /// The customer has other payment details than the charge.
+    /// The customer's payment details differ from those of the charge.
     DetailsChanged,
 }
 
@@ -105,7 +106,7 @@ pub(super) struct Charging<'a> {
 }
 
 impl Charging<'_> {
-    /// Takes the next step.
+    /// Runs the next step of the charge.
     pub async fn run(self) -> Report {
         let is_planted = planted!(self.context.mutant, SilenceIsDeclined);
         self.step().await.unwrap_or_else(|setback| match setback {
@@ -126,7 +127,7 @@ impl Charging<'_> {
         match provider.state(&intent, self.charge).await? {
             Intent::Succeeded => return Ok(Report::Charged(intent)),
             Intent::Superseded => return prepare().await.map(Report::Prepared),
-            // An earlier attempt may have cancelled it, and its report was lost.
+            // An earlier attempt may have cancelled the intent and lost its result.
             Intent::Cancelled if self.charge.amount > self.invoice.open => {
                 return Ok(Report::Prepared(intent));
             }
@@ -145,7 +146,8 @@ impl Charging<'_> {
                 Ok(Report::Charged(intent))
             }
             Verdict::Paused(reason) => Ok(Report::Braked(reason)),
-            // The log ends the task if nothing is open, and otherwise lowers its amount, which supersedes the intent.
+            // Applying this result ends the task if nothing is outstanding, and otherwise lowers its amount, which
+            // supersedes the intent.
             Verdict::NotOwed => {
                 provider.cancel(&intent).await?;
                 Ok(Report::Prepared(intent))

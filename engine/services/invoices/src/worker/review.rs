@@ -1,7 +1,8 @@
-//! Finds entries that the ledger has lost, and has them booked again.
+//! Detects entries missing from the ledger and rebooks them.
 //!
-//! A backup has the ledger as of a moment before the tables, and a ledger's folder can be lost or set back. Either way the ledger lacks
-//! the entries that were booked last. So each new leader looks backwards, in growing steps, for a run of entries that are all there.
+//! A backup captures the ledger slightly earlier than the tables, and a ledger's directory can be lost or rolled back.
+//! In both cases the most recently booked entries are missing. Each new leader therefore searches backwards, in
+//! doubling steps, for a run of entries that are all present.
 
 use super::{Books, NotBooked, scheduler::LOOK};
 use crate::{
@@ -17,11 +18,11 @@ use holdfast_replica::{
 use holdfast_tables::{Reader, TablesHandle, rejection::CommandError};
 use std::sync::Arc;
 
-/// The length of such a run. It is more than the entries that can be under way, which the ledger may confirm in another order than it
-/// has booked them.
+/// The length of such a run. It exceeds the number of entries that can be in flight, which the ledger may confirm in a
+/// different order than it booked them.
 const RUN: i64 = 300;
 
-/// Reviews the ledger once in each term that this node leads.
+/// Checks the ledger once per term in which this node is the leader.
 pub(super) fn spawn(host: &Host, tables: &TablesHandle, books: Arc<dyn Books>) -> TaskHandle {
     let review = Review {
         host: host.clone(),
@@ -67,7 +68,7 @@ impl Task for Review {
 }
 
 impl Review {
-    /// Tells whether the ledger has all entries of the run that ends with this count.
+    /// Returns whether the ledger has all entries of the run that ends at booking sequence number `end`.
     async fn has_run(&self, end: i64) -> Result<bool, TaskError> {
         let ids = move |tables: Reader<'_>| {
             let sql = "SELECT body ->> 'id' FROM invoices_tasks WHERE booked <= ?1 ORDER BY booked DESC LIMIT ?2";

@@ -1,4 +1,4 @@
-//! Proposes what has come due, while the node leads.
+//! Proposes commands for due work while the node is the leader.
 
 use super::Outside;
 use crate::{
@@ -14,9 +14,9 @@ use holdfast_replica::{
 use holdfast_tables::{CallError, TablesHandle};
 use std::time::Duration;
 
-/// The time between two looks.
+/// The polling interval.
 pub(super) const LOOK: Duration = Duration::from_secs(1);
-/// The pause between two commands, in which those of clients have their turn.
+/// The delay between two scheduler commands, so that client commands are not starved.
 const BREATH: Duration = Duration::from_millis(10);
 
 pub(super) fn spawn(host: &Host, tables: &TablesHandle, outside: &Outside) -> TaskHandle {
@@ -58,7 +58,7 @@ impl Task for Scheduler {
 }
 
 impl Scheduler {
-    /// Proposes one command if there is work. Returns true if it has done any.
+    /// Proposes one command if there is work. Returns whether it processed anything.
     async fn propose_due(&mut self) -> Result<bool, CallError> {
         let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
         let due = self
@@ -68,7 +68,8 @@ impl Scheduler {
             })
             .await?;
         let order = match due {
-            // Tasks wait for another leader's configuration and clock, or for a clock that was set back.
+            // Wake waiting tasks after a leader change or a backward clock jump: they were delayed under a different
+            // configuration or clock.
             _ if self.last_run.is_none_or(|last| now < last) && due.has_waiting => {
                 Some(Order::Wake)
             }

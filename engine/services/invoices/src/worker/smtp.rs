@@ -1,6 +1,6 @@
-//! Hands mail to a server (RFC 5321), with STARTTLS or TLS from the start, and a password.
+//! An SMTP client (RFC 5321) with STARTTLS or implicit TLS, and password authentication.
 //!
-//! The libraries for this open sockets and read clocks of their own, which the simulator cannot steer.
+//! Existing SMTP libraries open their own sockets and read their own clocks, which the simulator cannot control.
 
 use crate::{InvoicesSection, command::Report};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -12,22 +12,22 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWrite
 use tokio_rustls::TlsConnector;
 use url::Url;
 
-/// The longest time for one mail, for a connection, and for the answer to the farewell.
+/// The timeouts for sending one email, for connecting, and for the reply to `QUIT`.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The most bytes of a reply.
+/// The maximum size of a reply, in bytes.
 const REPLY_BYTES: u64 = 16 << 10;
 
 trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Wire for T {}
 
-/// The reason why a mail was not taken.
+/// The reason an email was not accepted.
 enum Failure {
-    /// The server refuses this mail for good.
+    /// The server permanently rejected this email.
     Refused(String),
-    /// Anything else, a wrong password included: an operator can mend it.
+    /// Any other failure, including a wrong password, which an operator can fix.
     Other(String),
 }
 
@@ -47,7 +47,7 @@ impl Failure {
 struct Talk(BufReader<Box<dyn Wire>>);
 
 impl Talk {
-    /// Reads a reply, whose code must begin with this digit. Returns its lines without the codes.
+    /// Reads a reply, whose code must begin with the digit `class`. Returns its lines without the codes.
     async fn reply(&mut self, class: char) -> Result<Vec<String>, Failure> {
         let (mut reader, mut lines) = ((&mut self.0).take(REPLY_BYTES), Vec::new());
         loop {
@@ -70,7 +70,7 @@ impl Talk {
                 );
                 return match code {
                     _ if code.starts_with(class) => Ok(lines),
-                    // 530 asks for a password or for TLS.
+                    // 530 means that authentication or TLS is required.
                     _ if code.starts_with('5') && code != "530" => Err(Failure::Refused(said)),
                     _ => Err(Failure::Other(said)),
                 };
@@ -87,7 +87,7 @@ impl Talk {
     }
 }
 
-/// A mail server, and the way to it.
+/// A mail server and its connection settings.
 pub(super) struct Mailer {
     host: Host,
     name: String,
@@ -99,7 +99,7 @@ pub(super) struct Mailer {
 }
 
 impl Mailer {
-    /// Returns the server of the configuration, if it has one.
+    /// Returns a client for the configured server, if there is one.
     pub fn new(
         host: &Host,
         section: &InvoicesSection,
@@ -175,7 +175,7 @@ impl Mailer {
         Err(failure)
     }
 
-    /// Begins TLS. Bytes that were read ahead are dropped, since they came in the clear.
+    /// Starts TLS. Buffered bytes are discarded, because they arrived unencrypted.
     async fn secure(&self, talk: Talk) -> Result<Talk, Failure> {
         let name = ServerName::try_from(self.name.clone()).map_err(io::Error::other)?;
         Ok(Talk(BufReader::new(Box::new(
@@ -183,7 +183,7 @@ impl Mailer {
         ))))
     }
 
-    /// Connects, greets, and logs in.
+    /// Connects, sends `EHLO`, and authenticates.
     async fn open(&self) -> Result<Talk, Failure> {
         let stream = self.connect().await?;
         let is_plain = self.is_plain || stream.peer_addr().ip().is_loopback();
@@ -208,7 +208,7 @@ impl Mailer {
         let has_tls = offers
             .iter()
             .any(|offer| offer.eq_ignore_ascii_case("STARTTLS"));
-        // On loopback, TLS is begun only for a password, which servers refuse without it.
+        // On loopback, use TLS only for authentication, which servers reject without it.
         let wants_tls = !is_plain || (has_tls && !self.is_plain && self.login.is_some());
         if wants_tls && !self.starts_with_tls {
             if !has_tls {

@@ -1,4 +1,4 @@
-//! Stripe: charges as payment intents, and the events by which it reports them.
+//! The Stripe integration: charges as payment intents, and the webhook events that report them.
 
 use super::provider::{Intent, Provider, Setback};
 use crate::{
@@ -16,22 +16,22 @@ use ring::hmac;
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
-/// The name in a payment intent's metadata that has the id or the number of its invoice.
+/// The payment intent metadata key that holds the invoice id or number.
 const INVOICE: &str = "holdfast_invoice";
-/// The most bytes of an answer.
+/// The maximum size of a response, in bytes.
 const ANSWER_BYTES: u64 = 1 << 20;
-/// The most seconds between the signing of an event and its arrival.
+/// The maximum time between the signing of an event and its arrival, in seconds.
 const TOLERANCE: u64 = 300;
 const IN_A_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
-/// Stripe's API.
+/// A Stripe API client.
 pub(super) struct Stripe {
     client: Client,
     url: String,
     authorization: String,
 }
 
-/// The number of decimals with which Stripe counts a currency. For these it is not that of ISO 4217.
+/// Returns the number of decimals that Stripe uses for a currency. For these codes it differs from ISO 4217.
 fn exponent(currency: Currency) -> u32 {
     match currency.code() {
         "ISK" | "UGX" => 2,
@@ -40,14 +40,14 @@ fn exponent(currency: Currency) -> u32 {
     }
 }
 
-/// Turns an amount with so many decimals into one with another number of them, if that is exact.
+/// Converts an amount from `from` to `to` decimal places, if the result is exact.
 fn rescaled(amount: i64, from: u32, to: u32) -> Option<i64> {
     let (product, divisor) = (amount.checked_mul(10_i64.pow(to))?, 10_i64.pow(from));
     (product % divisor == 0).then_some(product / divisor)
 }
 
 impl Stripe {
-    /// Returns the API of the configuration, if it has a key.
+    /// Returns a client if the configuration has an API key.
     pub fn new(client: Client, section: &InvoicesSection) -> Option<Stripe> {
         let authorization = format!("Bearer {}", section.stripe_key.as_ref()?.0.trim());
         Some(Stripe {
@@ -57,7 +57,7 @@ impl Stripe {
         })
     }
 
-    /// Asks for a path below `/v1`. With a key and a form it is a POST.
+    /// Sends a request to a path below `/v1`: a POST if an idempotency key and a form are given, otherwise a GET.
     async fn ask(
         &self,
         path: &[&str],
@@ -105,7 +105,7 @@ impl Stripe {
             {
                 Err(Setback::Declined(said))
             }
-            // The answer may quote a part of the key.
+            // Omit the response, which may quote part of the API key.
             StatusCode::UNAUTHORIZED => Err(Setback::Unknown(
                 "Stripe does not take invoices.stripe_key".to_owned(),
             )),
@@ -113,7 +113,7 @@ impl Stripe {
         }
     }
 
-    /// Finds the payment method that a customer has chosen at Stripe.
+    /// Looks up a customer's default payment method at Stripe.
     async fn default_method(&self, customer: &str) -> Result<String, Setback> {
         let known = self.ask(&["customers", customer], None).await?;
         let method = known["invoice_settings"]["default_payment_method"]
@@ -126,7 +126,7 @@ impl Stripe {
         })
     }
 
-    /// Confirms a payment intent, and tells the bank that the customer is not there. Imitations of Stripe for tests refuse the latter.
+    /// Confirms a payment intent as off-session. Retries without that flag for Stripe mocks, which reject it.
     async fn confirm_off_session(&self, id: &str) -> Result<Value, Setback> {
         let path = ["payment_intents", id, "confirm"];
         match self
@@ -143,7 +143,7 @@ impl Stripe {
         }
     }
 
-    /// Reads a payment intent. An error response says nothing about its money.
+    /// Reads a payment intent. An error response does not indicate whether money has moved.
     async fn intent(&self, intent: &str) -> Result<Value, Setback> {
         let read = self.ask(&["payment_intents", intent], None).await;
         read.map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
@@ -210,7 +210,7 @@ impl Provider for Stripe {
         Box::pin(async move {
             match self.confirm_off_session(id).await {
                 Ok(confirmed) => outcome(&confirmed, None),
-                // Another attempt may have confirmed it meanwhile.
+                // Another attempt may have confirmed it in the meantime.
                 Err(Setback::Declined(why)) => outcome(&self.intent(id).await?, Some(why)),
                 Err(unknown) => Err(unknown),
             }
@@ -222,7 +222,7 @@ impl Provider for Stripe {
             let key = format!("{id}-cancel");
             let path = ["payment_intents", id, "cancel"];
             let response = self.ask(&path, Some((&key, &[]))).await;
-            // An earlier confirmation may have arrived meanwhile. The next attempt reads the state.
+            // An earlier confirmation may have arrived in the meantime. The next attempt reads the state.
             response
                 .map(drop)
                 .map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
@@ -230,7 +230,7 @@ impl Provider for Stripe {
     }
 }
 
-/// Returns whether a payment intent has moved its money. `rejection` is the error with which Stripe has answered its confirmation.
+/// Returns `Ok` if a payment intent has succeeded. `rejection` is Stripe's error response to its confirmation.
 fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
     let why = intent["last_payment_error"]["message"]
         .as_str()
@@ -255,7 +255,7 @@ fn signed(secret: &str, seconds: u64, body: &[u8]) -> (hmac::Key, Vec<u8>) {
     (key, [format!("{seconds}.").as_bytes(), body].concat())
 }
 
-/// Makes the header `Stripe-Signature` of an event, as Stripe does.
+/// Computes the `Stripe-Signature` header of an event, as Stripe does.
 pub fn signature(secret: &str, seconds: u64, body: &[u8]) -> String {
     let (key, text) = signed(secret, seconds, body);
     format!(
@@ -264,7 +264,7 @@ pub fn signature(secret: &str, seconds: u64, body: &[u8]) -> String {
     )
 }
 
-/// Checks that header. `now` is in seconds. The error names the likely cause.
+/// Verifies a `Stripe-Signature` header. `now` is in seconds. The error names the likely cause.
 pub(crate) fn check_signature(
     secret: &str,
     header: &str,
@@ -291,7 +291,7 @@ pub(crate) fn check_signature(
     }
 }
 
-/// Reads an event that reports a payment for one of our invoices.
+/// Parses an event that reports a payment for one of our invoices.
 pub(crate) fn reported_payment(event: &Value) -> Option<Order> {
     let intent =
         Some(&event["data"]["object"]).filter(|_| event["type"] == "payment_intent.succeeded")?;

@@ -1,4 +1,4 @@
-//! Posts events.
+//! Delivers events to webhooks.
 
 use crate::{command::Report, types::Webhook};
 use holdfast_http::{Client, webhook};

@@ -197,14 +197,14 @@ fn line(line: Element, currency: Currency) -> Result<Line, ReadError> {
 fn totals(sums: Element, currency: Currency) -> Result<Totals, ReadError> {
     let stated = |name| sums.need(name)?.amount(currency);
     let optional = |name| sums.optional(name, |amount| amount.amount(currency));
-    // A second TaxTotalAmount may state the VAT in the seller's own currency (BT-111).
+    // A second TaxTotalAmount may state the VAT in the seller's accounting currency (BT-111).
     let tax = sums.all("TaxTotalAmount").find(|amount| {
         let own = amount.attribute("currencyID");
         own.is_none_or(|code| code == currency.code())
     });
     let net = stated("TaxBasisTotalAmount")?;
     Ok(Totals {
-        // The profile MINIMUM has no sum of the lines.
+        // The MINIMUM profile has no line total.
         lines: optional("LineTotalAmount")?.unwrap_or(net),
         discounts: optional("AllowanceTotalAmount")?.unwrap_or(0),
         charges: optional("ChargeTotalAmount")?.unwrap_or(0),

@@ -1,4 +1,4 @@
-//! Writes CII. The order of the elements is the schema's.
+//! Writes CII, with elements in schema order.
 
 use crate::{
     Address, Adjustment, Currency, Date, Document, Line, Party, Period, Tax, TaxTotal, syntax, xml,
@@ -24,7 +24,8 @@ const NAMESPACES: [(&str, &str); 4] = [
     ),
 ];
 
-/// Writes a document as CII D16B that follows EN 16931, and so the Factur-X profile of that name. A draft gets the number `DRAFT`.
+/// Writes a document as CII D16B conforming to EN 16931, and therefore to the Factur-X profile of that name. A draft
+/// gets the number `DRAFT`.
 pub fn write(document: &Document) -> String {
     xml::document("rsm:CrossIndustryInvoice", &NAMESPACES, |xml| {
         xml.text(

@@ -1,4 +1,4 @@
-//! Finds the meaning of a spreadsheet's columns from their headers.
+//! Identifies a spreadsheet's columns from their headers.
 
 use crate::{
     Prices,
@@ -26,11 +26,12 @@ enum Role {
     Discount,
     DiscountAmount,
     Currency,
-    /// Numbers that do not change the amount, such as positions.
+    /// Numbers that do not affect the amount, such as line numbers.
     Other,
 }
 
-/// Headers without their currency, their `%`, and their words for net and gross. Of two columns, the earlier word wins.
+/// Known headers, stripped of currency, `%` and net/gross qualifiers. If two columns have the same role, the header
+/// listed first wins.
 static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
@@ -93,20 +94,20 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     ])
 });
 
-/// A column whose header is known.
+/// A column with a recognised header.
 #[derive(Clone, Debug)]
 pub(super) struct Column {
     pub index: usize,
     role: Role,
     rank: usize,
-    /// True if the header is known only without the words in its brackets.
+    /// Whether the header is recognised only after removing its bracketed text.
     is_loose: bool,
     /// The number of units in a header such as `Price per 100`.
     pub per: Option<i64>,
     pub prices: Option<Prices>,
     pub currencies: Option<Currencies>,
     pub is_percent: bool,
-    /// The unit that a header such as `Hours` or `Quantity (kg)` names.
+    /// The unit given by a header such as `Hours` or `Quantity (kg)`.
     pub unit: Option<String>,
 }
 
@@ -172,7 +173,7 @@ impl Column {
     }
 }
 
-/// Returns true for a known header of a column without quantities.
+/// Returns whether the header is recognised as something other than a quantity.
 pub(super) fn holds_no_quantity(header: &str) -> bool {
     Column::parse(0, header).is_some_and(|column| column.role != Role::Quantity)
 }
@@ -215,7 +216,7 @@ fn price_per_unit(header: &str) -> Option<(Role, usize)> {
         .map(|(role, _)| (role, 0))
 }
 
-/// A header, divided into its key and the words that qualify it.
+/// A header, split into its key and qualifiers.
 #[derive(Default)]
 struct Qualified {
     key: String,
@@ -241,7 +242,7 @@ impl Qualified {
                     continue;
                 }
                 "in" | "en" => continue,
-                // German joins these two to other words.
+                // In German, these two appear inside compound words.
                 _ if word.contains("netto") => Prices::Net,
                 _ if word.contains("brutto") => Prices::Gross,
                 _ => {
@@ -270,7 +271,7 @@ pub(super) struct Columns {
     pub description: Option<Column>,
     pub product: Option<Column>,
     pub quantity: Option<Column>,
-    /// The further columns whose headers name a quantity.
+    /// Additional columns with a quantity header.
     pub other_quantities: Vec<Column>,
     pub unit: Option<Column>,
     pub price_base: Option<Column>,
@@ -284,7 +285,7 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    /// Counts the columns of a header, which needs one that names the items and one with numbers.
+    /// Counts the recognised columns of a header. Returns 0 unless it has both an item column and a numeric column.
     pub fn score(header: &[String]) -> usize {
         let columns = Columns::of_header(header);
         let names = [&columns.name, &columns.description, &columns.product];
@@ -295,7 +296,7 @@ impl Columns {
         if is_header { columns.all().count() } else { 0 }
     }
 
-    /// Names the column that a row lacks to be a header, if it has a known one.
+    /// Describes the column that a row lacks to be a valid header, if it has at least one recognised column.
     pub fn missing(header: &[String]) -> Option<&'static str> {
         let columns = Columns::of_header(header);
         columns.all().next()?;
@@ -335,7 +336,7 @@ impl Columns {
         let all = |role| known.iter().filter(move |one| one.role == role).cloned();
         let best = |role| all(role).next();
         let price = best(Role::Price);
-        // A net total says nothing about a gross price unless the VAT is known.
+        // A net total cannot be compared with a gross price unless the VAT is known.
         let is_gross = price
             .as_ref()
             .is_some_and(|price| price.prices == Some(Prices::Gross));

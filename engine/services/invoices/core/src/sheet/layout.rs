@@ -1,4 +1,4 @@
-//! Tells the lines of a spreadsheet from its headings, notes and totals.
+//! Separates the invoice lines of a spreadsheet from its headings, notes and totals.
 
 use super::columns::{Columns, cell};
 use crate::{
@@ -7,14 +7,14 @@ use crate::{
 };
 use std::{cmp::Ordering, sync::LazyLock};
 
-/// The rows of a sheet that have a meaning.
+/// The significant rows of a sheet.
 pub(super) struct Layout<'a> {
     pub lines: Vec<&'a Record>,
-    /// The rows of totals and of VAT, in the order of the sheet.
+    /// The total and VAT rows, in sheet order.
     pub closings: Vec<(&'a Record, Sum)>,
 }
 
-/// The amount that a closing row states.
+/// The kind of amount in a summary row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sum {
     Net,
@@ -26,7 +26,7 @@ pub(super) enum Sum {
 
 impl<'a> Layout<'a> {
     pub fn of(table: &'a Table, columns: &Columns) -> Result<Layout<'a>, SheetError> {
-        // With a single column of numbers, a row of only text may be a line whose number was forgotten.
+        // With a single numeric column, a text-only row may be a line whose number is missing.
         let allows_headings =
             columns.quantity.is_some() && (columns.price.is_some() || columns.total.is_some());
         let (mut lines, mut closings) = (Vec::<&Record>::new(), Vec::new());
@@ -57,7 +57,7 @@ impl<'a> Layout<'a> {
         Ok(layout)
     }
 
-    /// Refuses the rows that change what is owed and are no items, and drops such rows whose amount is 0.
+    /// Rejects non-item rows that change the amount due, and drops such rows if their amount is 0.
     fn refuse_changes(&mut self, table: &Table, columns: &Columns) -> Result<(), SheetError> {
         let first = self.lines.first().map_or(0, |line| line.number);
         let closings = self.closings.iter().map(|(record, _)| record.number);
@@ -118,10 +118,10 @@ fn name<'a>(record: &'a Record, columns: &Columns) -> Option<&'a str> {
     names.into_iter().find_map(|column| cell(record, column))
 }
 
-/// The kinds of words in the label of a closing row.
+/// The classes of words in the label of a summary row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Word {
-    /// It names no item.
+    /// A word that never names an item.
     Total,
     Due,
     Net,
@@ -163,7 +163,7 @@ static CLOSING: LazyLock<Vocabulary<Word>> = LazyLock::new(|| {
     ])
 });
 
-/// Returns the amount that a row states, if a text such as `Total` or `zzgl. 19 % MwSt.` labels it.
+/// Returns the kind of amount in a row, if it has a label such as `Total` or `zzgl. 19 % MwSt.`.
 fn closing(record: &Record, columns: &Columns, above: &[&Record]) -> Option<Sum> {
     let has_number = |column| cell(record, column).and_then(Figure::parse).is_some();
     let is_item = has_number(&columns.quantity) && has_number(&columns.price);
@@ -217,10 +217,10 @@ pub(super) fn says_included(record: &Record) -> bool {
     words.any(|word| CLOSING.get(&word) == Some(Word::With))
 }
 
-/// The kinds of rows that lower the amount to pay.
+/// The kinds of rows that reduce the amount due.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
-    /// It may also be an item that asks for a deposit.
+    /// A deposit paid, or an item that requests one.
     Deposit,
     Paid,
     Discount,
@@ -247,7 +247,7 @@ static CHANGES: LazyLock<Vocabulary<Option<Change>>> = LazyLock::new(|| {
     ])
 });
 
-/// Returns the kind of a label that has only words such as `Discount 10 %` or `Acompte versé`.
+/// Classifies a label that consists only of known words, such as `Discount 10 %` or `Acompte versé`.
 fn change(label: &str) -> Option<Change> {
     let words = words(label);
     let texts = words

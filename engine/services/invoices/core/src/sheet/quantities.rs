@@ -1,4 +1,4 @@
-//! Reads quantities, and prices that are given for several units.
+//! Reads quantities, and prices quoted for multiple units.
 
 use super::{
     MAX_PRICE_DECIMALS, Reader, Row,
@@ -10,10 +10,10 @@ use crate::{
     unit_code,
 };
 
-/// The decimals of the hours that a duration such as `1:20` gives.
+/// The decimal places kept when converting a duration such as `1:20` to hours.
 const HOUR_DECIMALS: u32 = 6;
 
-/// Reads a duration such as `1:30` or `01:30:00` into hours.
+/// Converts a duration such as `1:30` or `01:30:00` to hours.
 fn hours(text: &str) -> Option<Number> {
     let parts = text.trim_end_matches(['h', ' ']).split(':').map(|part| {
         let is_digits = part.bytes().all(|b| b.is_ascii_digit());
@@ -35,13 +35,13 @@ fn hours(text: &str) -> Option<Number> {
 }
 
 impl Reader<'_> {
-    /// Reads the quantity, and the unit that its cell or its header names.
+    /// Reads the quantity, and the unit from its cell or header.
     pub(super) fn quantity(&self, record: &Record) -> Result<(Number, Option<String>), SheetError> {
         let Some(column) = &self.columns.quantity else {
             return Ok((Number::ONE, None));
         };
         let (quantity, unit) = self.quantity_in(record, column)?;
-        // A line's total shows whether the right column was taken.
+        // A line total, if present, verifies that the right column was chosen.
         if cell(record, &self.columns.total).is_none() {
             for other in &self.columns.other_quantities {
                 let differs =
@@ -82,7 +82,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Refuses a sheet without quantities in which an unknown column may hold them.
+    /// Rejects a sheet that has no quantity column if an unrecognised column may contain quantities.
     pub(super) fn refuse_unknown_quantities(&self, lines: &[&Record]) -> Result<(), SheetError> {
         if self.columns.quantity.is_some() {
             return Ok(());
@@ -106,7 +106,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Divides a price that the sheet gives for several units.
+    /// Converts a price quoted for multiple units to a unit price.
     pub(super) fn divide_price(&self, record: &Record, row: &mut Row) -> Result<(), SheetError> {
         let (Some(column), Some(price)) = (&self.columns.price, row.price) else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Tells rates of VAT from amounts of VAT.
+//! Distinguishes VAT rates from VAT amounts.
 
 use super::{Reader, Row, columns::cell, line_total, rate, totals::tax_of};
 use crate::{
@@ -11,13 +11,13 @@ use rust_decimal::Decimal;
 const COMMON: [i64; 15] = [
     50, 55, 60, 70, 81, 90, 100, 190, 200, 210, 220, 230, 240, 250, 270,
 ];
-/// The rates in Europe that are not whole, in hundredths of a percent.
+/// The non-integer rates in Europe, in hundredths of a percent.
 const BROKEN: [i64; 16] = [
     90, 105, 210, 250, 260, 370, 380, 480, 550, 770, 780, 810, 850, 950, 1350, 2550,
 ];
 
 impl Reader<'_> {
-    /// Returns the common rates that give this VAT for a line.
+    /// Returns the common rates that yield this VAT amount for a line.
     fn rates_giving(&self, row: &Row, tax: Number, prices: Prices) -> Vec<Decimal> {
         let amount = row.price.and_then(|price| line_total(row, price));
         let off = |rate| Some(tax_of(amount?, rate, prices)?.checked_sub(tax.0)?.abs());
@@ -30,7 +30,7 @@ impl Reader<'_> {
             .collect()
     }
 
-    /// Gives a line without a rate the one that its amount of VAT proves.
+    /// Infers a line's missing rate from its VAT amount.
     pub(super) fn derive_rate(&mut self, record: &Record, row: &mut Row) -> Result<(), SheetError> {
         let columns = self.columns;
         let (None, Some(column)) = (&row.tax, &columns.tax_amount) else {
@@ -52,7 +52,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Refuses bare numbers under a header such as `Tax` if they may be amounts.
+    /// Rejects unlabelled numbers under a header such as `Tax` if they may be amounts.
     pub(super) fn refuse_tax_amounts(
         &self,
         lines: &[&Record],

@@ -1,4 +1,4 @@
-//! Checks a spreadsheet's totals against its lines, and gives the lines the VAT that only the totals state.
+//! Checks a spreadsheet's totals against its lines, and applies a VAT rate stated only in the totals to the lines.
 
 use super::{
     MAX_RATE, Reader, Row,
@@ -14,7 +14,7 @@ use crate::{
 use rust_decimal::Decimal;
 use std::collections::BTreeMap;
 
-/// A closing row with its values.
+/// A summary row with its values.
 struct Stated<'a> {
     record: &'a Record,
     sum: Sum,
@@ -23,12 +23,12 @@ struct Stated<'a> {
     rate: Option<Decimal>,
 }
 
-/// The sums of some lines.
+/// The sums over a range of lines.
 #[derive(Clone, Copy, Default)]
 struct Sums {
-    /// The amounts as the lines give them, with or without VAT.
+    /// The sum of the line amounts as entered, net or gross.
     amount: Decimal,
-    /// The least and the most VAT. They differ if a rate is a word such as `reduced`.
+    /// The minimum and maximum VAT. They differ if a rate is a word such as `reduced`.
     tax: [Decimal; 2],
     lines: i64,
     lines_without_rate: i64,
@@ -62,7 +62,7 @@ impl Sums {
         }
     }
 
-    /// Returns true if these sums give a stated amount. The sheet may have rounded each line.
+    /// Returns whether these sums match a stated amount, allowing for per-line rounding.
     fn give(self, sum: Sum, stated: Decimal, prices: Prices, decimals: u32) -> bool {
         let slack = Decimal::new(5 * (self.lines + 1), decimals + 1);
         let within = |[low, high]: [Decimal; 2]| (low - slack..=high + slack).contains(&stated);
@@ -100,7 +100,7 @@ fn percentage(text: &str) -> Option<Decimal> {
 }
 
 impl Reader<'_> {
-    /// Checks the closing rows, and returns net or gross if `prices` or these rows say so.
+    /// Checks the summary rows. Returns whether prices are net or gross, if `prices` or these rows determine it.
     pub(super) fn check_totals(
         &self,
         closings: &[(&Record, Sum)],
@@ -167,7 +167,7 @@ impl Reader<'_> {
         let mut running = vec![Sums::default()];
         let mut by_rate: BTreeMap<Option<Decimal>, Sums> = BTreeMap::new();
         for (at, row) in rows.iter().enumerate() {
-            // The price of a product may be in the catalog only.
+            // A product's price may exist only in the catalog.
             let Some(sums) = Sums::of(row, prices) else {
                 return Ok(());
             };
@@ -218,7 +218,7 @@ impl Reader<'_> {
     }
 }
 
-/// Gives the lines the rate of the closing rows if they have none. Refuses a rate that cannot be given to certain lines.
+/// Applies the summary rows' rate to lines that have none. Fails if it is ambiguous which lines the rate applies to.
 fn carry_rate(stated: &[Stated], rows: &mut [Row]) -> Result<(), SheetError> {
     // A template may list rates that it does not use.
     let is_unused = |one: &Stated| {

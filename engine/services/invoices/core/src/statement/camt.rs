@@ -1,4 +1,4 @@
-//! Reads the statements, notifications and reports of ISO 20022, in any version.
+//! Reads ISO 20022 statements, notifications and reports of any version.
 
 use super::{Booking, is_reference, one_line};
 use crate::{
@@ -13,7 +13,7 @@ const ACCOUNTS: [&str; 3] = [
     "BkToCstmrDbtCdtNtfctn/Ntfctn",
     "BkToCstmrAcctRpt/Rpt",
 ];
-/// The texts of a transaction by which a payment may be matched.
+/// The paths of the transaction texts used to match a payment.
 const TEXTS: [&str; 7] = [
     "RmtInf/Strd/CdtrRefInf/Ref",
     "RmtInf/Strd/CdtrRefInf/CdtrRef",
@@ -23,7 +23,7 @@ const TEXTS: [&str; 7] = [
     "Refs/EndToEndId",
     "AddtlTxInf",
 ];
-/// The length at which banks cut remittance information into parts.
+/// The length at which banks split remittance information.
 const PART_LENGTH: usize = 140;
 
 pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, ReadError> {
@@ -54,7 +54,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, ReadError> {
     })
 }
 
-/// Returns the payments of an entry: its transactions if they add up to it, and else the entry as a whole.
+/// Returns the payments of an entry: its transactions if they add up to its amount, otherwise the entry itself.
 fn payments(entry: Element, account: &str) -> Result<Vec<Booking>, ReadError> {
     let direction = entry.need("CdtDbtInd")?;
     let (amount, currency) = signed(entry.need("Amt")?, direction)?;
@@ -63,7 +63,7 @@ fn payments(entry: Element, account: &str) -> Result<Vec<Booking>, ReadError> {
     let date = day
         .ok_or_else(|| entry.error("BookgDt is missing".into()))?
         .date()?;
-    // The direction of a reversal is already that of the money, but its parties keep their first roles.
+    // A reversal's direction already reflects the flow of money, but its parties keep their original roles.
     let is_reversal = entry
         .optional("RvslInd", Element::boolean)?
         .unwrap_or(false);

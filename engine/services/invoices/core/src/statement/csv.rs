@@ -1,4 +1,4 @@
-//! Reads the CSV that banks export.
+//! Reads bank statements exported as CSV.
 
 use super::{Booking, MAX_LINES, is_reference, one_line};
 use crate::{
@@ -25,7 +25,7 @@ enum Role {
     Credit,
     Debit,
     Direction,
-    /// A direction in some files, and a kind of payment in others.
+    /// The direction in some files, and the payment type in others.
     Type,
     Balance,
     Currency,
@@ -39,7 +39,8 @@ enum Role {
     Text,
 }
 
-/// Headers without their currency. Of two columns, the earlier word wins, but all texts are read.
+/// Known headers, stripped of currency. If two columns have the same role, the header listed first wins, but all text
+/// columns are read.
 static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
@@ -103,7 +104,8 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     ])
 });
 
-/// Dutch headers. They count only if the others name no amount, since a further column would change the ids of lines.
+/// Dutch headers. Used only if the other headers include no amount column, because recognising an extra column would
+/// change line ids.
 static DUTCH_ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (Role::Date, "boekdatum|boekingsdatum|transactiedatum"),
@@ -156,12 +158,12 @@ fn direction(cell: &str) -> Option<Direction> {
     }
 }
 
-/// The kinds of rows that are no bookings.
+/// The kinds of rows that are not bookings.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Label {
     Unbooked,
     Balance,
-    /// It closes the table if the row has no date. With one, it may be a name.
+    /// A summary row if it has no date. With a date, the word may be a name.
     Total,
 }
 
@@ -182,7 +184,7 @@ static LABELS: LazyLock<Vocabulary<Label>> = LazyLock::new(|| {
     ])
 });
 
-/// A column whose header is known.
+/// A column with a recognised header.
 struct Column {
     index: usize,
     role: Role,
@@ -190,7 +192,7 @@ struct Column {
     currencies: Option<Currencies>,
 }
 
-/// The known columns, with the best of each role first.
+/// The recognised columns, with the best match for each role first.
 struct Columns(Vec<Column>);
 
 impl Columns {
@@ -238,7 +240,7 @@ impl Columns {
         self.all(role).next()
     }
 
-    /// Returns the columns from which amounts come: the credits and the debits if there are both, or else the best one.
+    /// Returns the amount columns: credit and debit if both exist, otherwise the best single column.
     fn amounts(&self) -> Vec<&Column> {
         match [Role::Credit, Role::Debit, Role::Amount].map(|role| self.best(role)) {
             [Some(credit), Some(debit), _] => vec![credit, debit],
@@ -275,17 +277,17 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, SheetError> {
     rows.iter().map(|row| reader.booking(row)).collect()
 }
 
-/// The facts that the whole table gives for reading each row.
+/// Table-wide context for reading each row.
 struct Reader<'a> {
     table: &'a Table,
     columns: &'a Columns,
     date: &'a Column,
     amounts: Vec<&'a Column>,
-    /// The column that says whether money came in.
+    /// The column that indicates whether a payment is incoming or outgoing.
     direction: Option<usize>,
     marks: Marks,
     order: Option<DateOrder>,
-    /// True if most cells in the column of debits are negative.
+    /// Whether most cells in the debit column are negative.
     debits_are_signed: bool,
     /// The first IBAN above the header.
     account: Option<String>,
@@ -338,7 +340,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Finds the column that says whether money came in: by its header, or else by its cells.
+    /// Finds the debit/credit indicator column by its header, or failing that by its cells.
     fn find_direction(&self, rows: &[&Record]) -> Result<Option<usize>, SheetError> {
         if let Some(column) = self.columns.best(Role::Direction) {
             return Ok(Some(column.index));
@@ -435,7 +437,7 @@ impl<'a> Reader<'a> {
                 .is_some_and(|word| LABELS.get(word) == Some(Label::Total))
         };
         let is_balance = |cell: &str| label(cell) == Some(Label::Balance);
-        // `Balance on 31.01.2027` has a date in it, and is no booking.
+        // `Balance on 31.01.2027` contains a date but is not a booking.
         let day = date
             .filter(|cell| !starts_as_total(cell))
             .and_then(Day::parse);
@@ -491,7 +493,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the amount with its sign, and the currencies that the row and the header allow.
+    /// Returns the signed amount, and the currencies consistent with the row and the header.
     fn amount(&self, row: &Record) -> Result<(Number, Option<Currencies>), SheetError> {
         let mut found: Option<(Number, &Column, String)> = None;
         for &column in &self.amounts {
@@ -549,7 +551,7 @@ impl<'a> Reader<'a> {
         cell.map(Some).ok_or_else(unknown)
     }
 
-    /// Reads the column of currencies that is nearest to the amount. Another may belong to the balance.
+    /// Reads the currency column nearest to the amount. Another one may belong to the balance.
     fn currency(&self, row: &Record, amount: &Column) -> Result<Option<Currencies>, SheetError> {
         let columns = self.columns.all(Role::Currency).map(|column| column.index);
         let nearest =

@@ -1,14 +1,14 @@
-//! Reads SWIFT's MT940, with the structures that German and Dutch banks give its field 86.
+//! Reads SWIFT MT940, including the German and Dutch structured formats of field 86.
 
 use super::{Booking, StatementError, is_reference, one_line};
 use crate::{Currency, Date, Number, iban};
 
-/// The length at which the lines of field 86 are cut, even within a word.
+/// The length at which field 86 is wrapped, even within a word.
 const LINE_LENGTH: usize = 65;
-/// The length at which German banks cut remittance information into subfields.
+/// The length at which German banks split remittance information into subfields.
 const SUBFIELD_LENGTH: usize = 27;
 
-/// A field such as `:61:`, with the lines that continue it.
+/// A field such as `:61:`, with its continuation lines.
 struct Field<'a> {
     tag: &'a str,
     number: usize,
@@ -61,7 +61,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Booking>, StatementError> {
     Ok(bookings)
 }
 
-/// Splits a file into fields. Headers and trailers of messages belong to none.
+/// Splits a file into fields, skipping message headers and trailers.
 fn fields(text: &str) -> Vec<Field<'_>> {
     let mut fields: Vec<Field> = Vec::new();
     let mut is_open = false;
@@ -145,12 +145,12 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Reads the value date, `YYMMDD`, and the `MMDD` of the booking that may follow it.
+/// Parses the value date, `YYMMDD`, and the optional booking date, `MMDD`, that follows it.
 fn booking_date(digits: &str) -> Option<Date> {
     let pair = |at: usize| digits.get(at..at + 2)?.parse::<i8>().ok();
     let (year, month, day) = (2000 + i16::from(pair(0)?), pair(2)?, pair(4)?);
     match digits.len() {
-        // Banks that give every month 30 days write a 30th of February.
+        // Banks that use 30-day months may write 30 February.
         6 => (day.min(28)..=day)
             .rev()
             .find_map(|day| Date::new(year, month, day))
@@ -221,7 +221,7 @@ impl Details {
     }
 }
 
-/// Adds a space to a part of a text, unless it is so long that it was cut within a word.
+/// Appends a space to a text fragment, unless its length indicates that it was split within a word.
 fn continued(part: &str, length: usize) -> String {
     // Some banks count the tag `:86:` as part of the first line.
     let was_cut = [length, LINE_LENGTH - ":86:".len()].contains(&part.chars().count());

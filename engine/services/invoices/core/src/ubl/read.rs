@@ -20,7 +20,7 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
         None => root.optional("PaymentMeans/PaymentDueDate", Element::date)?,
         stated => stated,
     };
-    // A second TaxTotal may state the VAT in the seller's own currency (BT-111).
+    // A second TaxTotal may state the VAT in the seller's accounting currency (BT-111).
     let tax_total = root.all("TaxTotal").find(|total| {
         let own = total
             .find("TaxAmount")
@@ -74,7 +74,7 @@ fn foreign(root: Element) -> Option<Foreign> {
     stated.foreign()
 }
 
-/// Removes the code of a subject, such as `#AAI#`, from the start of a note.
+/// Strips a subject code, such as `#AAI#`, from the start of a note.
 fn without_subject(note: String) -> String {
     match note.as_bytes() {
         [b'#', b'A'..=b'Z', b'A'..=b'Z', b'A'..=b'Z', b'#', ..] => note[5..].trim().to_owned(),
@@ -104,7 +104,7 @@ fn party(party: Element) -> Party {
     let company_id = |schemes: Vec<Element>| schemes.iter().find_map(|one| one.text("CompanyID"));
     let is_mail = |endpoint: &Element| endpoint.attribute("schemeID") == Some("EM");
     let endpoint = party.find("EndpointID").filter(is_mail);
-    // The scheme SEPA marks the creditor's id for direct debits (BT-90).
+    // The SEPA scheme marks the creditor id for direct debits (BT-90).
     let is_own = |id: &Element| id.attribute("schemeID") != Some("SEPA");
     let name = party.first_text(&["PartyLegalEntity/RegistrationName", "PartyName/Name"]);
     Party {

@@ -1,13 +1,13 @@
-//! Writes UBL. The order of the elements is the schema's.
+//! Writes UBL, with elements in schema order.
 
 use crate::{Address, Adjustment, Currency, Document, Kind, Line, Party, Period, Tax, syntax, xml};
 use holdfast_xml::Writer;
 
 const NAMESPACE: &str = "urn:oasis:names:specification:ubl:schema:xsd";
-/// The code of UNTDID 4461 for a means of payment that is not defined.
+/// The UNTDID 4461 code for an unspecified payment means.
 const ANY_MEANS: &str = "1";
 
-/// The names in which an invoice and a credit note differ.
+/// The element names that differ between an invoice and a credit note.
 struct Names {
     root: &'static str,
     type_code: &'static str,
@@ -32,7 +32,7 @@ fn names(kind: Kind) -> Names {
     }
 }
 
-/// Writes a document as a UBL 2.1 Invoice or CreditNote that follows EN 16931. A draft gets the number `DRAFT`.
+/// Writes a document as a UBL 2.1 Invoice or CreditNote conforming to EN 16931. A draft gets the number `DRAFT`.
 pub fn write(document: &Document) -> String {
     let names = names(document.kind);
     let [own, aggregate, basic] = [
@@ -79,7 +79,7 @@ fn header(xml: &mut Writer, document: &Document) {
     let type_code = syntax::type_code(document.kind);
     xml.text(names(document.kind).type_code, type_code);
     for note in &document.notes {
-        // The text between the first two `#` is taken as the code of a subject (BR-CL-08). AAI is "general information".
+        // The text between the first two `#` is interpreted as a subject code (BR-CL-08). AAI is "general information".
         let may_be_mistaken = note.matches('#').count() >= 2;
         let subject = if may_be_mistaken { "#AAI#" } else { "" };
         xml.text("cbc:Note", format_args!("{subject}{note}"));

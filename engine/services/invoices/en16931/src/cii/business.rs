@@ -1,4 +1,4 @@
-//! The business rules about the content of a CII invoice, apart from its totals and its VAT.
+//! Business rules for the content of a CII invoice, excluding totals and VAT.
 
 use super::{claims_compact_date, is_vat, names::*, registrations};
 use crate::{
@@ -40,7 +40,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
     }
 }
 
-/// Checks that one of some elements, if there are any, has an attribute that is not blank.
+/// Checks that one of the elements, if there are any, has a non-blank attribute.
 fn qualified<'a>(
     check: &Checker,
     rule: RuleId,
@@ -241,7 +241,7 @@ fn allowance_or_charge(check: &Checker, node: Node<'_>, level: Level) {
         reason: Reason,
         reason_code: ReasonCode,
     };
-    // These rules read the indicator as text, so they pass over `0` and `1`.
+    // These rules compare the indicator as text, so they skip `0` and `1`.
     let adjustment = match node.first([ChargeIndicator, Indicator]).map(Node::text) {
         Some("false") => Adjustment::Allowance,
         Some("true") => Adjustment::Charge,

@@ -1,4 +1,4 @@
-//! The rules that tie the values of a CII invoice to code lists.
+//! Code list rules for a CII invoice.
 
 use super::{adjustment, names::*};
 use crate::{

@@ -16,7 +16,7 @@ use crate::{
 };
 use names::*;
 
-/// The names of CII, with short forms of the longest that occur in many paths.
+/// CII element names, with short aliases for long, frequently used ones.
 mod names {
     pub(super) use crate::names::cii::{
         ApplicableHeaderTradeAgreement as Agreement, ApplicableHeaderTradeDelivery as Delivery,
@@ -61,7 +61,7 @@ fn registrations<'a>(party: Node<'a>, scheme: &'static str) -> impl Iterator<Ite
         .filter(move |id| id.attribute(schemeID) == Some(scheme))
 }
 
-/// Returns whether a `DateTimeString` claims the form `YYYYMMDD`.
+/// Returns whether a `DateTimeString` declares the format `YYYYMMDD`.
 fn claims_compact_date(node: &Node<'_>) -> bool {
     node.attribute(format) == Some("102")
 }

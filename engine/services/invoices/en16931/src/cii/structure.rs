@@ -1,6 +1,7 @@
-//! The rules that narrow CII to the part that EN 16931 uses (CII-SR, CII-DT), and the types of values.
+//! The rules that restrict CII to the subset used by EN 16931 (CII-SR, CII-DT), and data type checks.
 //!
-//! Each element meets one group of these rules only: that of its place if there is one, else that of its type.
+//! Only one group of these rules applies to each element: the group for its location if there is one, otherwise the
+//! group for its type.
 
 use super::{claims_compact_date, names::*};
 use crate::{
@@ -111,7 +112,7 @@ fn section_by_place<'l>(limits: &'l Limits, node: Node<'_>) -> Option<&'l Sectio
     })
 }
 
-/// Checks an element by its type, which CII tells by the last words of its name.
+/// Checks an element by its type, which CII indicates by the suffix of its name.
 fn by_type(check: &Checker, limits: &Limits, node: Node<'_>) {
     match node.symbol() {
         Indicator => check.typed(node, DataType::Boolean),

@@ -1,4 +1,4 @@
-//! The rules about the totals of a CII invoice (BG-22).
+//! Rules for the totals of a CII invoice (BG-22).
 
 use super::{adjustment, names::*};
 use crate::{
@@ -28,7 +28,7 @@ const TWO_DECIMALS: [(RuleId, Symbol); 8] = [
     ("BR-DEC-18", DuePayableAmount),
 ];
 
-/// The currency of the invoice (BT-5) and that of its VAT accounting (BT-6).
+/// The invoice currency (BT-5) and the VAT accounting currency (BT-6).
 struct Currencies<'a> {
     invoice: Option<&'a str>,
     accounting: Option<&'a str>,
@@ -99,7 +99,7 @@ fn sums(check: &Checker, root: Node<'_>, totals: Node<'_>) {
     }
 }
 
-/// Adds amounts in floating point and rounds to cents, in the steps that the official rules take.
+/// Adds amounts in floating point and rounds to cents, in the same steps as the official rules.
 fn float_sum(amounts: impl Iterator<Item = Decimal>) -> f64 {
     let sum = amounts.map(signed_float).reduce(|sum, amount| sum + amount);
     round_float(sum.unwrap_or(0.0) * 10.0 * 10.0) / 100.0
@@ -159,7 +159,7 @@ fn vat_totals(check: &Checker, root: Node<'_>, totals: Node<'_>, currencies: &Cu
     let Some(first) = amounts().next() else {
         return;
     };
-    // One good amount satisfies each of these rules, and trailing zeros do not count.
+    // One valid amount satisfies each of these rules, and trailing zeros are ignored.
     let is_in_cents = |amount: Node<'_>| {
         value::decimal(amount.text())
             .map(float)
@@ -180,7 +180,7 @@ fn vat_totals(check: &Checker, root: Node<'_>, totals: Node<'_>, currencies: &Cu
     }
 }
 
-/// Checks the total with VAT. The official rule also accepts the total without VAT, whatever the VAT is.
+/// Checks the total with VAT. The official rule also accepts the total without VAT, regardless of the VAT amount.
 fn total_with_vat(check: &Checker, totals: Node<'_>, currency: Option<&str>) {
     let stated = check.number(totals, [GrandTotalAmount]);
     let net = check.number(totals, [TaxBasisTotalAmount]).value;

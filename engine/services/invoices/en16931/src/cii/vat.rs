@@ -1,4 +1,4 @@
-//! The rules about VAT categories and the VAT breakdown in CII.
+//! Rules for VAT categories and the VAT breakdown in CII.
 
 use super::{adjustment, is_vat, names::*, registrations};
 use crate::{
@@ -21,7 +21,7 @@ pub(super) fn check(check: &Checker, document: &Document<'_>) {
         .and(document.every(DueDateTypeCode).next());
     for node in breakdowns() {
         let category = breakdown_category(check, node);
-        // In the official rules, those of these three categories take the place of the general ones.
+        // In the official rules, the rules for these three categories replace the general ones.
         if !matches!(
             category,
             Some(Category::CanaryIslands | Category::CeutaAndMelilla | Category::OutOfScope)
@@ -49,7 +49,7 @@ fn category(check: &Checker, tax: Node<'_>) -> Option<Category> {
     Category::of(check.one(tax.all([CategoryCode]))?.text())
 }
 
-/// Returns the category whose rules apply to a breakdown. Those of two categories ignore the type of the tax.
+/// Returns the category whose rules apply to a breakdown. The standard and zero-rated rules ignore the tax type.
 fn breakdown_category(check: &Checker, breakdown: Node<'_>) -> Option<Category> {
     category(check, breakdown).filter(|category| {
         matches!(category, Category::Standard | Category::ZeroRated) || is_vat(check, breakdown)
@@ -222,7 +222,7 @@ fn amounts(check: &Checker, category: Category, node: Node<'_>, tally: &Tally) {
     }
 }
 
-/// Returns whether the tax is less than 1 away from the computed one, or `None` if a number is missing.
+/// Returns whether the stated tax differs from the computed tax by less than 1, or `None` if a number is missing.
 fn is_standard_tax_near(breakdown: &Breakdown<'_>) -> Option<bool> {
     let computed =
         round_float(float(breakdown.taxable.value?.abs()) * float(breakdown.rate?)) / 100.0;
@@ -255,7 +255,7 @@ fn intra_community(check: &Checker, root: Node<'_>) {
     );
 }
 
-/// Checks that an invoice that is not subject to VAT uses no other category. The official rules come in equal pairs.
+/// Checks that an invoice not subject to VAT uses no other category. The official rules come in identical pairs.
 fn out_of_scope(check: &Checker, document: &Document<'_>) {
     for (rule, tax) in [
         ("BR-O-11", ApplicableTradeTax),

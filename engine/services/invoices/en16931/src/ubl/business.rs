@@ -1,4 +1,4 @@
-//! The business rules about the content of a UBL invoice, apart from its totals and its VAT.
+//! Business rules for the content of a UBL invoice, excluding totals and VAT.
 
 use super::{LINES, adjustment, has_vat_category, has_vat_identifier, is_in_line, is_vat, lines};
 use crate::{

@@ -1,4 +1,4 @@
-//! The rules that tie the values of a UBL invoice to code lists.
+//! Code list rules for a UBL invoice.
 
 use super::adjustment;
 use crate::{
@@ -90,7 +90,7 @@ fn identifier(check: &Checker, id: Node<'_>) {
     }
 }
 
-/// Checks the subject of a note, which UBL writes into the text as three characters between two `#`.
+/// Checks a note's subject code, which UBL embeds in the text as three characters between two `#`.
 fn note(check: &Checker, note: Node<'_>) {
     let mut parts = note.text().splitn(3, '#').skip(1);
     if let (Some(subject), Some(_)) = (parts.next(), parts.next())

@@ -15,7 +15,7 @@ use crate::{
     xml::{Document, Node},
 };
 
-/// The two names of a line. The rules accept both in either kind of document.
+/// The two element names for a line. The rules accept both in either kind of document.
 const LINES: [Symbol; 2] = [InvoiceLine, CreditNoteLine];
 
 /// Runs all rules.
@@ -42,7 +42,7 @@ fn adjustment(check: &Checker, node: Node<'_>) -> Option<Adjustment> {
         .and_then(Adjustment::of)
 }
 
-/// Returns whether a tax category or a party's tax registration belongs to the scheme VAT.
+/// Returns whether a tax category or a party's tax registration belongs to the VAT scheme.
 fn is_vat(check: &Checker, node: Node<'_>) -> bool {
     check
         .trimmed(node, [TaxScheme, ID])

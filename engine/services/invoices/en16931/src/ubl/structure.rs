@@ -1,4 +1,4 @@
-//! The rules that narrow UBL to the part that EN 16931 uses (UBL-SR, UBL-CR, UBL-DT), and the types of values.
+//! The rules that restrict UBL to the subset used by EN 16931 (UBL-SR, UBL-CR, UBL-DT), and data type checks.
 
 use super::adjustment;
 use crate::{
@@ -74,7 +74,7 @@ fn element(check: &Checker, limits: &Limits, root: Node<'_>, node: Node<'_>) {
     }
 }
 
-/// Checks the type of a value, which UBL tells by the last word of its name.
+/// Checks a value's data type, which UBL indicates by the suffix of the element name.
 fn data_type(check: &Checker, node: Node<'_>) {
     if node.namespace() != Namespace::Cbc {
         return;

@@ -1,4 +1,4 @@
-//! The rules about the totals of a UBL invoice (BG-22).
+//! Rules for the totals of a UBL invoice (BG-22).
 
 use super::{adjustment, lines};
 use crate::{

@@ -1,4 +1,4 @@
-//! The rules about VAT categories and the VAT breakdown in UBL.
+//! Rules for VAT categories and the VAT breakdown in UBL.
 
 use super::{LINES, adjustment, has_vat_category, has_vat_identifier, is_vat};
 use crate::{
@@ -14,7 +14,7 @@ use rust_decimal::Decimal;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Owner {
     Item,
-    /// An `AllowanceCharge`, with its place if it has a readable indicator.
+    /// An `AllowanceCharge`, with its kind if its charge indicator is valid.
     Adjustment(Option<Place>),
     Breakdown,
     Other,
@@ -140,7 +140,7 @@ fn identifiers(check: &Checker, document: &Document<'_>) -> Identifiers {
     }
 }
 
-/// Checks rule 1 of a category, given its mentions, of which there is at least one.
+/// Checks rule 1 of a category, given its occurrences, of which there is at least one.
 fn use_and_breakdown(check: &Checker, category: Category, own: &[&Mention<'_>]) {
     let any = |test: fn(&Mention<'_>) -> bool| own.iter().any(|mention| test(mention));
     let vat_breakdowns = own
@@ -199,13 +199,13 @@ fn rates(check: &Checker, mentions: &[Mention<'_>]) {
     }
 }
 
-/// The sums of the document's allowances and charges, and of its lines of one name.
+/// The sums of the document's allowances and charges, and of the lines with one element name.
 struct LineTally {
     tally: Tally,
     has_lines: bool,
 }
 
-/// Returns a tally for each name of a line. A taxable amount passes if it agrees with either.
+/// Returns the sums for each of the two line element names. A taxable amount passes if it matches either.
 fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
     fn add<const N: usize>(
         tally: &mut Tally,
@@ -227,7 +227,7 @@ fn tallies(check: &Checker, document: &Document<'_>) -> [LineTally; 2] {
     }
     let mut adjustments = Tally::default();
     for node in document.every(AllowanceCharge) {
-        // Only those at document level add an amount, but any of them shows that its rate is in use.
+        // Only document-level adjustments add an amount, but any adjustment marks its rate as used.
         let (place, amount) = match adjustment(check, node) {
             Some(kind) if node.is_at([]) => (kind.into(), numbers(node, [Amount]).sum()),
             _ => (Place::Charge, Decimal::ZERO),

@@ -1,4 +1,4 @@
-//! Reading the invoice XML out of a PDF that others wrote.
+//! Extracts the invoice XML from a third-party PDF.
 
 use super::FILE_NAME;
 use crate::PaperError;
@@ -6,18 +6,18 @@ use flate2::read::ZlibDecoder;
 use lopdf::{DecompressError, Dictionary, Document, LoadOptions, Object, Stream};
 use std::{io::Read, panic};
 
-/// The names that Factur-X, ZUGFeRD 1 and 2.0, and the profile XRechnung give to the XML, in lower case.
+/// The attachment names used by Factur-X, ZUGFeRD 1 and 2.0, and the XRechnung profile, in lower case.
 const NAMES: [&str; 3] = [FILE_NAME, "zugferd-invoice.xml", "xrechnung.xml"];
 const LARGEST_XML: usize = 32 << 20;
-/// The most bytes that one stream of objects or cross-references unpacks to.
+/// The maximum decompressed size of one object stream or cross-reference stream.
 const LARGEST_STRUCTURE: usize = 4 << 20;
-/// The most bytes that all such streams unpack to.
+/// The maximum total decompressed size of all such streams.
 const ALL_STRUCTURES: usize = 64 << 20;
-/// The most nodes of the name tree that are visited. A damaged tree may have cycles.
+/// The maximum number of name tree nodes to visit. A corrupt tree may have cycles.
 const MOST_NODES: usize = 1024;
 
 pub(crate) fn attachment(pdf: &[u8]) -> Result<Vec<u8>, PaperError> {
-    // The bytes come from outside, and lopdf does not promise to survive all of them.
+    // The input is untrusted, and lopdf does not guarantee that it never panics.
     panic::catch_unwind(|| extract(pdf)).unwrap_or_else(|_| Err(damaged("it cannot be parsed")))
 }
 
@@ -56,7 +56,7 @@ fn load(pdf: &[u8]) -> Result<Document, PaperError> {
     Ok(document)
 }
 
-/// Returns the specifications of the associated files, and then those in the name tree of embedded files.
+/// Returns the file specifications of the associated files, followed by those in the embedded files name tree.
 fn files<'a>(document: &'a Document, catalog: &'a Dictionary) -> Vec<&'a Dictionary> {
     let mut files: Vec<_> = children(document, catalog, b"AF").collect();
     let names = children(document, catalog, b"Names");
@@ -126,7 +126,7 @@ fn unpack(stream: &Stream) -> Result<Vec<u8>, PaperError> {
     }
 }
 
-/// Unpacks the usual kind of stream and verifies its checksum. Lopdf would return the readable part of a damaged one.
+/// Decompresses a Flate stream and verifies its checksum. Lopdf would return the readable part of a corrupt one.
 fn inflate(packed: &[u8]) -> Result<Vec<u8>, PaperError> {
     let mut xml = Vec::new();
     let mut reader = ZlibDecoder::new(packed).take(LARGEST_XML as u64 + 1);

@@ -1,4 +1,4 @@
-//! Blocks of positioned marks, from which pages are made. Lengths are in points, and y grows downwards.
+//! Blocks of positioned drawing elements that make up pages. Lengths are in points, and y grows downwards.
 
 use super::{
     Image,
@@ -15,7 +15,7 @@ pub(super) const PAGE_HEIGHT: f32 = 297.0 * MM;
 /// Red, green and blue.
 pub(super) type Colour = [u8; 3];
 
-/// The look of a text.
+/// A text style.
 #[derive(Clone, Copy)]
 pub(super) struct Style {
     pub weight: Weight,
@@ -35,7 +35,7 @@ impl Style {
         }
     }
 
-    /// Returns the distance from the top of a line to its baseline. It centres the capitals.
+    /// Returns the distance from the top of a line to its baseline, chosen to centre capital letters vertically.
     pub fn baseline(self) -> f32 {
         self.leading / 2.0 + 0.36 * self.size
     }
@@ -45,7 +45,7 @@ impl Style {
     }
 }
 
-/// A column of the page, and the side of it at which lines are aligned.
+/// A column of the page and its text alignment.
 #[derive(Clone, Copy)]
 pub(super) struct Column {
     pub left: f32,
@@ -80,7 +80,7 @@ impl Column {
     }
 }
 
-/// A thing to paint, with the rectangle that it takes.
+/// A drawing element with its bounding box.
 #[derive(Clone)]
 pub(super) struct Mark<'a> {
     pub x: f32,
@@ -93,14 +93,14 @@ pub(super) struct Mark<'a> {
 #[derive(Clone)]
 pub(super) enum Ink<'a> {
     Text(Run, Style),
-    /// A word in outlines, turned about the centre of its rectangle.
+    /// A word drawn as outlines, rotated about the centre of its bounding box.
     Watermark(Run, Style),
     Fill(Colour),
     Image(&'a Image),
     Code(&'a QrCode),
 }
 
-/// Marks that belong together. Their x counts from the edge of the page, and their y from the top of the block.
+/// A group of drawing elements. Their x is relative to the page edge, and their y to the top of the block.
 #[derive(Clone, Default)]
 pub(super) struct Block<'a> {
     pub height: f32,
@@ -116,7 +116,7 @@ impl<'a> Block<'a> {
         }
     }
 
-    /// Returns a block with one mark that fills the column.
+    /// Returns a block with one element that fills the column.
     pub fn of(ink: Ink<'a>, column: Column, height: f32) -> Block<'a> {
         let (x, width) = (column.left, column.width());
         Block {
@@ -131,7 +131,7 @@ impl<'a> Block<'a> {
         }
     }
 
-    /// Sets one line, however wide it is.
+    /// Lays out a single line without wrapping.
     pub fn line(text: &str, style: Style, column: Column, fonts: &Fonts) -> Block<'a> {
         let run = fonts.face(style.weight).shape(text);
         let width = run.width() * style.size;
@@ -146,7 +146,7 @@ impl<'a> Block<'a> {
         )
     }
 
-    /// Sets a text in as many lines as it needs.
+    /// Lays out text, wrapping it to the column.
     pub fn text(text: &str, style: Style, column: Column, fonts: &Fonts) -> Block<'a> {
         let lines = wrap(text, column.width(), |word| style.width(word, fonts));
         Block::stack(
@@ -156,7 +156,7 @@ impl<'a> Block<'a> {
         )
     }
 
-    /// Puts blocks one below the other.
+    /// Stacks blocks vertically.
     pub fn stack(blocks: impl IntoIterator<Item = Block<'a>>) -> Block<'a> {
         let mut stack = Block::default();
         for block in blocks {
@@ -165,7 +165,7 @@ impl<'a> Block<'a> {
         stack
     }
 
-    /// Puts blocks side by side, with their tops at one height. Later ones are painted over earlier ones.
+    /// Places blocks side by side, top-aligned. Later ones are painted over earlier ones.
     pub fn row(blocks: impl IntoIterator<Item = Block<'a>>) -> Block<'a> {
         let mut row = Block::default();
         for block in blocks {
@@ -179,7 +179,7 @@ impl<'a> Block<'a> {
         Block::stack([Block::space(above), self, Block::space(below)])
     }
 
-    /// Adds another block with its top at `y`, and grows to hold it.
+    /// Adds another block with its top at `y`, growing this one to fit.
     pub fn place(&mut self, y: f32, block: Block<'a>) {
         self.height = self.height.max(y + block.height);
         let moved = |mark: Mark<'a>| Mark {
@@ -189,7 +189,7 @@ impl<'a> Block<'a> {
         self.marks.extend(block.marks.into_iter().map(moved));
     }
 
-    /// Splits into the marks that end above `y`, and the rest. A fill that crosses `y` is cut off there.
+    /// Splits into the elements that end above `y`, and the rest. A fill that crosses `y` is clipped.
     pub fn split(mut self, y: f32) -> (Block<'a>, Block<'a>) {
         for mark in &mut self.marks {
             if matches!(mark.ink, Ink::Fill(_)) && mark.y < y {

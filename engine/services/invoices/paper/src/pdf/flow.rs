@@ -4,18 +4,18 @@ use super::block::{Block, MM};
 
 /// The top margin of all pages but the first.
 const TOP: f32 = 22.0 * MM;
-/// The tallest block that moves to the next page as a whole. Taller ones are split, which leaves no large gaps.
+/// The maximum height of a block that moves to the next page unsplit. Taller ones are split to avoid large gaps.
 const TALLEST_UNBROKEN: f32 = 100.0 * MM;
-/// The least room in which the first part of a split block is placed.
+/// The minimum space required for the first part of a split block.
 const LEAST_ROOM: f32 = 20.0 * MM;
 
-/// Pages that are being filled from the top.
+/// Pages being filled from top to bottom.
 pub(super) struct Flow<'a> {
     full: Vec<Block<'a>>,
     page: Block<'a>,
-    /// The y at which the room on each page ends.
+    /// The y coordinate of the bottom of the content area.
     bottom: f32,
-    /// A block that begins each new page, such as the head of a table.
+    /// A block repeated at the top of each new page, such as a table header.
     pub head: Block<'a>,
 }
 
@@ -29,7 +29,7 @@ impl<'a> Flow<'a> {
         }
     }
 
-    /// Begins a new page if that keeps the next blocks, of this height together, on one page.
+    /// Starts a new page if necessary to keep the next blocks, of total height `height`, on one page.
     pub fn keep_together(&mut self, height: f32) {
         let needed = if height <= TALLEST_UNBROKEN {
             height
@@ -55,7 +55,7 @@ impl<'a> Flow<'a> {
         self.page.place(self.page.height, block);
     }
 
-    /// Adds space, which ends with the page.
+    /// Adds vertical space, which does not carry over to the next page.
     pub fn skip(&mut self, height: f32) {
         self.page.height += height;
     }

@@ -1,4 +1,4 @@
-//! The fonts, and the way from text to glyphs.
+//! Fonts and text shaping.
 //!
 //! Latin, Greek and Cyrillic need no shaping engine: composed characters and the font's kerning pairs are enough.
 
@@ -23,7 +23,7 @@ pub(super) enum Weight {
     Bold,
 }
 
-/// Noto Sans in both weights. Making it reads only the fonts' directories.
+/// Noto Sans in both weights. Construction reads only the fonts' table directories.
 pub(super) struct Fonts {
     regular: Face,
     bold: Face,
@@ -54,7 +54,7 @@ pub(super) struct Face {
     kerning: Vec<PairPos<'static>>,
 }
 
-/// The glyphs of a line, and the text that they stand for.
+/// The glyphs of a line and their source text.
 #[derive(Clone)]
 pub(super) struct Run {
     pub text: String,
@@ -85,7 +85,8 @@ impl Face {
         })
     }
 
-    /// Turns a line into glyphs. A character that the font lacks becomes U+FFFD, since PDF/A forbids the glyph for missing ones.
+    /// Converts a line to glyphs. A character that the font lacks becomes U+FFFD, since PDF/A forbids the
+    /// missing-character glyph.
     pub fn shape(&self, line: &str) -> Run {
         let em = self.font.units_per_em();
         let mut text = String::with_capacity(line.len());
@@ -96,7 +97,7 @@ impl Face {
             let Some((c, glyph)) = known(c).or_else(|| known(char::REPLACEMENT_CHARACTER)) else {
                 continue;
             };
-            // Spaces are not kerned, so that a line is as wide as its words and spaces together.
+            // Spaces are not kerned, so a line's width is the sum of the widths of its words and spaces.
             let current = (c != ' ').then_some(glyph);
             if let (Some(left), Some(right), Some(last)) = (previous, current, glyphs.last_mut()) {
                 let mut amounts = self
@@ -136,7 +137,7 @@ fn printed(c: char) -> Option<char> {
     }
 }
 
-/// Returns the kerning of two glyphs in font units, or `None` if the table says nothing about them.
+/// Returns the kerning of two glyphs in font units, or `None` if the table has no entry for them.
 fn kern(pairs: &PairPos<'_>, left: skrifa::GlyphId, right: skrifa::GlyphId) -> Option<i16> {
     match pairs {
         PairPos::Format1(by_glyph) => {

@@ -1,4 +1,4 @@
-//! The QR code of a SEPA transfer, as in the guideline EPC069-12. Germany calls it GiroCode.
+//! The QR code for a SEPA transfer (EPC069-12), known in Germany as GiroCode.
 
 use crate::{
     sheet::{account_name, payment_reference},
@@ -14,10 +14,10 @@ const LONGEST_NAME: usize = 70;
 const LONGEST_REFERENCE: usize = 140;
 const LARGEST_VERSION: u8 = 13;
 
-/// Returns the code that pays so many cents of an invoice, or `None` if a SEPA transfer cannot do that.
+/// Returns the code for paying `cents` of an invoice, or `None` if a SEPA transfer is not possible.
 pub(super) fn code(document: &Document, cents: i64) -> Option<QrCode> {
     let segments = [QrSegment::make_bytes(payload(document, cents)?.as_bytes())];
-    // The guideline fixes the level of error correction, so the encoder must not raise it.
+    // EPC069-12 mandates the error correction level, so the encoder must not raise it.
     let (level, largest) = (QrCodeEcc::Medium, Version::new(LARGEST_VERSION));
     QrCode::encode_segments_advanced(&segments, level, Version::MIN, largest, None, false).ok()
 }

@@ -1,4 +1,4 @@
-//! The design of the pages. Margins and the address follow DIN 5008, form B.
+//! Page layout. Margins and the address follow DIN 5008, form B.
 
 use super::{
     Image,
@@ -52,7 +52,7 @@ const BODY_TOP: f32 = 99.0 * MM;
 /// Countries whose envelopes have the window on the right.
 const WINDOW_ON_THE_RIGHT: [&str; 2] = ["CH", "FR"];
 
-/// The figures of the table are set smaller if they would be wider than this together.
+/// The maximum combined width of the table's numeric columns. Wider ones are scaled down.
 const WIDEST_FIGURES: f32 = 108.0 * MM;
 const CODE_SIZE: f32 = 25.0 * MM;
 
@@ -60,7 +60,7 @@ const FOOTER_BOTTOM: f32 = PAGE_HEIGHT - 15.0 * MM;
 /// A taller footer is printed once, at the end, and not on every page.
 const TALLEST_FOOTER: f32 = 45.0 * MM;
 
-/// Everything that is printed.
+/// The inputs to page layout.
 pub(super) struct Layout<'a> {
     pub sheet: &'a Sheet,
     pub fonts: &'a Fonts,
@@ -70,12 +70,12 @@ pub(super) struct Layout<'a> {
     pub country: &'a str,
 }
 
-/// The columns of the table of lines.
+/// The columns of the line item table.
 struct Grid {
     position: Column,
     description: Column,
     figures: [Column; 4],
-    /// The factor by which the figures shrink to fit.
+    /// The scale factor that makes the numeric columns fit.
     scale: f32,
 }
 
@@ -126,7 +126,7 @@ impl<'a> Layout<'a> {
         Block::stack(texts.iter().map(|text| self.text(text, style, column)))
     }
 
-    /// Sets as much of a text as fits on so many lines. It is only for texts that are printed in full elsewhere.
+    /// Lays out text truncated to `most_lines` lines. Use only for text that is printed in full elsewhere.
     fn excerpt(&self, text: &str, most_lines: usize, column: Column) -> Block<'a> {
         const ELLIPSIS: &str = " …";
         let measure = |text: &str| FINE.width(text, self.fonts);
@@ -145,7 +145,7 @@ impl<'a> Layout<'a> {
             .fold(0.0, f32::max)
     }
 
-    /// Sets labels and their values in two columns.
+    /// Lays out labels and their values in two columns.
     fn facts(&self, facts: &[Fact], column: Column) -> Block<'a> {
         let labels = self.widest(facts.iter().map(|fact| fact.label), LABEL);
         let values = Column::new(column.left + labels + GUTTER, column.right);
@@ -157,7 +157,7 @@ impl<'a> Layout<'a> {
         }))
     }
 
-    /// Sets the top of the first page: the logo, the title, the buyer's address and the facts.
+    /// Lays out the top of the first page: the logo, the title, the buyer's address and the invoice details.
     fn letterhead(&self) -> Block<'a> {
         let mut title = self.line(self.sheet.title, TITLE, RIGHT_HALF);
         if let Some(stamp) = self.sheet.stamp {
@@ -188,7 +188,7 @@ impl<'a> Layout<'a> {
         head
     }
 
-    /// Sets the logo level with the title, or the seller's name if there is no logo.
+    /// Lays out the logo level with the title, or the seller's name if there is no logo.
     fn brand(&self) -> Block<'a> {
         let Some(logo) = self.logo else {
             let name = self.text(&self.sheet.seller[0], LEAD, LEFT_HALF);
@@ -201,7 +201,7 @@ impl<'a> Layout<'a> {
         Block::of(Ink::Image(logo), column, height * scale).padded(top, 0.0)
     }
 
-    /// Sets the sentences above the table.
+    /// Lays out the sentences above the table.
     fn lead(&self) -> Block<'a> {
         let colour = self.sheet.stamp.map_or(INK, |_| ALERT);
         let summary = self
@@ -215,7 +215,7 @@ impl<'a> Layout<'a> {
         Block::stack(summary.chain(correction).map(sentence))
     }
 
-    /// Adds the lines and the totals. The head stays with the first line, and the last line with the totals.
+    /// Adds the lines and the totals. Keeps the header with the first line, and the last line with the totals.
     fn table(&self, flow: &mut Flow<'a>) {
         let grid = self.grid();
         let head = self.table_head(&grid);
@@ -243,7 +243,7 @@ impl<'a> Layout<'a> {
         flow.push(sums);
     }
 
-    /// Gives the figures the width that they need, and the descriptions the rest.
+    /// Sizes the numeric columns to their content, and gives the remaining width to the descriptions.
     fn grid(&self) -> Grid {
         let (rows, heads) = (&self.sheet.rows, self.sheet.figure_heads());
         let widths: [f32; 4] = std::array::from_fn(|at| {
@@ -318,7 +318,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// Sets the account on a panel, whose padding is also the quiet zone of the QR code.
+    /// Lays out the bank details on a panel, whose padding is also the quiet zone of the QR code.
     fn account(&self) -> Block<'a> {
         const PADDING: f32 = 4.0 * MM;
         if self.sheet.account.is_empty() {
@@ -340,7 +340,7 @@ impl<'a> Layout<'a> {
         Block::row([Block::of(Ink::Fill(PANEL), FULL, content.height), content])
     }
 
-    /// Sets the seller's address, contacts and legal facts.
+    /// Lays out the seller's address, contact details and legal information.
     fn footer(&self) -> Block<'a> {
         let sheet = self.sheet;
         let step = (FULL.width() + GUTTER) / 3.0;
@@ -361,7 +361,7 @@ impl<'a> Layout<'a> {
         )
     }
 
-    /// Sets the last line of a page, which names the document and the page.
+    /// Lays out the last line of a page, with the document title and page number.
     fn folio(&self, page: usize, pages: usize) -> Block<'a> {
         let (page, pages) = (page.to_string(), pages.to_string());
         let count = fill(self.sheet.words.page, &[("page", &page), ("pages", &pages)]);

@@ -1,4 +1,4 @@
-//! Checking and decoding of logos.
+//! Logo validation and decoding.
 
 use super::{Image, archival_document};
 use crate::PaperError;
@@ -14,7 +14,7 @@ use zune_jpeg::{
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n";
 const JPEG: &[u8] = b"\xff\xd8\xff";
-/// The largest file. Every PDF carries a copy of the logo.
+/// The maximum file size. Every PDF embeds a copy of the logo.
 const MOST_BYTES: usize = 2 << 20;
 const MOST_PIXELS: u64 = 4 << 20;
 
@@ -34,7 +34,7 @@ pub(crate) fn decode_logo(bytes: &[u8]) -> Result<Image, PaperError> {
 }
 
 fn png(bytes: &[u8]) -> Result<Image, String> {
-    // The header chunk comes first. Its size is checked before krilla allocates the pixels.
+    // The header chunk comes first. Check its dimensions before krilla allocates the pixels.
     let number = |at: usize| Some(u32::from_be_bytes(*bytes.get(at..)?.first_chunk()?));
     let size = number(16)
         .zip(number(20))
@@ -53,7 +53,7 @@ fn jpeg(bytes: &[u8]) -> Result<Image, String> {
     if info.components == 4 {
         return Err("has CMYK colours: save it with RGB colours".to_owned());
     }
-    // Krilla copies a JPEG without reading its pixels, so it would not notice damage there.
+    // Krilla embeds a JPEG without decoding it, so it would not detect corrupt pixel data.
     decoder.decode().map_err(damaged)?;
     Image::from_jpeg(bytes.to_vec().into(), false).map_err(damaged)
 }
@@ -68,7 +68,8 @@ fn check_size(width: u32, height: u32) -> Result<(), String> {
     }
 }
 
-/// Prints the image on a page of its own. Krilla reports errors of decoding and of PDF/A only when it finishes a document.
+/// Validates the image by rendering it in a test PDF. Krilla reports decoding and PDF/A errors only when it finishes a
+/// document.
 fn proof(image: Image) -> Result<Image, String> {
     let mut pdf = archival_document();
     pdf.set_metadata(Metadata::new().creation_date(DateTime::new(2000)));

@@ -1,6 +1,7 @@
 //! The invoice as PDF/A-3.
 //!
-//! [`layout`] turns the sheet into [`block`]s, [`flow`] distributes them over pages, and [`paint`] hands those to krilla.
+//! [`layout`] turns the sheet into [`block`]s, [`flow`] distributes them over pages, and [`paint`] draws them with
+//! krilla.
 
 mod attachment;
 mod block;
@@ -27,9 +28,9 @@ use krilla::{
 };
 use layout::Layout;
 
-/// The name that Factur-X gives to the attached XML.
+/// The attachment name required by Factur-X.
 const FILE_NAME: &str = "factur-x.xml";
-/// The most characters of the title and the author. PDF/A limits the length of strings.
+/// The maximum length of the title and the author, in characters. PDF/A limits string length.
 const LONGEST_PROPERTY: usize = 250;
 
 pub(crate) fn write(
@@ -103,7 +104,7 @@ fn factur_x(cii: &str, date: DateTime) -> EmbeddedFile {
         path: FILE_NAME.to_owned(),
         mime_type: MimeType::new("text/xml"),
         description: Some("Factur-X invoice".to_owned()),
-        // The only relationship that both France and Germany allow for the profile EN 16931.
+        // The only relationship that both France and Germany allow for the EN 16931 profile.
         association_kind: AssociationKind::Alternative,
         data: cii.as_bytes().to_vec().into(),
         modification_date: Some(date),

@@ -1,4 +1,4 @@
-//! Painting of finished pages with krilla.
+//! Draws finished pages with krilla.
 
 use super::{
     block::{Block, Colour, Ink, Mark, PAGE_HEIGHT, PAGE_WIDTH, Style},
@@ -16,7 +16,7 @@ use qrcodegen::QrCode;
 const BLACK: Colour = [0, 0, 0];
 const WATERMARK_DEGREES: f32 = -35.0;
 
-/// Adds a page with these marks to the document.
+/// Adds a page with this content to the document.
 pub(super) fn page(pdf: &mut krilla::Document, content: &Block<'_>, fonts: &Fonts) {
     let a4 = PageSettings::from_wh(PAGE_WIDTH, PAGE_HEIGHT).expect("the size is positive");
     let mut page = pdf.start_page_with(a4);
@@ -70,7 +70,7 @@ fn text(surface: &mut Surface<'_>, mark: &Mark<'_>, run: &Run, style: Style, fon
     set_colour(surface, style.colour);
     let start = Point::from_xy(mark.x, mark.y + style.baseline());
     let font = fonts.face(style.weight).font.clone();
-    // Outlines keep a watermark out of the text that people select and copy.
+    // Drawing a watermark as outlines keeps it out of the selectable text.
     let is_outlined = matches!(mark.ink, Ink::Watermark(..));
     surface.draw_glyphs(start, &run.glyphs, font, &run.text, style.size, is_outlined);
 }

@@ -1,7 +1,8 @@
 //! The XMP properties of Factur-X.
 //!
-//! Krilla has no call for custom properties, and a packet may have only one list of extension schemas. So this module inserts both into
-//! the finished file, and corrects what depends on the packet's size: its stream's length and the offsets of the objects after it.
+//! Krilla has no API for custom properties, and a packet may have only one list of extension schemas. This module
+//! therefore patches both into the finished file, and updates the values that depend on the packet's size: its stream
+//! length and the offsets of later objects.
 
 use super::FILE_NAME;
 use holdfast_xml::{Style, Writer};
@@ -23,7 +24,7 @@ const PROPERTIES: [[&str; 3]; 4] = [
     ],
 ];
 
-/// Returns a PDF from krilla with the Factur-X properties in its metadata, or `None` if it is not built as expected.
+/// Adds the Factur-X properties to the metadata of a PDF from krilla. Returns `None` if its structure is unexpected.
 pub(super) fn declare_factur_x(pdf: &[u8]) -> Option<Vec<u8>> {
     // Only the catalog and the cross-reference table follow the packet, and neither has text from the invoice.
     let packet_start = find_last(pdf, b"<?xpacket begin")?;

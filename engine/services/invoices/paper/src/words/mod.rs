@@ -1,4 +1,4 @@
-//! Everything that is said in English, German and French.
+//! English, German and French translations.
 
 mod names;
 
@@ -12,9 +12,9 @@ use holdfast_invoice::{Category, Language};
     expect(dead_code, reason = "some words are only in PDFs")
 )]
 pub(crate) struct Words {
-    /// The language's tag of BCP 47.
+    /// The BCP 47 language tag.
     pub tag: &'static str,
-    /// The colon between a label and its value, with the space that goes before it.
+    /// The colon between a label and its value, including any preceding space.
     pub colon: &'static str,
 
     pub invoice: &'static str,
@@ -137,7 +137,7 @@ impl Words {
     }
 }
 
-/// Replaces each `{name}` in a sentence by its value. Braces in the values stay as they are.
+/// Replaces each `{name}` in a sentence with its value. Braces in the values are not expanded.
 pub(crate) fn fill(sentence: &str, values: &[(&str, &str)]) -> String {
     let mut parts = sentence.split('{');
     let mut filled = parts.next().unwrap_or_default().to_owned();
@@ -253,7 +253,7 @@ static GERMAN: Words = Words {
     colon: ":",
 
     invoice: "Rechnung",
-    // In German VAT law, a "Gutschrift" is an invoice that the buyer writes.
+    // In German VAT law, a "Gutschrift" is a self-billed invoice, issued by the buyer.
     credit_note: "Rechnungskorrektur",
     draft: "Entwurf",
     void: "Storniert",

@@ -5,7 +5,7 @@ use holdfast_invoice::{Language, Number};
 /// A code with its English, German and French name.
 type Names = [&'static str; 4];
 
-/// Returns the name that goes with so many of a unit of UN/ECE recommendation 20. An unknown code stands for itself.
+/// Returns the singular or plural name of a UN/ECE Recommendation 20 unit. An unknown code is returned unchanged.
 pub(crate) fn unit(code: &str, quantity: Number, language: Language) -> &str {
     let Some(name) = find(UNITS, code, language) else {
         return code;
@@ -19,7 +19,7 @@ pub(crate) fn unit(code: &str, quantity: Number, language: Language) -> &str {
     if is_singular { singular } else { plural }
 }
 
-/// Returns the name of a country of ISO 3166. An unknown code stands for itself.
+/// Returns the name of an ISO 3166 country. An unknown code is returned unchanged.
 pub(crate) fn country(code: &str, language: Language) -> &str {
     find(COUNTRIES, code, language).unwrap_or(code)
 }
