@@ -1,4 +1,4 @@
-//! The rows of a query on their way to a client. They are computed as fast as the client reads them.
+//! Streams a query result to a client. Rows are computed only as fast as the client reads them.
 
 use crate::{Columns, job::Cancellation, output::Encode};
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use holdfast_columnar::sql::{Batch, Cursor, ErrorKind, Field, Reservation, Resul
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// The bytes that are encoded in one go. An error within the first ones can still be told by the status of HTTP.
+/// The size of an encoded chunk. An error in the first chunk can still be reported in the HTTP status.
 const PIECE_BYTES: usize = 1 << 20;
 
 pub(crate) struct Answer {
@@ -16,15 +16,15 @@ pub(crate) struct Answer {
     pub rows: u64,
     columns: Columns,
     cancellation: Cancellation,
-    /// `None` after the end, or an error.
+    /// `None` after the last row or an error.
     running: Option<Running>,
-    /// The tables of other services that it reads.
+    /// The memory reserved for the tables of other services that the query reads.
     _memory: Arc<Reservation>,
 }
 
 struct Running {
     cursor: Cursor,
-    /// Rows that were computed and not yet asked for.
+    /// Rows that have been computed but not yet encoded.
     left: Option<Batch>,
     encoder: Option<Box<dyn Encode>>,
 }
@@ -51,7 +51,7 @@ impl Answer {
         }
     }
 
-    /// Chooses the format, before the first piece.
+    /// Sets the output format. Must be called before the first chunk.
     pub fn encode_with(&mut self, encoder: Box<dyn Encode>) {
         self.running
             .iter_mut()
@@ -63,7 +63,7 @@ impl Answer {
         self.running.is_none()
     }
 
-    /// Computes and encodes some more rows, at most so many.
+    /// Computes and encodes the next chunk, with up to `most` rows.
     pub async fn piece(&mut self, most: usize) -> Result<Vec<u8>> {
         let Some(mut running) = self.running.take() else {
             return Ok(Vec::new());
@@ -101,7 +101,7 @@ impl Answer {
         Ok(bytes)
     }
 
-    /// Gives all rows to `take`, which returns the memory that the state holds then.
+    /// Passes each batch to `take`, which returns the current memory use of the state.
     pub async fn fold<S: Send + 'static>(
         self,
         mut state: S,
@@ -120,7 +120,8 @@ impl Answer {
         self.columns.job(self.cancellation, work).await
     }
 
-    /// Returns all of it as the body of a response. A later error breaks the connection off, so that nobody takes a part for the whole.
+    /// Streams the result as a response body. An error after the first chunk aborts the connection, so that the client
+    /// cannot mistake a partial result for a complete one.
     pub async fn into_body(mut self, encoder: Box<dyn Encode>) -> Result<ReplyBody> {
         self.encode_with(encoder);
         let first = self.piece(usize::MAX).await?;

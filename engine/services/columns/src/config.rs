@@ -39,7 +39,7 @@ impl Default for ColumnsSection {
 }
 
 impl ColumnsSection {
-    /// The addresses that are set, each with its key.
+    /// Returns the configured listen addresses, each with its configuration key.
     fn addresses(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
         let all = [
             ("columns.postgres_listen", self.postgres_listen),
@@ -49,7 +49,8 @@ impl ColumnsSection {
             .filter_map(|(key, address)| Some((key, address?)))
     }
 
-    /// Tells what cannot work, naming the key. `is_guarded`: clients need keys, or the network is trusted.
+    /// Validates the section, and returns an error message that names the key. `is_guarded` means that clients need API
+    /// keys or the network is trusted.
     pub(crate) fn fault(&self, is_guarded: bool) -> Option<String> {
         if !(4 << 10..=1 << 30).contains(&self.part_bytes) || self.query_bytes < 2 * self.part_bytes
         {

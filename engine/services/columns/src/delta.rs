@@ -1,6 +1,6 @@
-//! Publishes versions of a table as Delta Lake: Parquet files, and a log that says which of them make up the table.
+//! Publishes table versions in Delta Lake format: Parquet files, and a log that lists the files of the table.
 //!
-//! This module reads and writes the log, and says which queries give the files. Whoever publishes does the I/O.
+//! This module parses and generates the log, and builds the queries that produce the files. The caller does the I/O.
 
 use crate::api::TableReply;
 use holdfast_columnar::sql::{Type, parse_type, quote};
@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, ops::Range};
 
-/// The folder of the log.
+/// The log directory.
 pub const LOG: &str = "_delta_log";
-/// The row numbers that one file covers.
+/// The number of row ids that one file covers.
 const FILE_ROWS: u64 = 4 << 20;
 
-/// The name of the log's entry with this number.
+/// Returns the file name of the log entry with this number.
 pub fn entry_name(number: usize) -> String {
     format!("{number:020}.json")
 }
 
-/// The state of a table that an entry has published.
+/// The table state that a log entry published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// The table's id.
@@ -27,23 +27,23 @@ pub struct Mark {
     pub version: u64,
     /// The number of its rows.
     pub rows: u64,
-    /// Their `_row` is below this.
+    /// The exclusive upper bound of `_row` in this version.
     pub next_row: u64,
 }
 
-/// The things that a log says.
+/// The state reconstructed from a Delta log.
 #[derive(Clone, Debug, Default)]
 pub struct Published {
-    /// The number of its entries.
+    /// The number of log entries.
     pub entries: usize,
     files: BTreeSet<String>,
-    /// The action `metaData`.
+    /// The latest `metaData` action.
     metadata: Value,
     mark: Option<Mark>,
 }
 
-/// Returns the type in Delta Lake, and the SQL for a column that has it. A timestamp without a zone would need a newer protocol than
-/// many readers know, so it is taken as UTC.
+/// Returns the Delta Lake type of a column, and the SQL expression that converts to it. A timestamp without a zone is
+/// published as UTC, because it would need a newer protocol than many readers support.
 fn published_as(name: &str, ty: &str) -> (String, String) {
     let name = quote(name);
     let (published, cast) = match parse_type(ty).unwrap_or(Type::Text) {
@@ -81,7 +81,7 @@ fn from(table: &TableReply) -> String {
     )
 }
 
-/// The queries for the files with the rows from this number on.
+/// Returns one query per data file, for the rows from `first_row` onwards.
 pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
     let columns: Vec<String> = table
         .columns
@@ -104,7 +104,7 @@ pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
 }
 
 impl Published {
-    /// Takes in the next entry of the log.
+    /// Applies the next log entry.
     pub fn read(&mut self, entry: &str) -> Result<(), String> {
         self.mark = None;
         for line in entry.lines().filter(|line| !line.trim().is_empty()) {
@@ -131,7 +131,7 @@ impl Published {
         })
     }
 
-    /// The state that was published last, if it is one of this table with these columns.
+    /// Returns the last published state, if it belongs to this table and has the same columns.
     pub fn mark_of(&self, table: &TableReply) -> Option<&Mark> {
         self.mark.as_ref().filter(|mark| {
             mark.id == table.id
@@ -140,7 +140,8 @@ impl Published {
         })
     }
 
-    /// A query for the number of published rows that the table still has. If these are all, only new rows need files.
+    /// Returns a query that counts the published rows still in the table. If none were deleted, only new rows need to
+    /// be written.
     pub fn kept_query(table: &TableReply, mark: &Mark) -> String {
         format!(
             "SELECT count(*) {} WHERE _row < {}",
@@ -149,8 +150,8 @@ impl Published {
         )
     }
 
-    /// Returns the next entry of the log. It adds these files, with their sizes, and replaces all others unless it begins after row 0.
-    /// `id` is a random number, and `now` is in milliseconds since 1970.
+    /// Returns the next log entry. It adds these files, given with their sizes, and removes all others if `first_row`
+    /// is 0. `id` is a random number, and `now` is in milliseconds since 1970.
     pub fn entry(
         &self,
         table: &TableReply,

@@ -1,4 +1,4 @@
-//! The way from a session to the tables of its node.
+//! The handle through which sessions access the tables of their node.
 
 use crate::{
     Tables,
@@ -27,38 +27,38 @@ use tokio::sync::{Semaphore, mpsc};
 
 pub(crate) const READS: Scope = Scope::new("columns:read");
 pub(crate) const WRITES: Scope = Scope::new("columns:write");
-/// The most bytes of an upload in one command.
+/// The maximum size of an upload chunk in one command.
 const PIECE_BYTES: usize = 1 << 20;
-/// More than a command takes beside the bytes of an upload.
+/// An upper bound on the size of an upload command without its data.
 const PIECE_OVERHEAD: usize = 64;
-/// The most jobs that compute at once. Others wait.
+/// The maximum number of concurrent jobs. Others wait.
 const JOBS: usize = 16;
-/// More than there can be sessions.
+/// The number of permits in `busy`, which exceeds any possible number of sessions.
 const SHARES: u32 = 1 << 24;
 
 /// The settings of the column store on a node.
 #[derive(Clone, Debug)]
 pub struct ColumnsOptions {
-    /// The folder of the tables.
+    /// The directory of the tables.
     pub directory: PathBuf,
-    /// The folder for what clients are sending.
+    /// The scratch directory for incoming data.
     pub scratch: PathBuf,
-    /// The sizes of files.
+    /// The size limits for files and buffers.
     pub sizes: Sizes,
     /// The memory that all queries share.
     pub query_bytes: usize,
-    /// The most bytes that one statement may be sent, or write.
+    /// The maximum number of bytes that one statement may receive or write.
     pub upload_bytes: u64,
-    /// The largest command of the log.
+    /// The maximum size of a log command.
     pub command_bytes: usize,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
-/// Some rows of an [`OwnTable`].
+/// A page of rows of an [`OwnTable`].
 pub type Page = BoxFuture<'static, std::result::Result<Vec<Vec<Value>>, Problem>>;
 
-/// Data of another service, as a table of the schema `holdfast`. A query reads all of it into memory.
+/// Another service's data, exposed as a table in the `holdfast` schema. A query loads all of it into memory.
 pub struct OwnTable {
     /// Its name.
     pub name: &'static str,
@@ -66,11 +66,11 @@ pub struct OwnTable {
     pub scope: Scope,
     /// Its columns.
     pub fields: Vec<Field>,
-    /// Reads the rows after this one. There are none after the last.
+    /// Reads the page that follows the given row. An empty page marks the end.
     pub page: Box<dyn Fn(Option<Vec<Value>>) -> Page + Send + Sync>,
 }
 
-/// The column store of a node. Clones reach the same one.
+/// A handle to the column store of a node. Clones share the same store.
 #[derive(Clone)]
 pub struct Columns(Arc<Shared>);
 
@@ -84,7 +84,7 @@ pub struct Shared {
     pub(crate) jobs: Arc<Semaphore>,
     /// Held while files are merged.
     pub(crate) merging: Semaphore,
-    /// Each session of PostgreSQL's protocol has a share while it is in a statement or a transaction.
+    /// Each PostgreSQL session holds a permit while it is in a statement or a transaction.
     pub(crate) busy: Semaphore,
     pub(crate) is_closing: AtomicBool,
     pub(crate) background_tasks: mpsc::UnboundedSender<BackgroundTask>,
@@ -118,7 +118,7 @@ pub(crate) fn error_of(problem: Problem) -> Error {
 }
 
 impl Columns {
-    /// Makes the column store of a node, whose group starts when it is founded.
+    /// Creates the column store of a node. Its Raft group starts once it has been bootstrapped.
     pub fn new(
         backend: Arc<Backend>,
         group: LateGroup,
@@ -150,7 +150,7 @@ impl Columns {
         }))
     }
 
-    /// Lets PostgreSQL's clients begin no further transaction, and waits for those under way.
+    /// Stops PostgreSQL clients from starting new transactions, and waits for those in flight.
     pub fn drain(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         self.is_closing.store(true, Ordering::Relaxed);
         Box::pin(async move {
@@ -169,7 +169,7 @@ impl Columns {
         &self.backend.host
     }
 
-    /// The wall clock, in microseconds since 1970.
+    /// Returns the wall-clock time, in microseconds since 1970.
     pub(crate) fn now(&self) -> i64 {
         (self.host().unix_time().as_nanos() / 1000) as i64
     }
@@ -178,7 +178,7 @@ impl Columns {
         self.rng.lock().expect("no panic under this lock").random()
     }
 
-    /// Works with the store between two commands. `None`: the cluster has never had a table.
+    /// Runs `work` on the store between two commands. Returns `None` if the cluster has never had a table.
     pub(crate) async fn with_store<T: Send + 'static>(
         &self,
         consistency: Consistency,
@@ -187,7 +187,7 @@ impl Columns {
         + 'static,
     ) -> Result<Option<T>> {
         self.group.check().map_err(error_of)?;
-        // A call that is refused has not run, and is made again.
+        // A rejected call has not run and is retried, so the closure must survive it.
         let work = Arc::new(Mutex::new(Some(work)));
         let done = self.group.call(self.host(), consistency, move |access| {
             let (machine, work): (&mut dyn Any, _) = (
@@ -205,7 +205,8 @@ impl Columns {
             .map_err(|error| ErrorKind::Storage.because(error.0))
     }
 
-    /// The tables with every transaction that was acknowledged before, unless the read is stale.
+    /// Returns a snapshot of the tables. Unless the read is stale, it includes every previously acknowledged
+    /// transaction.
     pub(crate) async fn snapshot(&self, consistency: Consistency) -> Result<Catalog> {
         let consistency = if planted!(self.options.mutant, StaleRead) {
             Consistency::Stale
@@ -236,7 +237,7 @@ impl Columns {
         PIECE_BYTES.min(self.options.command_bytes - PIECE_OVERHEAD)
     }
 
-    /// Sends a piece of an upload. It does no harm to send one again, and none is seen before its transaction.
+    /// Proposes an upload chunk, with retries. Chunks are idempotent, and invisible until their transaction commits.
     async fn send(&self, piece: &Command) -> Result<()> {
         let mut sent = self.propose(piece).await;
         for _ in 0..3 {
@@ -254,7 +255,7 @@ impl Columns {
         })
     }
 
-    /// Gives all replicas the files that follow each other in a spool and end at these places.
+    /// Replicates the consecutive files in a spool, which end at these offsets.
     pub(crate) async fn upload(
         &self,
         upload: u128,

@@ -1,4 +1,4 @@
-//! Tables for other services of the node, which add rows and read them back without a client's connection.
+//! In-process table access for other services of the node, which append and read rows without a client connection.
 
 use crate::{
     Columns,
@@ -26,10 +26,11 @@ impl Columns {
         Session::new(self, Identity::of_the_node(), Dialect::Postgres)
     }
 
-    /// Adds rows in CSV to some columns of a table, in one transaction. If there is no such table, the statement `create` makes it.
+    /// Appends CSV rows to the given columns of a table, in one transaction. If the table does not exist, runs the
+    /// `create` statement first.
     ///
     /// # Errors
-    /// If the rows do not fit, or the cluster does not confirm them.
+    /// Fails if the rows are invalid for the table, or the cluster does not acknowledge them.
     pub async fn append(
         &self,
         (table, columns): (&str, &[&str]),
@@ -68,11 +69,11 @@ impl Columns {
         done.map(drop).map_err(problem)
     }
 
-    /// Gives the rows of a query to `take`, which returns the memory that the state holds then. That counts as the query's. A table that
-    /// is not there has no rows.
+    /// Passes each batch of a query to `take`, which returns the current memory use of the state. That memory is
+    /// charged to the query. A missing table is treated as empty.
     ///
     /// # Errors
-    /// If the query or `take` fails, or the memory is used up.
+    /// Fails if the query or `take` fails, or the memory budget is exhausted.
     pub async fn fold<S: Send + 'static>(
         &self,
         query: &str,

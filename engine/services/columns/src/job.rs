@@ -1,4 +1,5 @@
-//! Work that computes or reads files. It runs beside the node's other tasks, and ends when nobody waits for it.
+//! Jobs that compute or read files. A job runs concurrently with the node's other tasks, and is cancelled when its
+//! caller stops waiting.
 
 use crate::Columns;
 use holdfast_api::Consistency;
@@ -16,7 +17,7 @@ use std::{
     },
 };
 
-/// The reasons for which a statement ends early, beside its client going away.
+/// The conditions that cancel a statement, other than a client disconnect.
 #[derive(Clone, Default)]
 pub(crate) struct Cancellation {
     pub is_cancelled: Arc<AtomicBool>,
@@ -39,7 +40,7 @@ impl Job<'_, '_> {
             .is_some_and(|deadline| self.columns.host().now() >= deadline)
     }
 
-    /// Fails if the work is no longer wanted.
+    /// Returns an error if the job has been cancelled or has timed out.
     pub fn check(&self) -> Result<()> {
         match self.waiter.strong_count() == 0
             || self.cancellation.is_cancelled.load(Ordering::Relaxed)
@@ -78,13 +79,13 @@ impl Job<'_, '_> {
 }
 
 impl Columns {
-    /// Runs a job. A panic in it, such as one of a library at a malformed file, fails only this job.
+    /// Runs a job. A panic, such as one in a library reading a malformed file, fails only this job.
     pub(crate) async fn job<T: Send + 'static>(
         &self,
         cancellation: Cancellation,
         work: impl FnOnce(&Job<'_, '_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        // When the client has gone, this future is dropped. The job keeps its turn until it has noticed.
+        // This future is dropped when the client disconnects. The job holds its permit until it detects that.
         let (waiting, columns, turn) = (
             Arc::new(()),
             self.clone(),
@@ -112,7 +113,7 @@ impl Columns {
             })
             .await;
         if let Some(damage @ SegmentsError::Damaged { .. }) = failure {
-            // The machine notes it, and has the file fetched from another member.
+            // The state machine records the corruption, so that the file is fetched from another member.
             let _ = self
                 .with_store(Consistency::Stale, |_, _| Err::<(), _>(damage))
                 .await;

@@ -1,4 +1,4 @@
-//! Starts the Raft group of the tables, and the ports for the clients of PostgreSQL and ClickHouse.
+//! Starts the Raft group of the tables, and the listeners for PostgreSQL and ClickHouse clients.
 
 use crate::{
     Columns, ColumnsOptions, ColumnsSection, OwnTable, Tables,

@@ -1,11 +1,13 @@
-//! A replicated column store that the clients of PostgreSQL and ClickHouse use.
+//! A replicated column store for PostgreSQL and ClickHouse clients.
 //!
-//! - [`Tables`] is the disk machine of a Raft group of its own. The log has transactions and the files of large inserts.
-//! - [`Columns`] is what all faces share on a node. Each connection or request has a session, which runs statements on a snapshot and
-//!   commits their changes as one command.
-//! - The faces are [`api`], [`postgres`] and [`clickhouse`]. [`delta`] writes the log of a table that other engines read.
+//! - [`Tables`] is the on-disk state machine of a dedicated Raft group. The log carries transactions and the files of
+//!   large inserts.
+//! - [`Columns`] is the handle that all front ends on a node share. Each connection or request has a session, which
+//!   runs statements on a snapshot and commits their changes as one command.
+//! - The front ends are [`api`], [`postgres`] and [`clickhouse`]. [`delta`] writes a Delta Lake log, so that other
+//!   engines can read a table.
 //!
-//! SQL is in the crate `holdfast-sql`, and the tables are in `holdfast-columnar`.
+//! The SQL engine is in the `holdfast-sql` crate, and table storage is in `holdfast-columnar`.
 
 mod answer;
 pub mod api;

@@ -1,4 +1,4 @@
-//! The tables as the disk machine of a Raft group.
+//! The tables as the on-disk state machine of a Raft group.
 
 use bytes::Bytes;
 use holdfast_columnar::{DiskFiles, Store, StoreOptions};
@@ -8,24 +8,25 @@ use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
 use std::{path::Path, sync::Arc};
 use tokio::sync::watch;
 
-/// Changes whenever the tables do, so that maintenance checks them again.
+/// Signals every change to the tables, so that maintenance checks them again.
 pub type Due = watch::Receiver<()>;
 
-/// All tables of a node. The log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
+/// All tables of a node. The log retains the commands after the last
+/// [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Tables {
-    /// The tables themselves.
+    /// The table store.
     pub store: Store,
     files: SegmentFiles,
-    /// The version that another replica is being sent.
+    /// The version that is being sent to another replica.
     held: Option<Version>,
     changed: watch::Sender<()>,
 }
 
 impl Tables {
-    /// Opens the tables as they were persisted last.
+    /// Opens the tables in their last persisted state.
     ///
     /// # Errors
-    /// If the disk refuses, or if files are damaged that are to be mended, also if that was noted before.
+    /// Fails on a disk error or, if repair is enabled, on a corrupt file, including one detected earlier.
     pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Tables, SegmentsError> {
         let files = SegmentFiles {
             owner: "columns",
@@ -55,12 +56,12 @@ impl Tables {
         }
     }
 
-    /// Tells when there may be work for [`Columns::keep_up`](crate::Columns::keep_up).
+    /// Returns a receiver that signals when there may be work for [`Columns::keep_up`](crate::Columns::keep_up).
     pub fn due(&self) -> Due {
         self.changed.subscribe()
     }
 
-    /// Works with the store, and notes damage that the work finds.
+    /// Runs `work` on the store, and records any corruption that it finds.
     pub fn work<T>(
         &mut self,
         disk: &mut dyn Disk,

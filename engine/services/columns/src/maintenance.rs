@@ -1,4 +1,4 @@
-//! The background work of a node: merges, the end of old versions, and clearing up.
+//! The background tasks of a node: merges, expiry of old versions, and cleanup.
 
 use crate::{Columns, Due, job::Cancellation, spool::BackgroundTask};
 use holdfast_api::Consistency;
@@ -10,11 +10,11 @@ use holdfast_replica::{
 };
 use std::{path::PathBuf, time::Duration};
 
-/// The shortest time between two runs, so that many changes cause only one.
+/// The minimum interval between runs, which coalesces bursts of changes.
 const CALM: Duration = Duration::from_millis(500);
-/// The pause after a failure, and between two looks while something waits for its time.
+/// The retry delay after a failure, and the polling interval while work is pending.
 const PAUSE: Duration = Duration::from_secs(10);
-/// The store is saved if that frees so many bytes.
+/// The store is saved if that frees at least this many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
 
 struct Maintenance<'a> {
@@ -47,7 +47,7 @@ impl Task for Maintenance<'_> {
 }
 
 impl Columns {
-    /// Removes what ended requests have left, as long as the node runs.
+    /// Removes the spool files and uploads of finished requests, for as long as the node runs.
     pub fn clear_up(&self) -> BoxFuture<'static, ()> {
         let (columns, background_tasks) = (
             self.clone(),
@@ -68,7 +68,7 @@ impl Columns {
                             .blocking(move |disk| disk.remove(&path))
                             .await,
                     ),
-                    // An upload that this does not reach ends by itself some hours later.
+                    // If this fails, the uploads expire after a few hours.
                     BackgroundTask::Abandon(uploads) => {
                         drop(columns.propose(&Command::Abandon(uploads)).await)
                     }
@@ -77,15 +77,16 @@ impl Columns {
         })
     }
 
-    /// Removes what an earlier process has left in the scratch folder. It must be called before requests are served.
+    /// Removes the files that a previous process left in the scratch directory. Must be called before requests are
+    /// served.
     pub fn empty_scratch(disk: &mut dyn Disk, scratch: PathBuf) {
         for name in disk.list(&scratch).unwrap_or_default() {
-            // The next start tries again.
+            // A failure is retried at the next startup.
             let _ = disk.remove(&scratch.join(name));
         }
     }
 
-    /// Does the work that is due, until the tables are closed.
+    /// Runs maintenance as it becomes due, until the tables are closed.
     pub fn keep_up(&self, due: Due) -> BoxFuture<'static, ()> {
         let columns = self.clone();
         Box::pin(async move {

@@ -1,4 +1,4 @@
-//! Bytes that wait: in memory while they are few, and in a file otherwise.
+//! A byte buffer that stays in memory while small, and otherwise spills to a file.
 
 use crate::{Columns, handle::error_of};
 use holdfast_api::table::Call;
@@ -12,10 +12,10 @@ use std::{
 use tokio::sync::mpsc;
 use xxhash_rust::xxh3::Xxh3;
 
-/// The most bytes that stay in memory.
+/// The maximum number of bytes kept in memory.
 const MEMORY_BYTES: usize = 2 << 20;
 
-/// Clearing up that cannot be done where something is dropped.
+/// A cleanup task that cannot run inside `drop`.
 #[derive(Debug)]
 pub(crate) enum BackgroundTask {
     Remove(PathBuf),
@@ -24,7 +24,7 @@ pub(crate) enum BackgroundTask {
 
 pub(crate) struct Spool {
     path: PathBuf,
-    /// The bytes in the file, which come before those in memory.
+    /// The number of bytes in the file. They precede those in memory.
     stored: u64,
     has_file: bool,
     memory: Vec<u8>,
@@ -36,7 +36,7 @@ pub(crate) struct Spool {
 impl Drop for Spool {
     fn drop(&mut self) {
         if self.has_file {
-            // If the node is stopping, its next start clears the folder.
+            // If the node is stopping, the directory is cleared at the next startup.
             let _ = self
                 .background_tasks
                 .send(BackgroundTask::Remove(std::mem::take(&mut self.path)));
@@ -61,7 +61,7 @@ impl Spool {
         }
     }
 
-    /// Takes in the body of a request.
+    /// Spools the body of a request.
     pub async fn of_body(columns: &Columns, call: &mut Call<'_>) -> Result<Spool> {
         let mut spool = Spool::new(columns);
         while let Some(piece) = call
@@ -79,7 +79,7 @@ impl Spool {
         self.stored + self.memory.len() as u64
     }
 
-    /// A hash of all bytes.
+    /// Returns a hash of the content.
     pub fn fingerprint(&self) -> u128 {
         self.hash.digest128()
     }
@@ -93,7 +93,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Adds bytes from async code.
+    /// Appends bytes from async code.
     pub async fn with(mut self, columns: &Columns, bytes: &[u8]) -> Result<Spool> {
         self.hold(bytes)?;
         match self.memory.len() > MEMORY_BYTES {
@@ -107,7 +107,7 @@ impl Spool {
         }
     }
 
-    /// Adds bytes.
+    /// Appends bytes.
     pub fn add(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<()> {
         self.hold(bytes)?;
         if self.memory.len() > MEMORY_BYTES {
@@ -129,7 +129,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Reads as many bytes as there are, up to `length`.
+    /// Reads up to `length` bytes at `offset`.
     pub fn read(&self, disk: &mut dyn Disk, offset: u64, length: usize) -> Result<Vec<u8>> {
         let mut bytes = vec![0; self.len().saturating_sub(offset).min(length as u64) as usize];
         self.read_into(disk, offset, &mut bytes)?;
@@ -153,7 +153,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Reads it as a file that begins at `start`.
+    /// Returns a reader over the content from `start` onwards.
     pub fn reader<'a, 'd>(
         &'a self,
         disk: &'a RefCell<&'d mut dyn Disk>,

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-/// The most bytes from a pipe, which are held in memory so that they can be sent again.
+/// The maximum size of piped input, which is buffered in memory so that the request can be retried.
 const MAX_PIPED_BYTES: u64 = 2 << 30;
 
 /// Import CSV, xlsx, JSON, Parquet or Arrow files into a table, creating it if needed
@@ -61,7 +61,7 @@ pub struct Import {
     idempotency_key: Option<String>,
 }
 
-/// The table for a file, such as `sales_2026` for `Sales 2026.csv.gz`.
+/// Derives a table name from a file name, such as `sales_2026` from `Sales 2026.csv.gz`.
 fn table_of(file: &Path) -> Result<String, Failure> {
     let name = file
         .file_name()
@@ -84,7 +84,7 @@ fn table_of(file: &Path) -> Result<String, Failure> {
     }
 }
 
-/// Rewrites the API's parameters in a message as this command's flags.
+/// Replaces API parameter names in a message with this command's flags.
 fn in_flags(message: &str) -> String {
     let flags = [
         ("dates=", "--dates "),

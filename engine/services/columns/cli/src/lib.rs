@@ -1,4 +1,4 @@
-//! `engine sql`, and the commands of `engine columns` that are more than one operation.
+//! `engine sql`, and the `engine columns` commands that need more than one API operation.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod import;
@@ -19,7 +19,7 @@ use http_body_util::BodyExt;
 use rand_chacha::rand_core::RngCore;
 use std::{io::Write, process::ExitCode, time::Duration};
 
-/// The time that a node may take for a statement.
+/// The timeout for one statement.
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug, Subcommand)]
@@ -40,7 +40,7 @@ fn random(host: &Host) -> u128 {
     u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64())
 }
 
-/// Makes a change that can be sent again: under the user's idempotency key, or one of its own.
+/// Builds a write request that is safe to retry. It carries the user's idempotency key, or a random one.
 fn change(host: &Host, target: String, key: Option<&String>) -> Call {
     let mut call = Call::new(Method::POST, target, Effect::Command);
     call.headers.push((
@@ -62,7 +62,7 @@ fn query(sql: &str, format: &str) -> Call {
     )
 }
 
-/// Asks a query at a node that answers, and writes its rows as they come. Returns the number of their bytes.
+/// Runs a query on a reachable node and streams the result to `out`. Returns the number of bytes written.
 async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u64, Failure> {
     let mut opened = match client.open(call).await {
         Err(error)
@@ -70,7 +70,7 @@ async fn stream(client: &Client, call: &Call, out: &mut impl Write) -> Result<u6
                 .problem_kind()
                 .is_none_or(|kind| kind.status().as_u16() == 503) =>
         {
-            // This waits for a node as all commands do, and leaves the client with it.
+            // Wait for a reachable node with the usual retries. The client then stays on that node.
             client.send(&query("SELECT 1", "csv")).await?;
             client.open(call).await?
         }

@@ -13,7 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The most bytes of an entry of the log.
+/// The maximum size of a Delta log entry.
 const MAX_ENTRY_BYTES: u64 = 256 << 20;
 
 /// Publish a table in Delta Lake format, for Spark, Trino, DuckDB and others

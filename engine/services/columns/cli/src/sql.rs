@@ -14,9 +14,9 @@ use std::{
     process::ExitCode,
 };
 
-/// The most bytes of SQL that are read.
+/// The maximum size of the SQL input.
 const MAX_BYTES: u64 = 16 << 20;
-/// A longer target does not fit into the head of a request.
+/// The maximum length of a request target. A longer one does not fit in the HTTP request head.
 const MAX_TARGET_BYTES: usize = 7000;
 const FORMATS: [&str; 7] = ["table", "csv", "tsv", "json", "jsonl", "arrow", "parquet"];
 
@@ -138,7 +138,7 @@ impl Sql {
     }
 }
 
-/// Standard output, or a file that is made only once there is an answer.
+/// Standard output, or a file that is not created until a response arrives.
 struct Lazy {
     name: Option<String>,
     out: Option<Box<dyn Write>>,

@@ -1,4 +1,4 @@
-//! Converts between SQL's types and those of Arrow and Parquet files that other programs read and write.
+//! Converts between SQL types and the Arrow and Parquet types that other programs read and write.
 
 use holdfast_sql::{
     Array, Builder, Error, ErrorKind, Result, Type, Value, cast,
@@ -17,7 +17,7 @@ pub(crate) fn unreadable(error: impl std::fmt::Display) -> Error {
     ))
 }
 
-/// The type of Arrow for one of SQL. Those that Arrow's readers do not agree on become texts.
+/// Returns the Arrow type for a SQL type. Types that Arrow readers handle inconsistently become text.
 pub(crate) fn arrow_type(ty: Type) -> Of {
     match ty {
         Type::Bool => Of::Boolean,
@@ -73,7 +73,7 @@ pub(crate) fn to_arrow(array: &Array, ty: Type) -> Result<Box<dyn Arrow>> {
     })
 }
 
-/// The type of SQL that holds the values of one of Arrow.
+/// Returns the SQL type that can hold the values of an Arrow type.
 pub(crate) fn sql_type(of: &Of) -> Result<Type> {
     Ok(match of.to_storage() {
         Of::Boolean => Type::Bool,

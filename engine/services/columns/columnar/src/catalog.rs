@@ -1,4 +1,4 @@
-//! All tables, and what transactions do to them.
+//! The catalog of tables, and how transactions are applied to it.
 
 use crate::{
     Done, File, Inserted, Key, Mutant, Seen, Step, Table, Transaction, Version,
@@ -12,21 +12,21 @@ use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc};
 
-/// The time for which an idempotency key is remembered, and the most that are.
+/// The retention time of an idempotency key, and the maximum number of keys retained.
 const KEYS: (i64, usize) = (DAY, 100_000);
 const MAX_TABLES: usize = 10_000;
 
-/// All tables at one point of the log.
+/// A snapshot of all tables at one log index.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Catalog {
     pub(crate) tables: OrdMap<Name, Table>,
     last_id: u64,
     pub(crate) keys: OrdMap<String, (u128, Done)>,
-    /// The keys with their times, the oldest first.
+    /// The idempotency keys with their commit times, oldest first.
     pub(crate) key_times: Vector<(i64, String)>,
 }
 
-/// Finds the files that a transaction names.
+/// Looks up the files that a transaction references.
 pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
 
 fn conflict(name: &Name, what: &str) -> Error {
@@ -36,12 +36,13 @@ fn conflict(name: &Name, what: &str) -> Error {
 }
 
 impl Catalog {
-    /// The tables, by their names.
+    /// Returns the tables, ordered by name.
     pub fn tables(&self) -> impl Iterator<Item = (&Name, &Table)> {
         self.tables.iter()
     }
 
-    /// Finds a table by a name with its schema. Letter case counts only where it tells two tables apart.
+    /// Finds a table by its schema-qualified name. An exact match wins; otherwise a unique case-insensitive match is
+    /// used.
     pub fn find(&self, name: &Name) -> Result<(&Name, &Table)> {
         let is_alike = |one: &str, other: &str| one.to_lowercase() == other.to_lowercase();
         let mut alike = self.tables().filter(|(other, _)| {
@@ -63,7 +64,7 @@ impl Catalog {
             })
     }
 
-    /// The result of the request with this key, if there was one.
+    /// Returns the result of an earlier request with this idempotency key, if any.
     pub fn replay(&self, key: &Key) -> Result<Option<Done>> {
         match self.keys.get(&key.name) {
             Some((fingerprint, _)) if *fingerprint != key.fingerprint => Err(ErrorKind::KeyReused
@@ -94,7 +95,7 @@ impl Catalog {
         }
     }
 
-    /// Carries out a transaction, or changes nothing.
+    /// Applies a transaction atomically. On failure, no table changes.
     pub(crate) fn commit(
         &mut self,
         transaction: &Transaction,
@@ -175,26 +176,26 @@ impl Catalog {
     }
 }
 
-/// A table as a transaction has seen it, and what has happened to it since.
+/// The state of a table in a transaction's snapshot, and the changes committed since.
 struct Base {
     id: u64,
     version: u64,
     next_row: u64,
-    /// The rows that others have added.
+    /// The number of rows that concurrent transactions have added.
     added: u64,
-    /// The versions that the table has before the transaction.
+    /// The oldest and the newest version of the table before the transaction is applied.
     oldest: u64,
     newest: u64,
 }
 
-/// A transaction that is being carried out.
+/// A transaction that is being applied.
 struct Change<'a> {
     catalog: Catalog,
     now: i64,
     files: FindFile<'a>,
     mutant: Option<Mutant>,
     bases: Vec<Base>,
-    /// The tables that have its version.
+    /// The ids of the tables for which this transaction has already created a version.
     begun: BTreeSet<u64>,
 }
 
@@ -211,7 +212,7 @@ impl Change<'_> {
         }
     }
 
-    /// Returns the version of the step's table.
+    /// Applies one step. Returns the new version of its table.
     fn step(&mut self, step: &Step) -> Result<u64> {
         if let Step::Create(name, schema) = step {
             self.catalog.last_id += 1;
@@ -271,7 +272,7 @@ impl Change<'_> {
             Step::Delete(name, ids) => {
                 let mut ids = ids.clone();
                 if let Some(base) = self.bases.iter().find(|base| base.id == table.id) {
-                    // The transaction has numbered its own rows as if nobody else added any.
+                    // The transaction numbered its own rows assuming no concurrent inserts, so shift those ids.
                     if !planted!(self.mutant, OwnRowsNotRenumbered) {
                         ids = ids.raised(base.next_row, base.added);
                     }

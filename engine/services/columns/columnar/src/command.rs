@@ -1,50 +1,51 @@
-//! The entries of the log. They are stored with postcard, so variants are only added at the end.
+//! The log entries. They are encoded with postcard, so new variants must be added at the end.
 
 use crate::{Ids, Schema};
 use holdfast_sql::{FileName, Name, Value};
 use serde::{Deserialize, Serialize};
 
-/// A change of a store.
+/// A command that changes a store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Carries out a transaction, whole or not at all.
+    /// Applies a transaction atomically.
     Commit(Transaction),
-    /// Carries out the transaction whose bytes are the unfinished file of this upload.
+    /// Applies the serialized transaction that this upload holds as its unfinished file.
     CommitUploaded(u128),
-    /// Adds bytes to an upload, which holds what is too large for one command. No query sees them before a transaction names them.
+    /// Appends a chunk to an upload, which holds data too large for one command. The data is invisible to queries until
+    /// a transaction references it.
     Upload {
-        /// A random number that names the upload.
+        /// The random id of the upload.
         upload: u128,
-        /// The number of bytes that the upload had before. A piece that comes again is ignored.
+        /// The offset of this chunk in the upload. A duplicate chunk is ignored.
         offset: u64,
         /// The next bytes of a file.
         bytes: Vec<u8>,
-        /// True if they are the last of a Parquet file.
+        /// Whether this is the last chunk of a Parquet file.
         ends_file: bool,
     },
-    /// Drops uploads.
+    /// Discards uploads.
     Abandon(Vec<u128>),
-    /// Lets time pass, so that old versions and uploads end.
+    /// Advances time, so that old versions and uploads expire.
     Tick,
 }
 
-/// Changes that belong together.
+/// A set of changes that are applied atomically.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Transaction {
-    /// Names it, so that it is carried out once however often it is sent.
+    /// The idempotency key, which ensures that a retried transaction is applied only once.
     pub key: Option<Key>,
-    /// The tables that it changes, as it has seen them.
+    /// The tables that it changes, as they were in its snapshot.
     pub seen: Vec<Seen>,
-    /// The changes, in their order.
+    /// The changes, in order.
     pub steps: Vec<Step>,
-    /// The uploads with its files. They end with it.
+    /// The uploads that hold its files. They are removed when it is applied.
     pub uploads: Vec<u128>,
-    /// The number of rows that its client is told of.
+    /// The row count to report to the client.
     pub rows: u64,
 }
 
 impl Transaction {
-    /// Tells which tables it changes in which way, such as `create a, insert a`.
+    /// Returns a summary of the changes to each table, such as `create a, insert a`.
     pub fn summary(&self) -> String {
         let told = |step: &Step| match step {
             Step::Create(name, _) => format!("create {name}"),
@@ -63,44 +64,44 @@ impl Transaction {
 /// An idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Key {
-    /// The client's name for the request.
+    /// The key that the client chose.
     pub name: String,
     /// A hash of the request.
     pub fingerprint: u128,
 }
 
-/// A name, and the table that had it when a transaction first used it.
+/// A table name, and the table it referred to when a transaction first used it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
-    /// The name.
+    /// The table name.
     pub name: Name,
-    /// The table's id, its version and the number of its next row.
+    /// The table's id, version and next row id, or `None` if the table did not exist.
     pub table: Option<(u64, u64, u64)>,
 }
 
-/// One change of a table.
+/// One change to a table.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Step {
-    /// Creates it.
+    /// Creates the table.
     Create(Name, Schema),
-    /// Drops it with all its versions.
+    /// Drops the table and all its versions.
     Drop(Name),
-    /// Renames it.
+    /// Renames the table.
     Rename(Name, Name),
-    /// Gives it other columns or another history.
+    /// Replaces the table's schema: its columns or its history retention.
     Redefine(Name, Schema),
-    /// Adds rows.
+    /// Inserts rows.
     Insert(Name, Inserted),
-    /// Deletes rows that it has.
+    /// Deletes existing rows.
     Delete(Name, Ids),
 }
 
 /// New rows, with a value for each column of the table.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Inserted {
-    /// A few, row by row.
+    /// A small number of rows, stored inline.
     Rows(Vec<Vec<Value>>),
-    /// A file of one of the transaction's uploads.
+    /// A file in one of the transaction's uploads.
     File(FileName),
 }
 
@@ -111,12 +112,12 @@ pub struct Done {
     pub version: u64,
     /// See [`Transaction::rows`].
     pub rows: u64,
-    /// True if the key was known, so that this is the result of an earlier request.
+    /// Whether the idempotency key was already used, so that this is the result of an earlier request.
     pub is_replayed: bool,
 }
 
 impl Step {
-    /// The names that it uses.
+    /// Returns the table names that the step uses.
     pub(crate) fn names(&self) -> Vec<&Name> {
         match self {
             Step::Rename(old, new) => vec![old, new],

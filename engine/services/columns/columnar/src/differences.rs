@@ -1,9 +1,9 @@
-//! Reads Parquet's `DELTA_BINARY_PACKED`, in which most keys and amounts are written. The general reader of polars would take a third of
-//! the time of a join.
+//! Decodes Parquet's `DELTA_BINARY_PACKED`, the encoding of most keys and amounts. The generic Polars reader would
+//! account for a third of the run time of a join.
 
 use polars_parquet::parquet::encoding::{bitpacked::Unpackable, uleb128, zigzag_leb128};
 
-/// The differences that are unpacked at once.
+/// The number of deltas that are unpacked at once.
 const PACK: usize = 64;
 
 fn read<T>(bytes: &mut &[u8], decode: fn(&[u8]) -> (T, usize)) -> Option<T> {
@@ -11,7 +11,7 @@ fn read<T>(bytes: &mut &[u8], decode: fn(&[u8]) -> (T, usize)) -> Option<T> {
     bytes.split_off(..length).map(|_| number)
 }
 
-/// Returns the numbers of a page without nulls, if it has `count` of them in blocks of one miniblock.
+/// Decodes a page without nulls. Returns `None` unless it has `count` values and one miniblock per block.
 pub(crate) fn decode(mut bytes: &[u8], count: usize) -> Option<Vec<i64>> {
     let bytes = &mut bytes;
     let block = read(bytes, uleb128::decode)? as usize;

@@ -2,7 +2,7 @@ use crate::{Catalog, File, Inserted, Key, Step, Transaction};
 use holdfast_sql::{Name, Result};
 use std::sync::Arc;
 
-/// A transaction that is not yet committed. It sees its own changes, and nobody else does.
+/// An uncommitted transaction. Its changes are visible only to itself.
 #[derive(Clone, Debug, Default)]
 pub struct Draft {
     catalog: Catalog,
@@ -10,7 +10,7 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Begins with these tables.
+    /// Starts a transaction on a snapshot of the catalog.
     pub fn new(catalog: Catalog) -> Draft {
         Draft {
             catalog,
@@ -18,27 +18,27 @@ impl Draft {
         }
     }
 
-    /// The tables with its changes.
+    /// Returns the catalog, including the uncommitted changes.
     pub fn catalog(&self) -> &Catalog {
         &self.catalog
     }
 
-    /// True if it has changed nothing.
+    /// Returns whether the transaction has made no changes.
     pub fn is_empty(&self) -> bool {
         self.transaction.steps.is_empty()
     }
 
-    /// True if it has changed the table of this name, so that a newer state would not show in it.
+    /// Returns whether the transaction has changed this table. Such a table is not refreshed from a newer snapshot.
     pub fn has_changed(&self, name: &Name) -> bool {
         self.transaction.seen.iter().any(|seen| seen.name == *name)
     }
 
-    /// The uploads that wait for it.
+    /// Returns the uploads that the transaction references.
     pub fn uploads(&self) -> &[u128] {
         &self.transaction.uploads
     }
 
-    /// The memory of the rows that it holds.
+    /// Returns the estimated memory used by the transaction's buffered rows.
     pub fn size(&self) -> usize {
         let tables = self.transaction.seen.iter().filter_map(|seen| {
             self.catalog
@@ -53,13 +53,13 @@ impl Draft {
                 .rev()
                 .take_while(move |part| part.ids.end > first)
         });
-        // The steps have the rows once more, as values.
+        // The steps hold a second copy of the rows, as values.
         own.filter(|part| part.file().is_none())
             .map(|part| 4 * part.size())
             .sum()
     }
 
-    /// Takes a newer state of the tables that it has not changed.
+    /// Switches to a newer snapshot for the tables that the transaction has not changed.
     pub fn refresh(&mut self, mut newer: Catalog) {
         for seen in &self.transaction.seen {
             match self.catalog.tables.get(&seen.name) {
@@ -70,7 +70,7 @@ impl Draft {
         self.catalog = newer;
     }
 
-    /// Adds a step, unless it fails.
+    /// Applies a step and adds it to the transaction. A failed step is not added.
     pub fn step(&mut self, step: Step) -> Result<()> {
         self.step_with(step, None)
     }
@@ -115,7 +115,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Returns the transaction to commit. Its client is told of so many rows.
+    /// Returns the transaction to commit. `rows` is the row count to report to the client.
     pub fn finish(self, key: Option<Key>, rows: u64) -> Transaction {
         Transaction {
             key,

@@ -1,4 +1,4 @@
-//! Parquet and Arrow files of other programs.
+//! Import and export of Parquet and Arrow files.
 
 use crate::{
     arrow::{arrow_type, from_arrow, sql_type, to_arrow, unreadable},
@@ -24,7 +24,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// The rows, and the bytes in memory, at which a row group is written.
+/// The row count and the in-memory size in bytes at which a row group is flushed.
 const GROUP: (usize, usize) = (1 << 17, 16 << 20);
 
 /// A binary format.
@@ -39,7 +39,7 @@ pub enum Exchange {
 }
 
 impl Exchange {
-    /// Tells the format by the first bytes of a file.
+    /// Detects the format from the first bytes of a file.
     pub fn of(begin: &[u8]) -> Option<Exchange> {
         let marks = [
             (&b"PAR1"[..], Exchange::Parquet),
@@ -53,12 +53,12 @@ impl Exchange {
     }
 }
 
-/// Says what becomes of the lists and structures of a Parquet file.
+/// The handling of list and struct columns in a Parquet file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nested {
-    /// The file is refused.
+    /// Reject the file.
     Refuse,
-    /// They are read as JSON.
+    /// Read them as JSON.
     AsJson,
 }
 
@@ -92,10 +92,10 @@ fn misfit() -> holdfast_sql::Error {
 /// The batches of a file.
 pub type Batches<'a> = Box<dyn Iterator<Item = Result<Batch>> + 'a>;
 
-/// Opens a file, and returns its columns and its rows. A row group is read as a whole, within the budget.
+/// Opens a file and returns its columns and rows. Each row group is read whole, within the memory budget.
 ///
 /// # Panics
-/// Polars panics at some malformed files.
+/// Polars panics on some malformed files.
 pub fn import<'a>(
     format: Exchange,
     mut file: impl Read + Seek + 'a,
@@ -205,10 +205,10 @@ pub fn import_parquet<'a>(
     Ok((fields, Box::new(batches)))
 }
 
-/// Returns a column as its pages hold it.
+/// Returns the field with the type that is stored in its pages.
 fn as_stored(written: &datatypes::Field, field: &Field) -> datatypes::Field {
     let mut written = written.clone();
-    // The pages have the values themselves, whatever the writer had in memory.
+    // The pages decode to plain values, even if the writer held a dictionary array in memory.
     if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {
         (written.dtype, written.metadata) = (
             if field.ty.is_string() {
@@ -219,14 +219,14 @@ fn as_stored(written: &datatypes::Field, field: &Field) -> datatypes::Field {
             None,
         );
     }
-    // Parquet has no times in seconds.
+    // Parquet has no time type with a unit of seconds.
     if let datatypes::ArrowDataType::Time32(unit) = &mut written.dtype {
         *unit = datatypes::TimeUnit::Millisecond;
     }
     written
 }
 
-/// Bytes that a writer of polars owns, and that are taken from it as they come.
+/// A buffer shared with a Polars writer, so that the output can be drained as it is written.
 #[derive(Clone, Default)]
 struct Shared(Arc<Mutex<Vec<u8>>>);
 
@@ -249,7 +249,7 @@ enum Writer {
     File(write::FileWriter<Shared>),
 }
 
-/// Writes a file piece by piece.
+/// A streaming file writer.
 pub struct Exporter {
     fields: Vec<Field>,
     schema: Arc<ArrowSchema>,
@@ -259,7 +259,7 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    /// Begins a file with these columns, whose names differ.
+    /// Starts a file with these columns, whose names must be unique.
     pub fn new(format: Exchange, fields: &[Field]) -> Result<Exporter> {
         let schema: ArrowSchema = fields
             .iter()
@@ -299,7 +299,7 @@ impl Exporter {
         })
     }
 
-    /// Adds rows, or ends the file. Returns its next bytes.
+    /// Adds a batch, or finishes the file if given `None`. Returns the next bytes of the file.
     pub fn write(&mut self, batch: Option<&Batch>) -> Result<Vec<u8>> {
         self.waiting
             .extend(batch.map(|batch| batch.clone().compact()));

@@ -1,4 +1,4 @@
-//! The Parquet files of tables.
+//! The Parquet files that store tables.
 
 use crate::{Mutant, arrow::unreadable, differences};
 use data_encoding::BASE64;
@@ -29,25 +29,25 @@ use polars_parquet::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::Cursor, ops::Range, path::Path};
 
-/// The key in a file's metadata for what Parquet has no place for.
+/// The key of the metadata entry that holds information for which Parquet has no field.
 const NOTE: &str = "holdfast";
-/// The most bytes of a text in a zone map.
+/// The maximum length of a text bound in a zone map, in bytes.
 const BOUND_BYTES: usize = 32;
-/// The most memory of a row group whose rows are long.
+/// The maximum in-memory size of a row group, which applies when rows are wide.
 const GROUP_BYTES: usize = 32 << 20;
-/// A wide number in a file.
+/// The type of a 128-bit number in a file.
 const WIDE: ArrowDataType = ArrowDataType::Decimal(38, 0);
 
-/// The facts of a file that a query needs before it reads.
+/// The file metadata that a query needs before it reads any rows.
 #[derive(Debug)]
 pub struct File {
     pub(crate) name: FileName,
     pub(crate) rows: u64,
-    /// The memory that all its rows take.
+    /// The in-memory size of all its rows.
     pub(crate) size: usize,
     columns: Vec<(u32, Field, Descriptor)>,
     pub(crate) groups: Vec<Group>,
-    /// The reason why these facts could not be read.
+    /// The error, if the metadata could not be read.
     pub(crate) damage: Option<String>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Chunk {
 struct Note {
     size: usize,
     columns: Vec<(u32, Form)>,
-    /// For each row group, for each column.
+    /// The zone maps, indexed by row group and then by column.
     zones: Vec<Vec<Zone>>,
 }
 
@@ -110,7 +110,7 @@ impl Form {
     }
 }
 
-/// The zone map of an array. Long texts are cut, and the upper bound is then raised.
+/// Returns the zone map of an array. Long text bounds are truncated, and the upper bound is then rounded up.
 pub(crate) fn zone_of(array: &Array, mutant: Option<Mutant>) -> Zone {
     let mut zone = Zone::of(array);
     if let Value::Text(least) = &mut zone.least {
@@ -141,7 +141,8 @@ pub(crate) fn zone_of(array: &Array, mutant: Option<Mutant>) -> Zone {
     zone
 }
 
-/// Chooses by a sample how a chunk is written. Numbers are only packed into fewer bits, so that they are quick to read.
+/// Chooses the encoding of a column chunk from a sample. Integers are bit-packed but not compressed, so that they are
+/// fast to read.
 fn encoding_of(array: &Array, zone: &Zone) -> (Encoding, CompressionOptions) {
     let zstd = CompressionOptions::Zstd(ZstdLevel::try_new(1).ok());
     let repeats = || {
@@ -157,7 +158,7 @@ fn encoding_of(array: &Array, zone: &Zone) -> (Encoding, CompressionOptions) {
         {
             (Encoding::RleDictionary, CompressionOptions::Uncompressed)
         }
-        // The differences of larger numbers could need more than 64 bits.
+        // With a wider range, the deltas could need more than 64 bits.
         Array::Int(_) if zone.most.int() - zone.least.int() < 1 << 62 => (
             Encoding::DeltaBinaryPacked,
             CompressionOptions::Uncompressed,
@@ -167,7 +168,7 @@ fn encoding_of(array: &Array, zone: &Zone) -> (Encoding, CompressionOptions) {
     }
 }
 
-/// Writes rows as a file. Each column has its id.
+/// Encodes rows as a Parquet file. `ids` holds the id of each column.
 pub(crate) fn encode(
     ids: &[u32],
     batch: &Batch,
@@ -262,7 +263,7 @@ pub(crate) fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor
     BasicDecompressor::new(pages, Vec::new())
 }
 
-/// Decodes a chunk of a part, if it is one page of differences.
+/// Decodes a column chunk if it consists of a single delta-encoded page.
 fn decode_differences(bytes: Buffer<u8>, chunk: PageMetaData) -> Option<Array> {
     let mut pages = pages(bytes, chunk);
     let page = pages.next()?.ok()?.decompress(&mut pages).ok()?;
@@ -362,7 +363,7 @@ impl File {
         })
     }
 
-    /// Stands in for a file that cannot be opened, so that only its table fails.
+    /// Creates a placeholder for a file that cannot be opened, so that only its table is affected.
     pub(crate) fn damaged(name: FileName, rows: u64, damage: String) -> File {
         File {
             name,
@@ -429,12 +430,12 @@ pub struct DiskFiles<'a> {
     /// The disk.
     pub disk: &'a mut dyn Disk,
     directory: &'a Path,
-    /// The last failure, which tells the file if one is damaged.
+    /// The last error. If a file is corrupt, it identifies that file.
     pub failure: Option<SegmentsError>,
 }
 
 impl<'a> DiskFiles<'a> {
-    /// Reads from the store in this folder.
+    /// Creates a reader for the store in this directory.
     pub fn new(disk: &'a mut dyn Disk, directory: &'a Path) -> DiskFiles<'a> {
         DiskFiles {
             disk,

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// A set of row numbers, as sorted ranges that do not touch.
+/// A set of row ids, stored as sorted ranges that are neither overlapping nor adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ids(Vec<Range<u64>>);
 
@@ -46,7 +46,7 @@ impl Ids {
             .is_some_and(|range| range.start <= id)
     }
 
-    /// The parts that lie within a range.
+    /// Returns the ranges, clipped to `bounds`.
     pub(crate) fn within(&self, bounds: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
         let from = &self.0[self.0.partition_point(|range| range.end <= bounds.start)..];
         from.iter()
@@ -73,7 +73,7 @@ impl Ids {
         kept.into_iter().collect()
     }
 
-    /// Raises the numbers from `first` on.
+    /// Adds `by` to every id from `first` onwards.
     pub(crate) fn raised(&self, first: u64, by: u64) -> Ids {
         self.within(0..first)
             .chain(

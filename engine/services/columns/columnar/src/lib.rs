@@ -1,12 +1,13 @@
-//! Tables in Parquet files, with versions.
+//! Versioned tables stored in Parquet files.
 //!
-//! - A [`Store`] applies [`Command`]s and keeps the result in segments. Its [`Catalog`] is a value: a copy costs nothing, never changes,
-//!   and keeps its files on the disk.
-//! - A [`Draft`] gathers the steps of a transaction on such a copy, and a [`Packer`] turns many rows into files for it.
-//! - Each row has a number that never changes. A version is the rows below some number, less those deleted until then. So every
-//!   replica can [`Merge`] its files when it likes.
+//! - A [`Store`] applies [`Command`]s and persists the result in segments. Its [`Catalog`] is a value: a copy is a
+//!   cheap, immutable snapshot that keeps its files on disk.
+//! - A [`Draft`] collects the steps of a transaction on such a snapshot, and a [`Packer`] encodes large inserts as
+//!   files for it.
+//! - Each row has a permanent, sequential id. A version consists of the rows below some id, minus those deleted up to
+//!   that version. Each replica can therefore [`Merge`] its files independently.
 //!
-//! `README.md` beside this crate describes the files.
+//! This crate's `README.md` describes the file format.
 
 mod arrow;
 mod catalog;

@@ -1,4 +1,4 @@
-//! Joins neighbouring parts into one sorted file, and drops the rows and columns that no version has.
+//! Merges adjacent parts into one sorted file, and drops the rows and columns that no retained version uses.
 
 use crate::{
     Catalog, Column, Ids, Mutant, Sizes, Table,
@@ -10,16 +10,16 @@ use holdfast_planted::planted;
 use holdfast_sql::{Batch, Files, Result, Rows};
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
-/// Says how readily files are written anew.
+/// The policy that decides when files are rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urge {
-    /// When that saves enough. A row is then written a few times in all.
+    /// Merge when the gain is large enough. Each row is then rewritten only a few times in total.
     Usual,
-    /// Whenever it saves anything, for the table with this id.
+    /// Merge the table with this id whenever there is any gain.
     Optimize(u64),
 }
 
-/// A merge that is planned. It runs beside the store, and keeps its files on the disk.
+/// A planned merge. It runs concurrently with the store, and keeps its input files on disk.
 #[derive(Debug)]
 pub struct Merge {
     table: u64,
@@ -37,7 +37,7 @@ pub struct Merged {
     pub(crate) table: u64,
     pub(crate) parts: Vec<Part>,
     pub(crate) dropped: Arc<Ids>,
-    /// `None` if no row is left.
+    /// The new file, or `None` if no rows remain.
     pub(crate) file: Option<Vec<u8>>,
 }
 
@@ -124,7 +124,7 @@ impl Merge {
     }
 }
 
-/// The places of the parts that are to be merged next.
+/// Returns the index range of the parts to merge next.
 fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
     let (dropped, is_eager) = (table.deleted(table.versions[0].number), urge != Urge::Usual);
     let files: Vec<_> = table
@@ -139,7 +139,7 @@ fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
             if total > sizes.part_bytes {
                 break;
             }
-            // The largest part must at least grow by half, or it would be written again and again.
+            // The largest part must grow by at least half, to limit write amplification.
             let pays =
                 largest * 3 <= total * 2 && (count >= sizes.fan || total * 2 > sizes.part_bytes);
             best = if pays || is_eager && count > 1 {

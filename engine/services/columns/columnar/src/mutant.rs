@@ -1,38 +1,38 @@
 /// A planted bug. It exists only in builds with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// Zone maps leave NaN out, although it is the largest number.
+    /// Zone maps omit NaN, although it sorts above all other numbers.
     ZoneWithoutNan,
-    /// The upper bound of long texts is cut off and not raised.
+    /// The upper bound of long text values is truncated but not rounded up.
     ZoneCutShort,
-    /// Zone maps do not say that there are nulls.
+    /// Zone maps do not record the presence of nulls.
     ZoneWithoutNulls,
-    /// A merge drops deleted rows that earlier versions still have.
+    /// A merge drops deleted rows that are still visible in earlier versions.
     HistoryMergedAway,
-    /// A merge forgets all deletions in its parts, also those that came while it ran.
+    /// A merge clears all deletions in its parts, including those committed while it ran.
     DeleteLostInMerge,
-    /// Rows in memory are not written when the store is saved.
+    /// Buffered rows are not flushed when the store is saved.
     BufferNotSaved,
     /// Idempotency keys are not saved.
     KeysNotSaved,
-    /// A piece of an upload that comes again is added again.
+    /// A duplicate upload chunk is appended again.
     PieceTakenTwice,
-    /// The steps of a transaction before one that fails stay.
+    /// The steps before a failed step of a transaction are not rolled back.
     HalfCommitted,
     /// Two transactions may delete the same row.
     ConflictIgnored,
     /// Files are removed while a query reads them.
     ReadersIgnored,
-    /// A new column gets the id of one that was dropped.
+    /// A new column reuses the id of a dropped column.
     ColumnIdReused,
-    /// A transaction's deletions of its own rows keep the numbers that these had in its draft.
+    /// When a transaction deletes rows that it inserted, the row ids from its draft are not renumbered.
     OwnRowsNotRenumbered,
-    /// A node answers from what it has, without asking the cluster.
+    /// A node serves reads from its local state without checking that it is up to date.
     StaleRead,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 14] = {
         use Mutant::*;
         [
@@ -53,7 +53,7 @@ impl Mutant {
         ]
     };
 
-    /// True if this bug is the one that was planted.
+    /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

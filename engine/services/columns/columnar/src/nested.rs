@@ -1,4 +1,4 @@
-//! Reads the lists and structures of Parquet files as JSON.
+//! Reads the list and struct columns of Parquet files as JSON.
 
 use crate::{
     arrow::{from_arrow, sql_type, unreadable},
@@ -21,7 +21,7 @@ pub(crate) fn is_nested(of: &Of) -> bool {
     )
 }
 
-/// Decodes a nested column from as many chunks as it has leaves.
+/// Decodes a nested column, consuming one column chunk per leaf.
 pub(crate) fn decode<'a>(
     field: &Field,
     chunks: impl Iterator<Item = Result<(&'a ColumnChunkMetadata, Vec<u8>)>>,
@@ -91,7 +91,7 @@ fn write_nested(array: &dyn Arrow, row: usize, out: &mut Vec<u8>) -> Result<()> 
     Ok(())
 }
 
-/// Writes a value. JSON has no NaN and no infinity, so they become null and a number beyond all floats.
+/// Writes a value. JSON has no NaN or infinity, so NaN becomes null and infinity a number that overflows any float.
 fn write_value(value: &Value, ty: Type, out: &mut Vec<u8>) {
     match value {
         Value::Null => out.extend(b"null"),

@@ -2,7 +2,8 @@ use crate::{Mutant, Schema, Sizes, file::encode};
 use holdfast_sql::{Batch, Result, sorted_order};
 use std::sync::Arc;
 
-/// Turns the rows of a large insert into sorted files. The node that takes the insert does this once, for all replicas.
+/// Encodes the rows of a large insert as sorted files. The node that receives the insert does this once, for all
+/// replicas.
 #[derive(Debug)]
 pub struct Packer {
     schema: Arc<Schema>,
@@ -13,7 +14,7 @@ pub struct Packer {
 }
 
 impl Packer {
-    /// Begins to pack rows that have all columns of a table.
+    /// Creates a packer for rows that have all columns of a table.
     pub fn new(schema: Arc<Schema>, sizes: Sizes, mutant: Option<Mutant>) -> Packer {
         Packer {
             schema,
@@ -24,12 +25,12 @@ impl Packer {
         }
     }
 
-    /// The memory of the rows that are in no file yet.
+    /// Returns the memory used by the buffered rows.
     pub fn size(&self) -> usize {
         self.size
     }
 
-    /// Adds rows. Returns a file when there are enough.
+    /// Adds rows. Returns a file once enough rows are buffered.
     pub fn push(&mut self, batch: Batch) -> Result<Option<Vec<u8>>> {
         self.size += batch.size();
         self.batches.push(batch);
@@ -40,7 +41,7 @@ impl Packer {
         }
     }
 
-    /// Takes the rows that are in no file yet.
+    /// Takes the buffered rows.
     pub fn rows(&mut self) -> Option<Batch> {
         self.size = 0;
         Some(std::mem::take(&mut self.batches))
@@ -49,7 +50,7 @@ impl Packer {
             .filter(|batch| batch.rows > 0)
     }
 
-    /// Takes them as a file.
+    /// Takes the buffered rows, encoded as a file.
     pub fn file(&mut self) -> Result<Option<Vec<u8>>> {
         let ids: Vec<u32> = self.schema.columns.iter().map(|column| column.id).collect();
         self.rows()

@@ -1,4 +1,4 @@
-//! The tables of one replica, on its disk.
+//! The on-disk tables of one replica.
 
 use crate::{
     Catalog, Command, DiskFiles, Done, File, Merge, Merged, Mutant, Transaction,
@@ -18,21 +18,21 @@ use std::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The note of a manifest, which names the format of its last segment.
+/// The manifest note that identifies the format of the last segment.
 const FORMAT: &[u8] = b"HFCOLUM1";
-/// An upload ends when it has got nothing for so long.
+/// An upload expires after this long without a new chunk.
 const UPLOAD_TIMEOUT: i64 = 6 * HOUR;
 
 type Result<T> = std::result::Result<T, SegmentsError>;
 
-/// The sizes of files.
+/// Size limits for files and buffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sizes {
-    /// The memory that the rows of a full file take. They are sorted and merged in memory.
+    /// The in-memory size of the rows of a full file. Rows are sorted and merged in memory.
     pub part_bytes: usize,
-    /// The memory for new rows of all tables, before they are written as files.
+    /// The size of the write buffer that holds new rows of all tables until they are flushed to files.
     pub buffer_bytes: usize,
-    /// The most rows of a row group, which is what zone maps can skip.
+    /// The maximum number of rows in a row group, the unit that zone maps can skip.
     pub group_rows: usize,
     /// The number of small files that are merged at once.
     pub fan: usize,
@@ -52,13 +52,13 @@ impl Default for Sizes {
 /// The settings of a store.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// Its folder.
+    /// The data directory.
     pub directory: PathBuf,
-    /// A number that all replicas of these tables share, and no others.
+    /// An id that is shared by all replicas of these tables and unique to them.
     pub identity: u64,
-    /// The sizes of its files.
+    /// The size limits.
     pub sizes: Sizes,
-    /// True if a damaged file is an error at the start. Otherwise only its table fails.
+    /// Whether a corrupt file is an error at startup. Otherwise, only its table is unavailable.
     pub mends: bool,
     /// A planted bug.
     pub mutant: Option<Mutant>,
@@ -66,11 +66,11 @@ pub struct StoreOptions {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Upload {
-    /// The time of its last piece.
+    /// The time at which the last chunk arrived.
     time: i64,
     received: u64,
     unfinished: Vec<u8>,
-    /// With their rows, which a damaged file would not tell.
+    /// The finished files with their row counts, which cannot be read from a corrupt file.
     names: Vec<(FileName, u64)>,
     #[serde(skip)]
     files: Vec<Arc<File>>,
@@ -81,12 +81,12 @@ struct Upload {
 struct Saved {
     applied: u64,
     catalog: Catalog,
-    /// For each table.
+    /// The row id range and file of each part, per table.
     parts: Vec<Vec<(Range<u64>, FileName)>>,
     uploads: BTreeMap<u128, Upload>,
 }
 
-/// The tables of one replica. The log has the commands that came after the last [`save`](Store::save).
+/// The tables of one replica. Commands after the last [`save`](Store::save) are durable only in the log.
 #[derive(Debug)]
 pub struct Store {
     options: StoreOptions,
@@ -94,15 +94,15 @@ pub struct Store {
     applied: u64,
     catalog: Catalog,
     uploads: BTreeMap<u128, Upload>,
-    /// The files that may be in use. One stays on the disk as long as anybody has it.
+    /// The files that may be in use. A file stays on disk as long as it is referenced.
     files: BTreeMap<FileName, Weak<File>>,
-    /// The bytes of commands that have brought rows into memory.
+    /// The total size of the commands that have added rows to the write buffer.
     buffered: usize,
     is_saved: bool,
 }
 
 impl Store {
-    /// Opens the tables as they were saved last.
+    /// Opens the store in its last saved state.
     pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store> {
         let segments = Segments::open(
             disk,
@@ -171,7 +171,7 @@ impl Store {
         Ok(())
     }
 
-    /// Opens a file, unless it is open. If it is damaged, it is taken to have so many rows.
+    /// Opens a file, unless it is already open. A corrupt file is assumed to have `rows` rows.
     fn file(&mut self, disk: &mut dyn Disk, name: FileName, rows: u64) -> Result<Arc<File>> {
         if let Some(file) = self.files.get(&name).and_then(Weak::upgrade) {
             return Ok(file);
@@ -204,29 +204,29 @@ impl Store {
         self.file(disk, FileName { hash, length }, 0)
     }
 
-    /// The index of the last command.
+    /// Returns the index of the last applied command.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// The tables as they are now.
+    /// Returns the current catalog.
     pub fn catalog(&self) -> &Catalog {
         &self.catalog
     }
 
-    /// Its segments.
+    /// Returns the segment store.
     pub fn segments(&mut self) -> &mut Segments {
         &mut self.segments
     }
 
-    /// The finished files of an upload.
+    /// Returns the finished files of an upload.
     pub fn uploaded(&self, upload: u128) -> Vec<Arc<File>> {
         self.uploads
             .get(&upload)
             .map_or(Vec::new(), |upload| upload.files.clone())
     }
 
-    /// The time at which a [`Command::Tick`] would free space.
+    /// Returns the earliest time at which a [`Command::Tick`] would free space.
     pub fn next_expiry(&self) -> Option<i64> {
         self.catalog
             .tables
@@ -240,7 +240,7 @@ impl Store {
             .min()
     }
 
-    /// The bytes of the files that the next [`save`](Store::save) would remove.
+    /// Returns the total size of the files that the next [`save`](Store::save) would remove.
     pub fn obsolete_bytes(&self) -> u64 {
         self.files
             .iter()
@@ -249,7 +249,7 @@ impl Store {
             .sum()
     }
 
-    /// True if files that no table has any more are still being read.
+    /// Returns whether any file that no longer belongs to a table is still being read.
     pub fn has_readers_of_old_files(&self) -> bool {
         let own = self
             .catalog
@@ -264,7 +264,8 @@ impl Store {
             .any(|(name, file)| file.strong_count() > 0 && !own.contains(name))
     }
 
-    /// Carries out the command with this index and time. The outer error is one of the disk, and the inner one a rejection.
+    /// Applies the command with this index and time. The outer error is a storage failure; the inner one is a rejected
+    /// command.
     pub fn apply(
         &mut self,
         disk: &mut dyn Disk,
@@ -272,7 +273,7 @@ impl Store {
         now: i64,
         payload: &[u8],
     ) -> Result<sql::Result<Done>> {
-        // To skip it would make this replica differ from the others.
+        // Skipping the command would make this replica diverge from the others.
         let command = postcard::from_bytes(payload).map_err(|_| {
             std::io::Error::other(format!(
                 "entry {index} contains a command from a newer version: upgrade this node"
@@ -344,7 +345,7 @@ impl Store {
         )
     }
 
-    /// Writes the rows in memory as files.
+    /// Flushes the buffered rows to files.
     pub fn flush(&mut self, disk: &mut dyn Disk) -> Result<()> {
         let mut merges = Vec::new();
         for table in self.catalog.tables.values() {
@@ -375,7 +376,7 @@ impl Store {
         Ok(())
     }
 
-    /// Puts the result of a merge in the place of its parts, unless they are gone.
+    /// Replaces the input parts of a merge with its result, unless they no longer exist.
     pub fn finish_merge(&mut self, disk: &mut dyn Disk, merged: Merged) -> Result<()> {
         let Some((name, table)) = self
             .catalog
@@ -429,7 +430,7 @@ impl Store {
         Ok(())
     }
 
-    /// Makes everything durable, and removes the files that nobody has.
+    /// Makes all state durable, and removes unreferenced files.
     pub fn save(&mut self, disk: &mut dyn Disk) -> Result<()> {
         if self.is_saved && self.obsolete_bytes() == 0 {
             return Ok(());
@@ -478,7 +479,7 @@ impl Store {
         self.publish(disk, last)
     }
 
-    /// Commits the files in use, and the segment that says what they are.
+    /// Commits a manifest of the files in use and the segment that describes them.
     fn publish(&mut self, disk: &mut dyn Disk, last: Segment) -> Result<()> {
         let mut manifest = Manifest {
             segments: self.files.keys().copied().map(segment_of).collect(),
@@ -493,7 +494,7 @@ impl Store {
         Ok(())
     }
 
-    /// Gives up everything for another replica's version, whose segments were copied here.
+    /// Replaces all state with another replica's snapshot, whose segments have already been copied here.
     pub fn replace(&mut self, disk: &mut dyn Disk, manifest: &Manifest) -> Result<()> {
         self.load(disk, manifest)?;
         manifest
@@ -504,7 +505,8 @@ impl Store {
         self.save(disk)
     }
 
-    /// A hash of all tables. Replicas that have applied the same commands have the same, whatever their files are.
+    /// Returns a hash of all tables. It is equal on replicas that have applied the same commands, regardless of their
+    /// file layout.
     pub fn digest(&self, files: &mut DiskFiles<'_>) -> sql::Result<u64> {
         fn hash(value: &impl Serialize) -> u64 {
             xxh3_64(&postcard::to_stdvec(value).expect("values encode"))

@@ -1,4 +1,4 @@
-//! A table: its versions, which all replicas share, and the parts in which this one keeps its rows.
+//! A table: its versions, which are the same on all replicas, and the parts in which this replica stores its rows.
 
 use crate::{File, Ids, Mutant, file::zone_of};
 use holdfast_planted::planted;
@@ -11,25 +11,25 @@ use imbl::Vector;
 use serde::{Deserialize, Serialize};
 use std::{ops::Range, sync::Arc};
 
-/// The most versions of a table that are kept, however young they are.
+/// The maximum number of retained versions of a table, regardless of their age.
 const MAX_VERSIONS: usize = 100_000;
-/// The most columns of a table.
+/// The maximum number of columns in a table.
 const MAX_COLUMNS: usize = 1600;
-/// The most rows of a part in memory.
+/// The maximum number of rows in an in-memory part.
 const MAX_BUFFERED_ROWS: usize = 1 << 16;
-/// The id of the column with the numbers of rows.
+/// The id of the hidden row id column.
 pub(crate) const ROW: u32 = 0;
 
 /// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Column {
-    /// Names it in files, so that it can be renamed.
+    /// The id that identifies the column in files, so that it can be renamed.
     pub id: u32,
     /// Its name and type.
     pub field: Field,
-    /// The SQL for its value in new rows that give none.
+    /// The SQL expression for the default value in new rows.
     pub default: Option<String>,
-    /// Its value in the rows that are older than the column.
+    /// The value in rows that were inserted before the column was added.
     pub missing: Value,
 }
 
@@ -40,7 +40,7 @@ pub struct Schema {
     pub columns: Vec<Column>,
     /// The ids of the columns by which each file is sorted.
     pub sort_by: Vec<u32>,
-    /// The microseconds for which a version is kept after the next one was made.
+    /// The time for which a version is retained after it is superseded, in microseconds.
     pub history: i64,
     last_id: u32,
 }
@@ -57,10 +57,10 @@ impl Default for Schema {
 }
 
 impl Schema {
-    /// The name of the hidden column that numbers rows.
+    /// The name of the hidden row id column.
     pub const ROW_NAME: &str = "_row";
 
-    /// The place of a column.
+    /// Returns the index of a column.
     pub fn find(&self, name: &str) -> Result<usize> {
         let names = || self.columns.iter().map(|column| column.field.name.as_str());
         find_name(names(), name).ok_or_else(|| {
@@ -72,7 +72,7 @@ impl Schema {
         })
     }
 
-    /// Refuses a name that a new column cannot have.
+    /// Checks that a name is valid for a new column and not already in use.
     pub fn check_name(&self, name: &str) -> Result<()> {
         match name == Self::ROW_NAME || self.columns.iter().any(|column| column.field.name == name)
         {
@@ -119,7 +119,7 @@ impl Schema {
         Ok(())
     }
 
-    /// The names of the columns by which files are sorted.
+    /// Returns the names of the columns by which files are sorted.
     pub fn sorting_key(&self) -> Vec<String> {
         let columns = self
             .sort_by
@@ -128,7 +128,7 @@ impl Schema {
         columns.map(|column| column.field.name.clone()).collect()
     }
 
-    /// The names and types of the columns.
+    /// Returns the names and types of the columns.
     pub fn fields(&self) -> Vec<Field> {
         self.columns
             .iter()
@@ -137,41 +137,41 @@ impl Schema {
     }
 }
 
-/// A state of a table. Each transaction that changes the table makes one.
+/// A version of a table. Each transaction that changes the table creates one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
-    /// Its number, from 0.
+    /// The version number, starting at 0.
     pub number: u64,
     /// The time of its transaction, in microseconds since 1970.
     pub time: i64,
-    /// The number of rows that it has.
+    /// The number of rows in this version.
     pub rows: u64,
-    /// All its rows have lower numbers.
+    /// The next row id to assign. All rows in this version have lower ids.
     pub next_row: u64,
 }
 
 /// A table.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Table {
-    /// A number that no other table has had.
+    /// A unique id that is never reused.
     pub id: u64,
-    /// The versions that are kept, the newest last.
+    /// The retained versions, oldest first.
     pub(crate) versions: Vector<Version>,
-    /// Their schemas, each with the first version that has it.
+    /// The schemas of the retained versions, each with the first version that uses it.
     pub(crate) schemas: Vec<(u64, Arc<Schema>)>,
-    /// The rows that versions have deleted.
+    /// The deleted row ids, with the version that deleted them.
     pub(crate) deletions: Vector<(u64, Arc<Ids>)>,
-    /// Rows that no version has, and that the files of this replica still hold.
+    /// Rows that are deleted in every retained version but still present in this replica's files.
     pub(crate) buried: Arc<Ids>,
-    /// In the order of their rows.
+    /// The parts, in row id order.
     #[serde(skip)]
     pub(crate) parts: Vector<Part>,
 }
 
-/// Some rows with neighbouring numbers.
+/// The rows in a contiguous range of row ids.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
-    /// Unless the data have their numbers, the rows have all of these in their order.
+    /// The range of row ids. Unless the data has a row id column, the rows have exactly these ids, in order.
     pub ids: Range<u64>,
     pub data: Data,
 }
@@ -179,7 +179,7 @@ pub(crate) struct Part {
 #[derive(Clone, Debug)]
 pub(crate) enum Data {
     File(Arc<File>),
-    /// Only the log has them on the disk.
+    /// Buffered rows, which are durable only in the log.
     Memory(Arc<Buffered>),
 }
 
@@ -206,17 +206,17 @@ impl Table {
         }
     }
 
-    /// The newest version.
+    /// Returns the newest version.
     pub fn version(&self) -> Version {
         *self.versions.back().expect("a table has a version")
     }
 
-    /// The versions that are kept, the newest last.
+    /// Returns the retained versions, oldest first.
     pub fn versions(&self) -> impl Iterator<Item = Version> + '_ {
         self.versions.iter().copied()
     }
 
-    /// The definition in the newest version.
+    /// Returns the schema of the newest version.
     pub fn schema(&self) -> &Arc<Schema> {
         self.schema_at(u64::MAX)
     }
@@ -225,7 +225,7 @@ impl Table {
         &self.schemas[self.schemas.partition_point(|(since, _)| *since <= version) - 1].1
     }
 
-    /// The number of its files on this replica, and their bytes.
+    /// Returns the number and total size of the table's files on this replica.
     pub fn files(&self) -> (usize, u64) {
         let files = || self.parts.iter().filter_map(Part::file);
         (files().count(), files().map(|file| file.name.length).sum())
@@ -254,7 +254,7 @@ impl Table {
             })
     }
 
-    /// Forgets the versions whose history is over.
+    /// Removes the versions whose retention period has ended.
     pub(crate) fn expire(&mut self, now: i64) {
         while self.versions.len() > MAX_VERSIONS
             || self
@@ -269,7 +269,7 @@ impl Table {
             .drain(..self.schemas.partition_point(|(since, _)| *since <= oldest) - 1);
     }
 
-    /// The time after which more rows can be dropped from files.
+    /// Returns the time after which more deleted rows can be dropped from files.
     pub(crate) fn next_expiry(&self) -> Option<i64> {
         let place = self.deletions.iter().find_map(|(version, _)| {
             version
@@ -283,7 +283,7 @@ impl Table {
         )
     }
 
-    /// The rows that are deleted in a version, and perhaps still in files.
+    /// Returns the rows that are deleted as of a version but may still be in files.
     pub(crate) fn deleted(&self, version: u64) -> Arc<Ids> {
         let mut since = self
             .deletions
@@ -301,7 +301,7 @@ impl Table {
         }
     }
 
-    /// Gathers the deletions that hold for all versions.
+    /// Moves the deletions that apply to all retained versions into `buried`.
     pub(crate) fn bury(&mut self) {
         let oldest = self.versions[0].number;
         self.buried = self.deleted(oldest);
@@ -313,7 +313,8 @@ impl Table {
         );
     }
 
-    /// Adds rows to the newest version. Small batches in memory are joined whenever two are equally large, so that there are few.
+    /// Adds rows to the newest version. In-memory batches are concatenated whenever two reach the same size, which
+    /// keeps their number small.
     pub(crate) fn buffer(&mut self, mut batch: Batch, mutant: Option<Mutant>) {
         let (columns, mut ids): (Vec<u32>, _) = (
             self.schema()
@@ -350,7 +351,7 @@ impl Table {
         });
     }
 
-    /// Numbers new rows of the newest version.
+    /// Allocates ids for new rows in the newest version.
     pub(crate) fn take_ids(&mut self, count: u64) -> Range<u64> {
         let version = self.versions.back_mut().expect("a table has a version");
         (version.next_row, version.rows) = (version.next_row + count, version.rows + count);
@@ -366,7 +367,7 @@ impl Part {
         }
     }
 
-    /// The memory that all its rows take.
+    /// Returns the in-memory size of all its rows.
     pub fn size(&self) -> usize {
         match &self.data {
             Data::File(file) => file.size,
@@ -378,7 +379,7 @@ impl Part {
         self.file().map_or(1, |file| file.groups.len())
     }
 
-    /// The places of a group's rows within the part.
+    /// Returns the range of a row group's row offsets within the part.
     pub fn rows(&self, group: usize) -> Range<usize> {
         match &self.data {
             Data::File(file) => file.groups[group].rows.clone(),
@@ -440,7 +441,7 @@ impl Part {
 }
 
 impl Column {
-    /// The hidden column that numbers rows.
+    /// Returns the hidden row id column.
     pub(crate) fn row() -> Column {
         Column {
             id: ROW,

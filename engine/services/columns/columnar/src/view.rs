@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 #[derive(Debug)]
 pub(crate) struct View {
-    /// The last one numbers the rows.
+    /// The columns. The last one holds the row ids.
     columns: Vec<Column>,
-    /// A piece is a row group of a part.
+    /// The row groups, each as a part and an index into it.
     pieces: Vec<(Part, usize)>,
     next_row: u64,
     deleted: Arc<Ids>,
 }
 
 impl View {
-    /// The rows of some parts that are below `next_row` and not deleted.
+    /// Creates a view of the rows in these parts that have ids below `next_row` and are not deleted.
     pub fn new<'a>(
         mut columns: Vec<Column>,
         parts: impl IntoIterator<Item = &'a Part>,
@@ -46,7 +46,7 @@ impl View {
         })
     }
 
-    /// Reads all columns of a piece.
+    /// Reads all columns of a row group.
     pub fn batch(&self, files: &mut dyn Files, piece: usize) -> Result<sql::Batch> {
         let mask = self.visible(files, piece)?;
         let columns: Vec<Array> = (0..self.columns.len())
@@ -113,7 +113,7 @@ impl Table {
         )
     }
 
-    /// Returns the table for a query: as it is, or as it was.
+    /// Returns the table for a query, at its current version or at an earlier one.
     pub fn view(&self, name: &Name, moment: Option<Moment>) -> Result<sql::Table> {
         let view = self
             .view_at(moment)

@@ -11,22 +11,22 @@ use polars_arrow::{
 use polars_compute::{filter::filter_with_bitmap, gather::take_unchecked};
 use std::cmp::Ordering;
 
-/// The values of a column, in the one form that their [`Type`] has.
+/// The values of a column, in the physical representation of their [`Type`].
 #[derive(Clone, Debug)]
 pub enum Array {
     /// Booleans.
     Bool(BooleanArray),
-    /// Whole numbers, dates, times, and decimals of up to 18 digits.
+    /// Integers, dates, times, and decimals of up to 18 digits.
     Int(PrimitiveArray<i64>),
     /// Longer decimals, and intervals.
     Wide(PrimitiveArray<i128>),
     /// Floating-point numbers.
     Float(PrimitiveArray<f64>),
-    /// Texts and bytes.
+    /// Text and byte strings.
     Text(BinaryViewArray),
 }
 
-/// Does the same with whichever array of polars an [`Array`] holds.
+/// Evaluates the same expression for whichever Polars array an [`Array`] holds.
 macro_rules! each {
     ($array:expr, $inner:ident => $body:expr) => {
         match $array {
@@ -40,22 +40,22 @@ macro_rules! each {
 }
 
 impl Array {
-    /// The place in a list of rows that stands for a row of nulls.
+    /// The row index that selects a null row.
     pub(crate) const NO_ROW: u32 = u32::MAX;
 
-    /// Makes an array of values.
+    /// Creates an array from values.
     pub fn of<'a>(ty: Type, values: impl IntoIterator<Item = &'a Value>) -> Array {
         let mut builder = Builder::new(ty);
         values.into_iter().for_each(|value| builder.push(value));
         builder.finish()
     }
 
-    /// Makes an array with the same value in all rows.
+    /// Creates an array with the same value in all rows.
     pub fn repeat(ty: Type, value: &Value, rows: usize) -> Array {
         Array::of(ty, [value]).spread(rows)
     }
 
-    /// Makes an array of whole numbers.
+    /// Creates an array of integers.
     pub fn ints(values: Vec<i64>) -> Array {
         Array::Int(PrimitiveArray::from_vec(values))
     }
@@ -64,12 +64,12 @@ impl Array {
         Array::Bool(BooleanArray::new(ArrowDataType::Boolean, values, None))
     }
 
-    /// The array of polars.
+    /// Returns the underlying Polars array.
     pub fn arrow(&self) -> &dyn Arrow {
         each!(self, array => array)
     }
 
-    /// Takes an array of polars that is in one of the five forms.
+    /// Wraps a Polars array, if it has one of the five supported representations.
     pub fn from_arrow(array: &dyn Arrow) -> Option<Array> {
         let any = array.as_any();
         None.or_else(|| any.downcast_ref().cloned().map(Array::Int))
@@ -88,29 +88,29 @@ impl Array {
         each!(self, array => array.len())
     }
 
-    /// True if it has no rows.
+    /// Returns whether the array has no rows.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The rows that are not null, unless these are all.
+    /// Returns the validity bitmap, or `None` if there are no nulls.
     pub fn validity(&self) -> Option<&Bitmap> {
         each!(self, array => array.validity()).filter(|valid| valid.unset_bits() > 0)
     }
 
-    /// Replaces the list of rows that are not null.
+    /// Replaces the validity bitmap.
     #[must_use]
     pub fn with_validity(mut self, validity: Option<Bitmap>) -> Array {
         each!(&mut self, array => array.set_validity(validity));
         self
     }
 
-    /// True if the row is null.
+    /// Returns whether the row is null.
     pub fn is_null(&self, row: usize) -> bool {
         each!(self, array => array.validity()).is_some_and(|valid| !valid.get_bit(row))
     }
 
-    /// The value of a row.
+    /// Returns the value of a row.
     pub fn get(&self, row: usize) -> Value {
         match self {
             _ if self.is_null(row) => Value::Null,
@@ -122,7 +122,7 @@ impl Array {
         }
     }
 
-    /// All values.
+    /// Iterates over all values.
     pub fn values(&self) -> impl Iterator<Item = Value> {
         (0..self.len()).map(|row| self.get(row))
     }
@@ -153,10 +153,10 @@ impl Array {
         Array::of_kernel(filter_with_bitmap(self.arrow(), mask))
     }
 
-    /// Returns the rows at these places.
+    /// Returns the rows at these indexes.
     ///
     /// # Panics
-    /// If it has no such row.
+    /// Panics if an index is out of bounds.
     #[must_use]
     #[allow(unsafe_code, reason = "polars has no gather that checks its places")]
     pub fn take(&self, rows: &[u32]) -> Array {
@@ -185,11 +185,11 @@ impl Array {
             last.is_none_or(|last| (last as usize) < self.len()),
             "row index out of bounds"
         );
-        // SAFETY: all places are within the array, as was just checked.
+        // SAFETY: the assertion above checked that all indexes are in bounds.
         Array::of_kernel(unsafe { take_unchecked(self.arrow(), &places) })
     }
 
-    /// Returns some neighbouring rows, without a copy.
+    /// Returns a range of rows without copying.
     #[must_use]
     pub fn slice(&self, first: usize, rows: usize) -> Array {
         let mut slice = self.clone();
@@ -197,13 +197,13 @@ impl Array {
         slice
     }
 
-    /// Joins one or more arrays of one type.
+    /// Concatenates one or more arrays of the same type.
     pub fn concat<'a>(arrays: impl IntoIterator<Item = &'a Array>) -> Array {
         let arrays: Vec<&dyn Arrow> = arrays.into_iter().map(Array::arrow).collect();
         Array::of_kernel(concatenate_unchecked(&arrays).expect("the arrays have one type"))
     }
 
-    /// Repeats the value of a constant, which has one row, for all rows.
+    /// Broadcasts a single-row constant to `rows` rows.
     pub(crate) fn spread(self, rows: usize) -> Array {
         if self.len() == rows {
             self
@@ -212,7 +212,7 @@ impl Array {
         }
     }
 
-    /// Copies texts out of larger buffers, so that keeping the array costs no more than its own rows.
+    /// Copies strings out of larger shared buffers, so that the array retains only the memory of its own rows.
     #[must_use]
     pub fn compact(self) -> Array {
         match self {
@@ -223,7 +223,7 @@ impl Array {
         }
     }
 
-    /// Copies texts into buffers of their own. Joining many small arrays otherwise keeps a buffer of each.
+    /// Copies strings into new buffers. Otherwise, concatenating many small arrays retains one buffer for each.
     #[must_use]
     pub fn repacked(self) -> Array {
         match self {
@@ -232,7 +232,7 @@ impl Array {
         }
     }
 
-    /// The memory of its rows.
+    /// Returns the memory used by the rows.
     pub fn size(&self) -> usize {
         match self {
             Array::Bool(array) => array.len() / 4,
@@ -242,7 +242,7 @@ impl Array {
         }
     }
 
-    /// The rows of a boolean array that are true.
+    /// Returns a bitmap of the rows of a boolean array that are true.
     pub(crate) fn truths(&self) -> Bitmap {
         let Array::Bool(array) = self else {
             unreachable!("conditions are boolean");
@@ -252,7 +252,7 @@ impl Array {
     }
 }
 
-/// Tests each item.
+/// Builds a bitmap by applying a predicate to each item.
 pub fn bits<T>(items: &[T], mut test: impl FnMut(&T) -> bool) -> Bitmap {
     let mut byte = |chunk: &[T]| {
         chunk
@@ -266,7 +266,7 @@ pub fn bits<T>(items: &[T], mut test: impl FnMut(&T) -> bool) -> Bitmap {
     Bitmap::from_u8_vec(bytes, items.len())
 }
 
-/// An array that grows.
+/// An array builder.
 #[derive(Debug)]
 pub struct Builder(Growing);
 
@@ -280,7 +280,7 @@ enum Growing {
 }
 
 impl Builder {
-    /// Begins an array of a type.
+    /// Creates a builder for a type.
     pub fn new(ty: Type) -> Builder {
         Builder(match ty {
             Type::Bool => Growing::Bool(MutableBooleanArray::new()),
@@ -305,7 +305,7 @@ impl Builder {
         }
     }
 
-    /// Adds a text to an array of texts.
+    /// Appends a string to a text array.
     pub fn push_text(&mut self, text: &[u8]) {
         let Growing::Text(array) = &mut self.0 else {
             unreachable!("the array is a text array");
@@ -313,7 +313,7 @@ impl Builder {
         array.push_value(text);
     }
 
-    /// Ends the array.
+    /// Returns the finished array.
     pub fn finish(self) -> Array {
         match self.0 {
             Growing::Bool(array) => Array::Bool(array.into()),
@@ -325,7 +325,7 @@ impl Builder {
     }
 }
 
-/// Some rows, column by column.
+/// A batch of rows in columnar form.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     /// The number of rows.
@@ -335,7 +335,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Makes a batch of rows.
+    /// Creates a batch from rows.
     pub fn of(types: impl IntoIterator<Item = Type>, rows: &[Vec<Value>]) -> Batch {
         let column = |(at, ty)| Array::of(ty, rows.iter().map(|row: &Vec<Value>| &row[at]));
         Batch {
@@ -357,20 +357,20 @@ impl Batch {
         self.map(mask.set_bits(), |column| column.filter(mask))
     }
 
-    /// Returns the rows at these places.
+    /// Returns the rows at these indexes.
     #[must_use]
     pub fn take(&self, rows: &[u32]) -> Batch {
         self.map(rows.len(), |column| column.take(rows))
     }
 
-    /// Returns at most so many rows from one on, without a copy.
+    /// Returns up to `most` rows starting at `first`, without copying.
     #[must_use]
     pub fn slice(&self, first: usize, most: usize) -> Batch {
         let rows = most.min(self.rows - first);
         self.map(rows, |column| column.slice(first, rows))
     }
 
-    /// Joins one or more batches with the same types. Each column of theirs is freed once it is copied.
+    /// Concatenates one or more batches with the same types. Each input column is freed as soon as it is copied.
     pub fn concat(mut batches: Vec<Batch>) -> Batch {
         let (rows, width) = (
             batches.iter().map(|batch| batch.rows).sum(),
@@ -398,12 +398,12 @@ impl Batch {
         }
     }
 
-    /// The values of a row.
+    /// Returns the values of a row.
     pub fn row(&self, row: usize) -> Vec<Value> {
         self.columns.iter().map(|column| column.get(row)).collect()
     }
 
-    /// The memory of its rows.
+    /// Returns the memory used by the rows.
     pub fn size(&self) -> usize {
         self.columns.iter().map(Array::size).sum()
     }

@@ -1,75 +1,75 @@
 use serde::{Deserialize, Serialize};
 
-/// The result of anything that a statement does.
+/// The result of a SQL operation.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// The reason why a statement failed.
+/// The error of a failed statement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// The class that programs tell errors by.
+    /// The machine-readable error class.
     pub kind: ErrorKind,
-    /// The cause, for people.
+    /// The human-readable message.
     pub message: String,
 }
 
 /// The classes of errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ErrorKind {
-    /// The text is not SQL.
+    /// The text is not valid SQL.
     Syntax,
-    /// The statement is SQL that this engine lacks.
+    /// The statement uses an unsupported SQL feature.
     Unsupported,
-    /// There is no such table.
+    /// The table does not exist.
     NoTable,
-    /// There is no such column.
+    /// The column does not exist.
     NoColumn,
-    /// There is no such function.
+    /// The function does not exist.
     NoFunction,
-    /// A table or column of that name exists.
+    /// A table or column with that name already exists.
     Exists,
-    /// The parts of a statement do not fit together.
+    /// The statement is semantically invalid.
     Invalid,
     /// A value has the wrong type.
     Type,
-    /// A text is no value of the type that is needed.
+    /// A string is not a valid value of the required type.
     Value,
-    /// A number or date is too large.
+    /// A number or date is out of range.
     Range,
     /// A division by zero.
     Division,
-    /// A subquery gave several rows where one is needed.
+    /// A scalar subquery returned more than one row.
     Cardinality,
-    /// A column that is `NOT NULL` was given a null.
+    /// A null violates a `NOT NULL` constraint.
     NotNull,
-    /// The query needs more memory than it may have.
+    /// The query exceeds its memory limit.
     Memory,
-    /// The statement is beyond a limit other than memory.
+    /// The statement exceeds a limit other than memory.
     Limit,
-    /// The version is no longer kept, or does not exist yet.
+    /// The version is no longer retained, or does not exist yet.
     Version,
-    /// Another transaction changed the same thing first.
+    /// A concurrent transaction committed a conflicting change.
     Conflict,
-    /// An idempotency key was used for another request.
+    /// The idempotency key was already used for a different request.
     KeyReused,
-    /// The client has gone or cancelled, or the time is over.
+    /// The client disconnected or cancelled, or the statement timed out.
     Cancelled,
-    /// The transaction has failed before.
+    /// An earlier error aborted the transaction.
     Aborted,
-    /// The caller may not do this.
+    /// The caller lacks permission.
     Denied,
-    /// The disk refuses, or a file is damaged.
+    /// A disk operation failed, or a file is corrupt.
     Storage,
-    /// The cluster cannot answer now. Nothing was changed.
+    /// The cluster is temporarily unavailable. Nothing was changed.
     Unavailable,
-    /// The change may have been made.
+    /// The outcome is unknown: the change may have been committed.
     Unknown,
-    /// A fault of this program.
+    /// An internal error.
     Internal,
 }
 
 impl ErrorKind {
-    /// Makes an error of this kind.
+    /// Creates an error of this kind.
     pub fn because(self, message: impl Into<String>) -> Error {
         Error {
             kind: self,
@@ -77,7 +77,7 @@ impl ErrorKind {
         }
     }
 
-    /// The code of the SQL standard and of PostgreSQL.
+    /// Returns the SQLSTATE code, as defined by the SQL standard and PostgreSQL.
     pub fn sqlstate(self) -> &'static str {
         match self {
             Self::Syntax => "42601",
@@ -109,12 +109,12 @@ impl ErrorKind {
 }
 
 impl Error {
-    /// Says that a part of SQL is missing.
+    /// Creates an error for an unsupported SQL feature.
     pub fn unsupported(what: impl std::fmt::Display) -> Error {
         ErrorKind::Unsupported.because(format!("{} is not supported", excerpt(&what.to_string())))
     }
 
-    /// Puts the place of the error before its message.
+    /// Prefixes the message with the location of the error.
     #[must_use]
     pub fn at(self, place: impl std::fmt::Display) -> Error {
         self.kind.because(format!("{place}: {}", self.message))
@@ -127,7 +127,7 @@ impl From<std::io::Error> for Error {
     }
 }
 
-/// Shortens a text for a message.
+/// Truncates a string for use in a message.
 pub fn excerpt(text: &str) -> String {
     let text = text.replace('\0', "\\0");
     match text.char_indices().nth(80) {

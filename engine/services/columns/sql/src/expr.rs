@@ -1,4 +1,4 @@
-//! Expressions whose names are resolved and whose types are checked.
+//! Bound expressions, with resolved names and checked types.
 
 use crate::{Batch, Type, Value, eval::Pattern, functions::Function, run::KeySet};
 use std::{
@@ -7,10 +7,10 @@ use std::{
     sync::{Arc, atomic::AtomicU64},
 };
 
-/// Names a column within a plan. Once the plan runs, it is the column's place in a batch.
+/// The id of a column within a plan. During execution, it is the column's index in a batch.
 pub(crate) type Id = usize;
 
-/// A column that a step of a plan puts out.
+/// An output column of a plan node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Var {
     pub id: Id,
@@ -22,7 +22,7 @@ pub(crate) struct Var {
 pub(crate) struct Expr {
     pub kind: Kind,
     pub ty: Type,
-    /// False if it is never null.
+    /// Whether it can be null.
     pub nullable: bool,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Expr {
 pub(crate) enum Kind {
     Column(Id),
     Literal(Value),
-    /// A parameter of a statement that is only described.
+    /// A parameter without a value, in a statement that is only being described.
     Parameter(usize),
     Call(Op, Vec<Expr>),
 }
@@ -41,20 +41,20 @@ pub(crate) enum Op {
     Or,
     Not,
     IsNull,
-    /// Both sides have one type.
+    /// Both operands have the same type.
     Compare(Comparison),
-    /// Both sides are floating-point numbers, or whole numbers with the scales that the result needs.
+    /// Both operands are floats, or integers at the scales that the result needs.
     Arithmetic(Arithmetic),
     Cast,
-    /// A cast that gives null where it would fail.
+    /// A cast that returns null instead of failing.
     TryCast,
-    /// Conditions and their results in turn, then the result for all other rows.
+    /// The arguments are condition and result pairs, followed by the `ELSE` result.
     Case,
     Coalesce,
-    /// Sorted values, none of them null.
+    /// Membership in a sorted list of non-null values.
     In(Arc<[Value]>),
     Matches(Arc<Pattern>),
-    /// The keys that the other side of a join has.
+    /// Membership in the keys of the other side of a join.
     Among(Arc<KeySet>),
     Function(&'static Function),
     Random(Counter),
@@ -71,7 +71,7 @@ pub(crate) enum Comparison {
 }
 
 impl Comparison {
-    /// The comparison with its sides swapped.
+    /// Returns the equivalent comparison for swapped operands.
     pub fn swapped(self) -> Comparison {
         match self {
             Self::Less => Self::Greater,
@@ -109,7 +109,7 @@ impl Arithmetic {
     }
 }
 
-/// The state of one call of `random()`.
+/// The state of one `random()` call site.
 #[derive(Clone, Debug)]
 pub(crate) struct Counter(pub Arc<AtomicU64>);
 
@@ -151,7 +151,8 @@ impl Expr {
         Expr::literal(ty, Value::Null)
     }
 
-    /// Makes a call. One of constants becomes its result, unless it fails: it may stand in a branch that no row takes.
+    /// Builds a call. A call with constant arguments is folded, unless evaluation fails: it may be in a branch that is
+    /// never taken.
     pub fn call(op: Op, ty: Type, arguments: Vec<Expr>) -> Expr {
         let nullable = match &op {
             Op::IsNull | Op::Random(_) => false,
@@ -189,7 +190,7 @@ impl Expr {
         Expr::test(Op::IsNull, vec![self])
     }
 
-    /// Joins conditions by `And` or `Or`.
+    /// Combines conditions with `And` or `Or`.
     pub fn joined(op: Op, mut conditions: Vec<Expr>) -> Expr {
         match conditions.len() {
             0 => Expr::literal(Type::Bool, op == Op::And),
@@ -198,13 +199,13 @@ impl Expr {
         }
     }
 
-    /// This value where a condition holds, and null elsewhere.
+    /// Returns an expression that has this value where the condition holds, and is null elsewhere.
     pub fn only_if(self, condition: Expr) -> Expr {
         let ty = self.ty;
         Expr::call(Op::Case, ty, vec![condition, self, Expr::null(ty)])
     }
 
-    /// Computes an expression without columns.
+    /// Evaluates an expression that references no columns.
     pub fn constant(&self) -> crate::Result<Value> {
         match self.value() {
             Some(value) => Ok(value.clone()),
@@ -231,7 +232,7 @@ impl Expr {
         }
     }
 
-    /// The arguments, if it is a call of this kind.
+    /// Returns the arguments if this is a call of the given operator.
     pub fn arguments_of(&self, wanted: &Op) -> Option<&[Expr]> {
         match &self.kind {
             Kind::Call(op, arguments) if op == wanted => Some(arguments),
@@ -239,7 +240,7 @@ impl Expr {
         }
     }
 
-    /// The parts of a comparison between a column and a constant.
+    /// Destructures a comparison between a column and a constant.
     pub fn bound(&self) -> Option<(Id, Comparison, &Value)> {
         let Kind::Call(Op::Compare(comparison), sides) = &self.kind else {
             return None;
@@ -251,7 +252,7 @@ impl Expr {
         }
     }
 
-    /// True if the test holds for it or a part of it.
+    /// Returns whether the predicate holds for this expression or any subexpression.
     pub fn any(&self, test: &mut dyn FnMut(&Expr) -> bool) -> bool {
         test(self)
             || matches!(&self.kind, Kind::Call(_, arguments) if arguments.iter().any(|argument| argument.any(test)))
@@ -274,12 +275,12 @@ impl Expr {
         self.any(&mut |part| part.column().is_some_and(|id| columns.contains(&id)))
     }
 
-    /// True if each evaluation gives another result.
+    /// Returns whether each evaluation can give a different result.
     pub fn is_random(&self) -> bool {
         self.any(&mut |part| matches!(part.kind, Kind::Call(Op::Random(_), _)))
     }
 
-    /// True if some value could make it fail.
+    /// Returns whether evaluation can fail for some input.
     pub fn may_fail(&self) -> bool {
         self.any(&mut |part| {
             matches!(
@@ -289,7 +290,7 @@ impl Expr {
         })
     }
 
-    /// Replaces the largest parts for which `with` has a replacement.
+    /// Replaces the outermost subexpressions for which `with` returns a replacement.
     pub fn replace(&mut self, with: &mut dyn FnMut(&Expr) -> Option<Expr>) {
         match (with(self), &mut self.kind) {
             (Some(other), _) => *self = other,
@@ -300,7 +301,7 @@ impl Expr {
         }
     }
 
-    /// Replaces columns by what they stand for. They keep their types.
+    /// Replaces columns with their definitions, preserving their types.
     pub fn substitute(&mut self, definitions: &[(Var, Expr)]) {
         self.replace(&mut |part| {
             let id = part.column()?;
@@ -309,18 +310,18 @@ impl Expr {
         });
     }
 
-    /// Converts it to a type that it can be converted to.
+    /// Casts the expression. The caller must ensure that the cast is valid.
     pub fn cast(self, ty: Type) -> Expr {
         match self.kind {
             _ if self.ty == ty => self,
             Kind::Literal(Value::Null) | Kind::Parameter(_) => Expr { ty, ..self },
-            // A column that stays one can be tested against zone maps.
+            // Keep it a plain column, so that it can be tested against zone maps.
             Kind::Column(_) if self.ty.is_within(ty) => Expr { ty, ..self },
             _ => Expr::call(Op::Cast, ty, vec![self]),
         }
     }
 
-    /// Cuts it into the conditions that `op` joins.
+    /// Splits the expression into the conditions that `op` combines.
     pub fn split(self, op: &Op, parts: &mut Vec<Expr>) {
         match self.kind {
             Kind::Call(own, arguments) if own == *op => arguments
@@ -330,7 +331,7 @@ impl Expr {
         }
     }
 
-    /// Writes it for a plan that people read.
+    /// Formats the expression for `EXPLAIN` output.
     pub fn show(&self, name: &dyn Fn(Id) -> String) -> String {
         let (op, arguments) = match &self.kind {
             Kind::Column(id) => return name(*id),

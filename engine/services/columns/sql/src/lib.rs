@@ -1,11 +1,11 @@
-//! SQL over columns. This crate has no files, clocks or threads, so a query gives the same bytes in every run.
+//! A columnar SQL engine. This crate uses no files, clocks or threads, so query results are deterministic.
 //!
-//! - [`parse`] reads [`Statement`]s in PostgreSQL's or ClickHouse's [`Dialect`].
-//! - A [`Planner`] finds the names of a statement in a [`Catalog`], checks its types, and makes a [`Query`].
-//! - A [`Cursor`] runs a query, one [`Batch`] at a time, within a [`Budget`] of memory. It reads only the [`Rows`] and columns that
-//!   the query needs.
+//! - [`parse`] parses [`Statement`]s in the PostgreSQL or ClickHouse [`Dialect`].
+//! - A [`Planner`] resolves the names of a statement in a [`Catalog`], checks its types, and produces a [`Query`].
+//! - A [`Cursor`] executes a query, one [`Batch`] at a time, within a memory [`Budget`]. It reads only the [`Rows`] and
+//!   columns that the query needs.
 //!
-//! An [`Array`] is one of polars. Its kernels compare, filter, gather and join arrays.
+//! An [`Array`] wraps a Polars array. Polars kernels compare, filter, gather and concatenate arrays.
 
 mod array;
 mod bind;

@@ -1,4 +1,4 @@
-//! The steps of a query.
+//! The nodes of a query plan.
 
 use crate::{
     Table,
@@ -8,26 +8,26 @@ use std::{collections::BTreeSet, sync::Arc};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Plan {
-    /// Reads the rows for which all conditions hold. There is a column for each of the table's.
+    /// Scans the rows for which all conditions hold. It has one output column per table column.
     Scan(Arc<Table>, Vec<Var>, Vec<Expr>),
     Filter(Box<Plan>, Vec<Expr>),
     Project(Box<Plan>, Vec<(Var, Expr)>),
     Join(Box<Join>),
-    /// Has keys and aggregates. Without keys, it puts out exactly one row.
+    /// Groups by keys and computes aggregates. Without keys, it outputs exactly one row.
     Aggregate(Box<Plan>, Vec<(Var, Expr)>, Vec<(Var, Aggregate)>),
-    /// Adds a column.
+    /// Adds a column with the result of a window function.
     Window(Box<Plan>, Var, Box<Window>),
-    /// Needs to put out only so many rows.
+    /// Sorts the rows. If a limit is given, only that many rows are needed.
     Sort(Box<Plan>, Vec<SortKey>, Option<usize>),
-    /// Skips so many rows, and puts out at most so many.
+    /// Applies an offset and a limit, in that order.
     Limit(Box<Plan>, usize, usize),
-    /// Each input has one column for each of these.
+    /// Concatenates the inputs, each of which has one column per output column.
     Union(Vec<Plan>, Vec<Var>),
-    /// Adds a column: the only value of a subquery, which runs once for each set of values that it uses from the input.
+    /// Adds a column with the value of a scalar subquery, which runs once per distinct set of outer values.
     Apply(Box<Plan>, Var, Box<Plan>),
 }
 
-/// The right side is held in memory, and the left one passes by.
+/// A join. The right (build) side is held in memory, and the left (probe) side is streamed.
 #[derive(Clone, Debug)]
 pub(crate) struct Join {
     pub kind: JoinKind,
@@ -42,15 +42,15 @@ pub(crate) enum JoinKind {
     Left,
     Right,
     Full,
-    /// As `Left`, but a second partner is an error.
+    /// Like `Left`, but a second match is an error.
     Single,
-    /// The left rows that have a partner.
+    /// The left rows that have a match.
     Semi,
-    /// The left rows that have none.
+    /// The left rows that have no match.
     Anti,
     RightSemi,
     RightAnti,
-    /// The left rows, with a column that says whether they have a partner.
+    /// All left rows, with a column that indicates whether each has a match.
     Mark(Var),
 }
 
@@ -81,13 +81,13 @@ impl SortKey {
     }
 }
 
-/// Leaves out the rows in which its argument is null.
+/// An aggregate call. It ignores rows in which its argument is null.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Aggregate {
     pub fold: Fold,
     pub argument: Expr,
     pub distinct: bool,
-    /// The order in which an ordered fold sees its rows.
+    /// The input order of an ordered fold.
     pub order: Vec<SortKey>,
 }
 
@@ -97,13 +97,13 @@ pub(crate) enum Fold {
     Sum,
     Min,
     Max,
-    /// Divides by the number of rows less this.
+    /// The variance. The divisor is the number of rows minus this value.
     Variance(u8),
-    /// The value of the last key in the first row. This and those below are ordered.
+    /// The value of the last sort key in the first row. This fold and those below are ordered.
     First,
-    /// Joins texts with this between them.
+    /// Concatenates strings with this separator.
     Joined(Vec<u8>),
-    /// The value below which this share of the rows lies, between two rows if need be.
+    /// The value below which this fraction of the rows lies, interpolated if necessary.
     Percentile(f64),
     DiscretePercentile(f64),
 }
@@ -125,27 +125,27 @@ pub(crate) enum WindowFunction {
     PercentRank,
     CumeDist,
     Ntile(usize),
-    /// The first argument so many rows further on, or else the second.
+    /// The first argument at this row offset, or the second argument if there is no such row.
     Shifted(i64),
-    /// The row of the frame at this place, from 0. Negative places count from its end.
+    /// The row at this zero-based index in the frame. Negative indexes count from the end.
     Nth(i64),
     /// `Count`, `Sum`, `Min` or `Max`.
     Fold(Fold),
 }
 
-/// The first or the last row of a frame.
+/// The start or end of a window frame.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Edge {
-    /// So many rows after the current one, within the partition.
+    /// An offset from the current row, clamped to the partition.
     Rows(i64),
-    /// As far as rows are equal to the current one in their order.
+    /// Extends over the current row's peers, which are the rows with equal sort keys.
     Peers,
-    /// As far as the key of the order is before or at the argument at this place.
+    /// Extends until the sort key passes the value of the argument at this index.
     Reach(usize),
 }
 
 impl Plan {
-    /// One row without columns.
+    /// Returns a plan that produces one row with no columns.
     pub fn unit() -> Plan {
         Plan::Scan(
             Arc::new(Table::of("one row", Vec::new(), &[Vec::new()])),
@@ -210,7 +210,7 @@ impl Plan {
         self.outputs().iter().map(|var| var.id).collect()
     }
 
-    /// The steps that it reads from, and its own expressions.
+    /// Returns the inputs and the expressions of this node.
     pub fn parts(&mut self) -> (Vec<&mut Plan>, Vec<&mut Expr>) {
         fn keys(keys: &mut [SortKey]) -> impl Iterator<Item = &mut Expr> {
             keys.iter_mut().map(|key| &mut key.expr)
@@ -247,14 +247,14 @@ impl Plan {
         }
     }
 
-    /// Visits the expressions of all steps.
+    /// Visits the expressions of all nodes.
     pub fn each_expr(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
         let (inputs, exprs) = self.parts();
         exprs.into_iter().for_each(&mut *visit);
         inputs.into_iter().for_each(|input| input.each_expr(visit));
     }
 
-    /// The columns that a subquery takes from the queries around it.
+    /// Returns the columns that a subquery references from enclosing queries.
     pub fn outer_columns(&mut self) -> BTreeSet<Id> {
         let mut own = if matches!(self, Plan::Scan(..)) {
             self.ids()
@@ -272,7 +272,7 @@ impl Plan {
         &used - &own
     }
 
-    /// Writes the steps for people, each indented under the one that reads it.
+    /// Formats the plan for `EXPLAIN`, with each node indented under its parent.
     pub fn explain(&mut self, depth: usize, name: &dyn Fn(Id) -> String, lines: &mut Vec<String>) {
         let title = match &*self {
             Plan::Scan(table, ..) => format!("Scan {}", table.name),

@@ -1,4 +1,4 @@
-//! Statements as they were written. Their names are not looked up yet.
+//! Parsed statements, before name resolution.
 
 use crate::{Field, quote};
 use serde::{Deserialize, Serialize};
@@ -8,17 +8,17 @@ use std::fmt;
 /// The name of a table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Name {
-    /// The schema, or database to ClickHouse. Empty if none was written.
+    /// The schema, which ClickHouse calls a database. Empty if the name is unqualified.
     pub schema: String,
     /// The table.
     pub table: String,
 }
 
 impl Name {
-    /// The schema of tables that name none.
+    /// The default schema.
     pub const PUBLIC: &str = "public";
 
-    /// Makes a name.
+    /// Creates a name.
     pub fn new(schema: &str, table: &str) -> Name {
         Name {
             schema: schema.to_owned(),
@@ -26,12 +26,13 @@ impl Name {
         }
     }
 
-    /// True if it names its schema and no table, as in `CREATE SCHEMA`.
+    /// Returns whether it names only a schema, as in `CREATE SCHEMA`.
     pub fn is_schema(&self) -> bool {
         self.table.is_empty()
     }
 
-    /// Gives it a schema, unless it has one. ClickHouse's `default` is PostgreSQL's `public`.
+    /// Qualifies the name with a schema, unless it already has one. ClickHouse's `default` maps to PostgreSQL's
+    /// `public`.
     #[must_use]
     pub fn within(&self, schema: &str) -> Name {
         let schema = if self.schema.is_empty() {
@@ -59,7 +60,7 @@ impl fmt::Display for Name {
     }
 }
 
-/// Finds a name among others: the one that is spelt alike, or else the only one that differs in case alone.
+/// Returns the index of the exact match for a name, or else of the only case-insensitive match.
 pub fn find_name<'a>(names: impl Iterator<Item = &'a str> + Clone, wanted: &str) -> Option<usize> {
     names.clone().position(|name| name == wanted).or_else(|| {
         let wanted = wanted.to_lowercase();
@@ -73,7 +74,7 @@ pub fn find_name<'a>(names: impl Iterator<Item = &'a str> + Clone, wanted: &str)
     })
 }
 
-/// Returns the end of a message that suggests a similar name, or nothing.
+/// Returns a message suffix that suggests a similar name, or an empty string.
 pub fn suggestion<'a>(names: impl Iterator<Item = &'a str>, wanted: &str) -> String {
     let wanted = crate::excerpt(wanted).to_lowercase();
     let distances = names.map(|name| (strsim::osa_distance(&name.to_lowercase(), &wanted), name));
@@ -93,7 +94,7 @@ pub struct Select {
 }
 
 impl Select {
-    /// True for `VALUES` without subqueries, which reads no table.
+    /// Returns whether this is `VALUES` without subqueries, which reads no table.
     pub fn is_plain_values(&self) -> bool {
         !self.has_select && matches!(*self.query.body, ast::SetExpr::Values(_))
     }
@@ -109,19 +110,19 @@ pub struct Parsed {
     pub format: Option<String>,
     /// The names and values in ClickHouse's `SETTINGS` clauses.
     pub settings: Vec<(String, String)>,
-    /// All that a [`Statement::Control`] does to the session's settings, transaction modes included.
+    /// All changes that a [`Statement::Control`] makes to the session's settings, including transaction modes.
     pub assignments: Vec<Assignment>,
 }
 
-/// A change of one setting of a session.
+/// An assignment to a session setting.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Assignment {
-    /// The setting in lower case, or `all`.
+    /// The lowercase name of the setting, or `all`.
     pub name: String,
-    /// `None` resets it.
+    /// The new value, or `None` to reset it.
     pub value: Option<String>,
-    /// True if it ends with the transaction.
+    /// Whether it lasts only until the end of the transaction.
     pub is_local: bool,
 }
 
@@ -152,23 +153,23 @@ pub enum Statement {
     DropSchema(String),
     /// `ALTER TABLE`.
     Alter(Name, IfAbsent, Vec<Alteration>),
-    /// `OPTIMIZE TABLE` or `VACUUM`: merges the parts of a table, or of all.
+    /// `OPTIMIZE TABLE` or `VACUUM`: merges the parts of one table or of all tables.
     Optimize(Option<Name>),
     /// `DESCRIBE`.
     Describe(Name),
     /// ClickHouse's `EXISTS TABLE`.
     Exists(Name),
-    /// `SHOW TABLES`, of a schema.
+    /// `SHOW TABLES`, optionally for a given schema.
     ShowTables(Option<String>),
     /// `SHOW` of a setting.
     Show(String),
-    /// A statement about the session or its transaction.
+    /// A session or transaction control statement.
     Control(Control),
-    /// A statement that has nothing to do here, with its tag and perhaps a notice that says why.
+    /// A statement that is accepted as a no-op, with its command tag and an optional explanatory notice.
     Nothing(&'static str, Option<&'static str>),
 }
 
-/// A statement about the session or its transaction.
+/// A session or transaction control statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Control {
     /// `BEGIN`.
@@ -185,34 +186,34 @@ pub enum Control {
     Release(String),
     /// `ROLLBACK TO SAVEPOINT`.
     RollbackTo(String),
-    /// `SET`, or `RESET` without a value.
+    /// `SET`, or `RESET` if there is no value.
     Set(String, Option<String>),
-    /// `DEALLOCATE`, of one prepared statement or all.
+    /// `DEALLOCATE`, for one prepared statement or for all.
     Deallocate(Option<String>),
 }
 
-/// The way in which a transaction runs.
+/// The modes of a transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Modes {
-    /// All its statements read the same versions.
+    /// Whether all its statements read the same snapshot.
     pub is_repeatable: bool,
-    /// It changes nothing.
+    /// Whether it is read-only.
     pub is_read_only: bool,
 }
 
-/// Says what a statement does if its object does not exist.
+/// The action to take if the object of a statement does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfAbsent {
-    /// It fails.
+    /// Return an error.
     Fail,
     /// `IF EXISTS`.
     Skip,
 }
 
-/// Says what a statement does if its object exists.
+/// The action to take if the object of a statement already exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfThere {
-    /// It fails.
+    /// Return an error.
     Fail,
     /// `IF NOT EXISTS`.
     Skip,
@@ -220,25 +221,25 @@ pub enum IfThere {
     Replace,
 }
 
-/// The table that rows go to.
+/// The target of an insert.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The table.
     pub table: Name,
-    /// The columns that are given. Empty: all, in their order.
+    /// The listed columns. If empty, all columns in table order.
     pub columns: Vec<String>,
 }
 
-/// The format of rows that a client sends or gets.
+/// The format of the rows that a client sends or receives.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyOptions {
-    /// The format's name in small letters.
+    /// The lowercase name of the format.
     pub format: String,
-    /// The character between two cells.
+    /// The field delimiter.
     pub delimiter: Option<u8>,
-    /// The text that stands for null.
+    /// The string that represents null.
     pub null: Option<String>,
-    /// True if the first line has the names of the columns.
+    /// Whether the first line holds the column names.
     pub header: bool,
 }
 
@@ -253,7 +254,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// True for `DELETE`.
+    /// Returns whether this is a `DELETE`.
     pub fn deletes(&self) -> bool {
         self.assignments.is_empty()
     }
@@ -264,17 +265,17 @@ impl Change {
 pub struct Create {
     /// The table.
     pub name: Name,
-    /// Says what happens if it exists.
+    /// The action to take if the table already exists.
     pub if_there: IfThere,
-    /// Its columns, unless the query gives them.
+    /// The columns, unless they come from the query.
     pub columns: Vec<ColumnDefinition>,
     /// The columns by which its rows are sorted.
     pub sort_by: Vec<String>,
-    /// The microseconds for which its earlier versions are kept.
+    /// The retention time of earlier versions, in microseconds.
     pub history: Option<i64>,
-    /// Its first rows.
+    /// The query that supplies the initial rows.
     pub query: Option<Select>,
-    /// True if it declares keys, which nothing enforces.
+    /// Whether it declares key constraints, which are not enforced.
     pub has_keys: bool,
 }
 
@@ -283,11 +284,11 @@ pub struct Create {
 pub struct ColumnDefinition {
     /// Its name and type.
     pub field: Field,
-    /// The SQL for its value in rows that give none.
+    /// The SQL expression for the default value.
     pub default: Option<String>,
 }
 
-/// A change of a table's definition.
+/// A change to a table's definition.
 #[derive(Clone, Debug)]
 pub enum Alteration {
     /// Adds a column.
@@ -298,17 +299,17 @@ pub enum Alteration {
     Rename(String, String),
     /// Renames the table.
     RenameTable(Name),
-    /// Keeps earlier versions for so many microseconds.
+    /// Sets the retention time of earlier versions, in microseconds.
     History(i64),
 }
 
 impl Statement {
-    /// True if it answers with rows.
+    /// Returns whether the statement returns rows.
     pub fn has_rows(&self) -> bool {
         !self.writes() && !matches!(self, Statement::Control(_) | Statement::Nothing(..))
     }
 
-    /// True if it changes tables.
+    /// Returns whether the statement modifies tables.
     pub fn writes(&self) -> bool {
         use Statement::*;
         matches!(

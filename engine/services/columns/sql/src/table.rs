@@ -8,18 +8,18 @@ use std::{fmt::Debug, ops::Range, sync::Arc};
 /// One version of a table.
 #[derive(Clone, Debug)]
 pub struct Table {
-    /// Its name, for plans.
+    /// The name shown in plans.
     pub name: String,
     /// Its columns.
     pub fields: Vec<Field>,
-    /// The number of columns at the end that `*` leaves out.
+    /// The number of trailing columns that `*` omits.
     pub hidden: usize,
     /// Its rows.
     pub rows: Arc<dyn Rows>,
 }
 
 impl Table {
-    /// Makes a table of batches.
+    /// Creates an in-memory table from batches.
     pub fn in_memory(name: impl Into<String>, fields: Vec<Field>, batches: Vec<Batch>) -> Table {
         Table {
             name: name.into(),
@@ -29,32 +29,32 @@ impl Table {
         }
     }
 
-    /// Makes a table of rows.
+    /// Creates an in-memory table from rows.
     pub fn of(name: impl Into<String>, fields: Vec<Field>, rows: &[Vec<Value>]) -> Table {
         let batch = Batch::of(fields.iter().map(|field| field.ty), rows);
         Table::in_memory(name, fields, vec![batch])
     }
 }
 
-/// The rows of a table, in pieces that are read or skipped as a whole.
+/// The rows of a table, in row groups that are read or skipped as a whole.
 pub trait Rows: Debug + Send + Sync {
-    /// The number of pieces.
+    /// Returns the number of row groups.
     fn pieces(&self) -> usize;
 
-    /// The number of rows in a piece, with those that are not visible.
+    /// Returns the number of rows in a row group, including invisible ones.
     fn rows(&self, piece: usize) -> usize;
 
-    /// The bounds of a column in a piece, if they are known.
+    /// Returns the bounds of a column in a row group, if known.
     fn zone(&self, _piece: usize, _column: usize) -> Option<Zone> {
         None
     }
 
-    /// The rows of a piece that this version has. `None`: all.
+    /// Returns the rows of a row group that are visible in this version, or `None` if all are.
     fn visible(&self, _files: &mut dyn Files, _piece: usize) -> Result<Option<Bitmap>> {
         Ok(None)
     }
 
-    /// Reads a column of a piece: all rows, or those in the mask.
+    /// Reads a column of a row group: all rows, or only those in the mask.
     fn read(
         &self,
         files: &mut dyn Files,
@@ -64,7 +64,7 @@ pub trait Rows: Debug + Send + Sync {
     ) -> Result<Array>;
 }
 
-/// Names an immutable file.
+/// The identifier of an immutable file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FileName {
     /// The hash of its content.
@@ -75,18 +75,18 @@ pub struct FileName {
 
 /// Reads the files of tables.
 pub trait Files {
-    /// Reads a part of a file.
+    /// Reads a byte range of a file.
     fn read(&mut self, file: FileName, range: Range<u64>) -> Result<Vec<u8>>;
 }
 
-/// Bounds on the values of a column in a piece.
+/// A zone map entry: bounds on the values of a column in a row group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
-    /// No value is smaller. Null if all rows are null.
+    /// The lower bound, or null if all rows are null.
     pub least: Value,
-    /// No value is larger. Null if no bound is known.
+    /// The upper bound, or null if it is unknown.
     pub most: Value,
-    /// False if no row is null.
+    /// Whether any row may be null.
     pub has_nulls: bool,
 }
 
@@ -119,7 +119,7 @@ impl Zone {
     }
 }
 
-/// Rows in memory. Each batch is a piece.
+/// In-memory rows. Each batch is one row group.
 #[derive(Debug)]
 pub struct InMemory(pub Vec<Batch>);
 
@@ -144,7 +144,7 @@ impl Rows for InMemory {
     }
 }
 
-/// The numbers of `generate_series`.
+/// The rows of `generate_series`.
 #[derive(Debug)]
 pub(crate) struct Series {
     pub first: i64,

@@ -1,4 +1,4 @@
-//! Values as texts, in PostgreSQL's spelling.
+//! The text representation of values, in PostgreSQL's format.
 
 use crate::{
     Error, ErrorKind, Result, Type, Value, excerpt,
@@ -9,7 +9,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use std::io::Write;
 
 impl Type {
-    /// Reads a value of this type.
+    /// Parses a value of this type.
     pub fn read(self, text: &str) -> Result<Value> {
         let trimmed = text.trim_ascii();
         let value = match self {
@@ -72,7 +72,7 @@ impl Type {
         ErrorKind::Range.because(format!("{} is out of range for {self}", excerpt(what)))
     }
 
-    /// Writes a value of this type. Null is written as nothing.
+    /// Formats a value of this type. Null produces no output.
     pub fn write(self, value: &Value, out: &mut Vec<u8>) {
         match (value, self) {
             (Value::Null, _) => {}
@@ -98,14 +98,14 @@ impl Type {
         }
     }
 
-    /// Returns a value of this type as a text.
+    /// Formats a value of this type as a string.
     pub fn show(self, value: &Value) -> String {
         let mut out = Vec::new();
         self.write(value, &mut out);
         String::from_utf8_lossy(&out).into_owned()
     }
 
-    /// Reads a number, and gives it the smallest of the usual types that holds it as it is written.
+    /// Parses a number, and returns it with the narrowest standard type that holds it as written.
     pub fn read_number(text: &str) -> Result<(Type, Value)> {
         let text = text.trim_ascii();
         let ty = match (text.parse::<i64>(), Digits::read(text)) {
@@ -121,7 +121,7 @@ impl Type {
 }
 
 impl Value {
-    /// Makes a UUID of its bytes.
+    /// Creates a UUID from its bytes.
     pub fn uuid(bytes: [u8; 16]) -> Value {
         let mut text = Vec::with_capacity(36);
         for part in [0..4, 4..6, 6..8, 8..10, 10..16] {
@@ -131,7 +131,7 @@ impl Value {
         Value::Text(text)
     }
 
-    /// The bytes of a UUID.
+    /// Returns the bytes of a UUID.
     pub fn uuid_bytes(&self) -> [u8; 16] {
         from_hex(&self.text().replace('-', ""))
             .and_then(|bytes| bytes.try_into().ok())
@@ -178,7 +178,7 @@ fn write_decimal(number: i128, scale: u8, out: &mut Vec<u8>) {
     }
 }
 
-/// A decimal number as it is written.
+/// The components of a decimal literal.
 struct Digits<'a> {
     is_negative: bool,
     whole: &'a str,
@@ -215,7 +215,7 @@ impl Digits<'_> {
             .then(|| Type::decimal(whole as u8, scale as u8))
     }
 
-    /// Rounds half away from zero. `None`: the number has too many digits.
+    /// Converts to an integer at this scale, rounding half away from zero. Returns `None` if there are too many digits.
     fn at_scale(&self, scale: u8) -> Option<i128> {
         let kept = self.whole.len() as i64 + i64::from(self.exponent) + i64::from(scale);
         let Ok(kept) = usize::try_from(kept) else {

@@ -1,4 +1,4 @@
-//! The calendar. Dates count days since 1970, and times count microseconds.
+//! Calendar arithmetic. Dates are days since 1970, and times are microseconds.
 
 use crate::{ErrorKind, Result, Value, excerpt};
 use jiff::{
@@ -7,15 +7,15 @@ use jiff::{
 };
 use std::{io::Write, ops::RangeInclusive};
 
-/// The microseconds of a second.
+/// Microseconds per second.
 pub const SECOND: i64 = 1_000_000;
-/// The microseconds of a minute.
+/// Microseconds per minute.
 pub const MINUTE: i64 = 60 * SECOND;
-/// The microseconds of an hour.
+/// Microseconds per hour.
 pub const HOUR: i64 = 60 * MINUTE;
-/// The microseconds of a day.
+/// Microseconds per day.
 pub const DAY: i64 = 24 * HOUR;
-/// The dates that there are: the years 1 to 9999.
+/// The range of valid dates: the years 1 to 9999.
 pub(crate) const DAYS: RangeInclusive<i128> = -719_162..=2_932_896;
 /// The names of the months.
 pub const MONTHS: [&str; 12] = [
@@ -40,7 +40,7 @@ const EPOCH: i64 = 719_468;
 
 /// Returns the year, month and day of a date.
 pub fn civil(date: i64) -> (i64, i64, i64) {
-    // Years begin in March here, so that the leap day is their last.
+    // Years begin in March here, so that the leap day comes last.
     let (era, day) = (
         (date + EPOCH).div_euclid(ERA),
         (date + EPOCH).rem_euclid(ERA),
@@ -55,7 +55,7 @@ pub fn civil(date: i64) -> (i64, i64, i64) {
     )
 }
 
-/// The first day of a month. Months beyond 1 to 12 lie in other years.
+/// Returns the first day of a month. A month outside 1 to 12 carries over into another year.
 pub(crate) fn first_of(year: i64, month: i64) -> i64 {
     let months = year * 12 + month - 3;
     let (year, month) = (months.div_euclid(12), months.rem_euclid(12));
@@ -63,7 +63,7 @@ pub(crate) fn first_of(year: i64, month: i64) -> i64 {
     era * ERA + 365 * year + year / 4 - year / 100 + (153 * month + 2) / 5 - EPOCH
 }
 
-/// Returns a date, if the calendar has it.
+/// Returns the date for a year, month and day, if it is valid.
 pub fn date(year: i64, month: i64, day: i64) -> Option<i64> {
     if !(1..=9999).contains(&year) || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
@@ -72,23 +72,23 @@ pub fn date(year: i64, month: i64, day: i64) -> Option<i64> {
     (day <= 28 || date < first_of(year, month + 1)).then_some(date)
 }
 
-/// A timestamp as it was written.
+/// A parsed timestamp, before time zone conversion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Written {
-    /// The time on its own clock.
+    /// The local time.
     pub local: i64,
-    /// The microseconds by which that clock is ahead of UTC, if it says so.
+    /// The UTC offset in microseconds, if one was given.
     pub offset: Option<i64>,
 }
 
 impl Written {
-    /// The time in UTC, which is its zone unless it names one.
+    /// Returns the time in UTC. Without an offset, the time is assumed to be in UTC.
     pub fn utc(self) -> i64 {
         self.local - self.offset.unwrap_or(0)
     }
 }
 
-/// Takes a number of so many digits from the front of a text.
+/// Consumes a leading number whose digit count is in the given range.
 fn number(text: &mut &str, digits: RangeInclusive<usize>) -> Option<i64> {
     let length = text
         .bytes()
@@ -108,7 +108,7 @@ fn skip(text: &mut &str, marks: &[char]) -> Option<()> {
     Some(())
 }
 
-/// Reads a date with the year first, which a time and a zone may follow.
+/// Parses a year-first date, optionally followed by a time and a time zone.
 pub fn read_timestamp(mut text: &str) -> Option<Written> {
     let year = number(&mut text, 4..=4)?;
     let digits = if skip(&mut text, &['-', '/']).is_some() {
@@ -124,7 +124,7 @@ pub fn read_timestamp(mut text: &str) -> Option<Written> {
     read_after(date(year, month, day)?, text)
 }
 
-/// Reads the time and the zone that may follow a date.
+/// Parses the optional time and time zone after a date.
 pub fn read_after(date: i64, text: &str) -> Option<Written> {
     let mut text = text.trim_start_matches([' ', 'T', 't', ',']);
     let time = match text.starts_with(|first: char| first.is_ascii_digit()) {
@@ -169,7 +169,7 @@ fn take_time(text: &mut &str) -> Option<i64> {
     Some(hour * HOUR + micros)
 }
 
-/// Reads a time of day.
+/// Parses a time of day.
 pub fn read_time(mut text: &str) -> Option<i64> {
     take_time(&mut text).filter(|_| text.is_empty() || read_offset(text).is_some())
 }
@@ -197,7 +197,7 @@ pub fn zone(name: &str) -> Result<TimeZone> {
     })
 }
 
-/// The time on the clocks of a zone.
+/// Converts a UTC time to local time in a zone.
 pub(crate) fn to_local(utc: i64, zone: &TimeZone) -> Option<i64> {
     Some(
         utc + i64::from(
@@ -207,7 +207,8 @@ pub(crate) fn to_local(utc: i64, zone: &TimeZone) -> Option<i64> {
     )
 }
 
-/// The time in UTC at which the clocks of a zone show this. As in PostgreSQL, a time that they skip or repeat is the later one.
+/// Converts a local time in a zone to UTC. As in PostgreSQL, a skipped or repeated local time resolves to the later
+/// instant.
 pub fn to_utc(local: i64, zone: &TimeZone) -> Option<i64> {
     let shown = Offset::UTC.to_datetime(Timestamp::from_microsecond(local).ok()?);
     Some(
@@ -240,9 +241,9 @@ pub(crate) fn write_time(micros: u64, out: &mut Vec<u8>) {
 /// A span of time. A day always has 24 hours, since timestamps are in UTC.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interval {
-    /// The months, whose length varies.
+    /// The number of months, whose length varies.
     pub months: i32,
-    /// The rest.
+    /// The remainder, in microseconds.
     pub micros: i64,
 }
 
@@ -250,13 +251,13 @@ impl Interval {
     /// The length of a month when intervals are compared.
     pub const MONTH: i64 = 30 * DAY;
 
-    /// Returns a number that orders and adds as the interval does.
+    /// Packs the interval into an integer that preserves ordering and addition.
     pub fn pack(self) -> i128 {
         let months = i128::from(self.months);
         ((i128::from(self.micros) + months * i128::from(Self::MONTH)) << 32) + months
     }
 
-    /// The reverse of [`pack`](Self::pack).
+    /// The inverse of [`pack`](Self::pack).
     pub fn unpack(packed: i128) -> Interval {
         let months = packed as i32;
         let micros =
@@ -267,7 +268,7 @@ impl Interval {
         }
     }
 
-    /// The interval of a unit, such as `day` or `months`.
+    /// Returns the length of a unit, such as `day` or `months`.
     pub(crate) fn of_unit(unit: &str) -> Option<Interval> {
         let unit = unit.to_ascii_lowercase();
         let (months, micros) = match if unit.len() > 2 {
@@ -292,7 +293,7 @@ impl Interval {
         Some(Interval { months, micros })
     }
 
-    /// Multiplies it. A fraction of a month becomes days.
+    /// Multiplies the interval by a factor. A fraction of a month becomes days.
     pub(crate) fn times(self, factor: f64) -> Option<Interval> {
         let months = f64::from(self.months) * factor;
         let micros = (self.micros as f64 * factor + months.fract() * Self::MONTH as f64).round();
@@ -302,7 +303,7 @@ impl Interval {
         })
     }
 
-    /// Reads numbers with units, such as `1 year 2 days 03:00:00`.
+    /// Parses an interval, such as `1 year 2 days 03:00:00`.
     pub fn read(text: &str) -> Option<Interval> {
         let (text, sign) = text
             .strip_suffix(" ago")
@@ -364,7 +365,7 @@ impl Interval {
         }
     }
 
-    /// Adds it to a timestamp. A day that the new month lacks becomes its last.
+    /// Adds the interval to a timestamp. The day is clamped to the last day of the resulting month.
     pub(crate) fn after(self, time: i64) -> i128 {
         let mut date = time.div_euclid(DAY);
         if self.months != 0 {

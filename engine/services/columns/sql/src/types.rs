@@ -1,36 +1,36 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The type of a column. Tables store it, so variants are only added at the end.
+/// The type of a column. It is persisted in tables, so new variants must be added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Type {
     /// True or false.
     Bool,
-    /// A whole number of 16 bits.
+    /// A 16-bit integer.
     Int16,
-    /// A whole number of 32 bits.
+    /// A 32-bit integer.
     Int32,
-    /// A whole number of 64 bits.
+    /// A 64-bit integer.
     Int64,
-    /// An exact number with so many digits, of which so many stand after the point.
+    /// An exact decimal with this precision and scale.
     Decimal(u8, u8),
-    /// A floating-point number of 32 bits.
+    /// A 32-bit floating-point number.
     Float32,
-    /// A floating-point number of 64 bits.
+    /// A 64-bit floating-point number.
     Float64,
     /// UTF-8.
     Text,
-    /// Any bytes.
+    /// Arbitrary bytes.
     Bytes,
-    /// A UUID, held as its usual text.
+    /// A UUID, stored in its canonical text form.
     Uuid,
-    /// JSON, held as it was written.
+    /// JSON, stored verbatim.
     Json,
     /// Days since 1970.
     Date,
     /// Microseconds since midnight.
     Time,
-    /// Microseconds since 1970, on a clock of no particular zone.
+    /// Microseconds since 1970, without a time zone.
     Timestamp,
     /// Microseconds since 1970 in UTC.
     TimestampTz,
@@ -39,42 +39,42 @@ pub enum Type {
 }
 
 impl Type {
-    /// The most digits of a decimal.
+    /// The maximum precision of a decimal.
     pub const MAX_DIGITS: u8 = 38;
-    /// The most digits of a decimal that is held in 64 bits.
+    /// The maximum precision of a decimal that is stored in 64 bits.
     pub const NARROW_DIGITS: u8 = 18;
 
-    /// True for whole numbers.
+    /// Returns whether this is an integer type.
     pub fn is_integer(self) -> bool {
         matches!(self, Type::Int16 | Type::Int32 | Type::Int64)
     }
 
-    /// True for floating-point numbers.
+    /// Returns whether this is a floating-point type.
     pub fn is_float(self) -> bool {
         matches!(self, Type::Float32 | Type::Float64)
     }
 
-    /// True for all numbers.
+    /// Returns whether this is a numeric type.
     pub fn is_number(self) -> bool {
         self.is_float() || self.digits().is_some()
     }
 
-    /// True for timestamps with and without a zone.
+    /// Returns whether this is a timestamp type, with or without a time zone.
     pub fn is_timestamp(self) -> bool {
         matches!(self, Type::Timestamp | Type::TimestampTz)
     }
 
-    /// True for types whose values are strings of bytes.
+    /// Returns whether values are stored as byte strings.
     pub fn is_string(self) -> bool {
         matches!(self, Type::Text | Type::Bytes | Type::Uuid | Type::Json)
     }
 
-    /// True if values need 128 bits.
+    /// Returns whether values need 128 bits.
     pub fn is_wide(self) -> bool {
         matches!(self, Type::Decimal(19.., _) | Type::Interval)
     }
 
-    /// The digits before and after the point, of an exact number.
+    /// Returns the number of digits before and after the decimal point, for an exact numeric type.
     pub fn digits(self) -> Option<(u8, u8)> {
         match self {
             Type::Int16 => Some((5, 0)),
@@ -85,17 +85,17 @@ impl Type {
         }
     }
 
-    /// The digits after the point, or 0.
+    /// Returns the number of digits after the decimal point, or 0.
     pub fn scale(self) -> u8 {
         self.digits().map_or(0, |(_, scale)| scale)
     }
 
-    /// The decimal with these digits before and after the point, or with as many before it as there can be.
+    /// Returns the decimal type with these digits before and after the point, capped at the maximum precision.
     pub fn decimal(whole: u8, scale: u8) -> Type {
         Type::Decimal((whole + scale).clamp(1, Type::MAX_DIGITS), scale)
     }
 
-    /// The type that holds the values of both.
+    /// Returns the type that can hold the values of both types.
     pub fn common(self, other: Type) -> Option<Type> {
         use Type::*;
         Some(match (self, other) {
@@ -118,7 +118,7 @@ impl Type {
         })
     }
 
-    /// True if every value of this type is a value of the other one as it is held.
+    /// Returns whether every value of this type is also a value of `other`, with the same representation.
     pub(crate) fn is_within(self, other: Type) -> bool {
         match (self, other) {
             _ if self == other => true,
@@ -133,16 +133,16 @@ impl Type {
         }
     }
 
-    /// True if the other type has room for every value of this exact number.
+    /// Returns whether `other` can hold every value of this exact numeric type.
     pub(crate) fn widens_to(self, other: Type) -> bool {
-        // The largest numbers with all digits of a whole type are beyond it.
+        // An integer type cannot hold all numbers with its maximum digit count, so require one spare digit.
         let spare = u8::from(other.is_integer() && !self.is_integer());
         self.digits()
             .zip(other.digits())
             .is_some_and(|(one, two)| one.0 + spare <= two.0 && one.1 <= two.1)
     }
 
-    /// True if this whole number is a value of the type.
+    /// Returns whether this integer is in range for the type.
     pub fn holds(self, number: i128) -> bool {
         use crate::time::{DAY, DAYS};
         match self {
@@ -157,7 +157,7 @@ impl Type {
         }
     }
 
-    /// The number and the name of the type in PostgreSQL's catalogue.
+    /// Returns the OID and name of the type in PostgreSQL's catalogue.
     pub fn in_postgres(self) -> (u32, &'static str) {
         match self {
             Type::Bool => (16, "bool"),
@@ -179,7 +179,7 @@ impl Type {
         }
     }
 
-    /// The digits of a decimal as PostgreSQL's type modifier, or -1.
+    /// Returns the precision and scale of a decimal as a PostgreSQL type modifier, or -1.
     pub fn modifier(self) -> i32 {
         match self {
             Type::Decimal(precision, scale) => (i32::from(precision) << 16 | i32::from(scale)) + 4,
@@ -187,7 +187,7 @@ impl Type {
         }
     }
 
-    /// A decimal whose digits were not declared.
+    /// The decimal type used when no precision is declared.
     pub const NUMERIC: Type = Type::Decimal(Type::MAX_DIGITS, 9);
 
     /// One type of each kind.
@@ -213,13 +213,13 @@ impl Type {
         ]
     };
 
-    /// The type with this number in PostgreSQL's catalogue.
+    /// Returns the type with this PostgreSQL OID.
     pub fn of_oid(oid: u32) -> Option<Type> {
         Type::ALL.into_iter().find(|ty| ty.in_postgres().0 == oid)
     }
 }
 
-/// Ten to the power of at most 38.
+/// Returns 10 to the power of `exponent`, which must be at most 38.
 pub(crate) fn power(exponent: u8) -> i128 {
     const POWERS: [i128; 39] = {
         let (mut powers, mut at) = ([1; 39], 1);
@@ -250,19 +250,19 @@ impl fmt::Display for Type {
     }
 }
 
-/// A column of a table or an answer.
+/// A column of a table or a query result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Field {
     /// Its name.
     pub name: String,
     /// Its type.
     pub ty: Type,
-    /// False if no value is null.
+    /// Whether values can be null.
     pub nullable: bool,
 }
 
 impl Field {
-    /// Makes a column that may have nulls.
+    /// Creates a nullable column.
     pub fn new(name: impl Into<String>, ty: Type) -> Field {
         Field {
             name: name.into(),

@@ -1,29 +1,30 @@
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, cmp::Ordering};
 
-/// One value. Its [`Type`](crate::Type) says what it means. Tables store it, so variants are only added at the end.
+/// A single value, interpreted according to its [`Type`](crate::Type). It is persisted in tables, so new variants must
+/// be added at the end.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub enum Value {
-    /// No value.
+    /// SQL null.
     #[default]
     Null,
     /// True or false.
     Bool(bool),
-    /// A whole number, the digits of a decimal, or a date, time or interval.
+    /// An integer, the unscaled value of a decimal, or a date, time or interval.
     Int(i128),
     /// A floating-point number.
     Float(f64),
-    /// A text, or bytes.
+    /// Text or bytes.
     Text(Vec<u8>),
 }
 
 impl Value {
-    /// True for null.
+    /// Returns whether the value is null.
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
 
-    /// The whole number, or 0.
+    /// Returns the integer, or 0 for other variants.
     pub fn int(&self) -> i128 {
         match self {
             Value::Int(number) => *number,
@@ -31,7 +32,7 @@ impl Value {
         }
     }
 
-    /// The floating-point number, or 0.
+    /// Returns the floating-point number, or 0 for other variants.
     pub fn float(&self) -> f64 {
         match self {
             Value::Float(number) => *number,
@@ -39,7 +40,7 @@ impl Value {
         }
     }
 
-    /// The bytes, or none.
+    /// Returns the bytes, or an empty slice for other variants.
     pub fn bytes(&self) -> &[u8] {
         match self {
             Value::Text(bytes) => bytes,
@@ -47,12 +48,12 @@ impl Value {
         }
     }
 
-    /// The text, or an empty one.
+    /// Returns the text, or an empty string for other variants.
     pub fn text(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(self.bytes())
     }
 
-    /// The memory that it takes.
+    /// Returns the memory used by the value.
     pub fn size(&self) -> usize {
         size_of::<Value>() + self.bytes().len()
     }
@@ -64,7 +65,7 @@ pub(crate) fn order_floats(one: f64, other: f64) -> Ordering {
         .unwrap_or_else(|| one.is_nan().cmp(&other.is_nan()))
 }
 
-/// Values of one type are in SQL's order, with null at the end.
+/// Values of the same type compare in SQL order, with null last.
 impl Ord for Value {
     fn cmp(&self, other: &Value) -> Ordering {
         let rank = |value: &Value| match value {

@@ -1,4 +1,4 @@
-//! Imports a file.
+//! The file import endpoint.
 
 use super::{ColumnReply, IDEMPOTENCY, OF_CHANGES, key, problem, session, table_name};
 use crate::{
@@ -25,7 +25,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The path of imports.
+/// The path of the import endpoint.
 pub const IMPORT_PATH: &str = "/v1/columns/tables/{table}/rows";
 
 /// The result of an import.

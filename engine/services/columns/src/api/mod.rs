@@ -110,7 +110,7 @@ fn session(call: &mut Call<'_>) -> Result<Session, Problem> {
     ))
 }
 
-/// The idempotency key of a request whose body has this hash.
+/// Returns the idempotency key of a request whose body has this hash.
 fn key(call: &Call<'_>, body: u128) -> Result<Option<Key>, Problem> {
     let target = call
         .head
@@ -124,7 +124,7 @@ fn key(call: &Call<'_>, body: u128) -> Result<Option<Key>, Problem> {
     }))
 }
 
-/// Reads the name of a table. One that SQL could not have without quotes is taken as it is.
+/// Parses a table name. A name that would need quotes in SQL is taken literally.
 fn table_name(text: &str) -> Name {
     parse_name(text).unwrap_or_else(|_| Name::new("", text))
 }

@@ -1,4 +1,4 @@
-//! Statements over REST. Those of one request are one transaction.
+//! SQL over REST. All statements of a request run in one transaction.
 
 use super::{IDEMPOTENCY, OF_CHANGES, OF_READS, key, problem, session};
 use crate::{
@@ -20,12 +20,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// The path of queries.
+/// The path of the read-only query endpoint.
 pub const QUERY_PATH: &str = "/v1/columns/query";
-/// The path of all statements.
+/// The path of the endpoint for arbitrary statements.
 pub const SQL_PATH: &str = "/v1/columns/sql";
 
-/// The formats of answers, with their media types.
+/// The result formats, in the same order as their media types.
 const FORMATS: [&str; 7] = ["json", "jsonl", "csv", "tsv", "arrow", "parquet", "table"];
 const MEDIA_TYPES: [&str; 7] = [
     "application/json",
@@ -226,7 +226,7 @@ fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Va
     Ok((ty, Some(value)))
 }
 
-/// Removes `BEGIN` and `COMMIT` from around the statements, and keeps their modes.
+/// Strips an enclosing `BEGIN` and `COMMIT`, but keeps the transaction modes.
 fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Result<()> {
     if let [first, between @ .., last] = &mut requests[..]
         && !between.is_empty()
@@ -244,7 +244,7 @@ fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Re
         ) {
             return Err(ErrorKind::Unsupported.because("a request runs in one transaction, so BEGIN and COMMIT may only enclose all of its statements"));
         }
-        // The session has no later transaction that a default could apply to.
+        // The session has no later transaction, so apply defaults to this one.
         for assignment in &mut request.assignments {
             if let Some(mode) = assignment.name.strip_prefix("default_transaction_") {
                 assignment.name = format!("transaction_{mode}");
@@ -285,7 +285,7 @@ async fn run(
         Reply::Rows(answer) => {
             let (encoder, media_type) = encoder(format, Dialect::Postgres, &answer.fields)?;
             let mut response = Response::new(answer.into_body(encoder).await?);
-            // Only now, so that a query that fails rolls back the statements before it.
+            // Commit only now, so that a failed query rolls back the preceding statements.
             session.end().await?;
             response
                 .headers_mut()

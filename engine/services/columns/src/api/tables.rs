@@ -1,4 +1,4 @@
-//! Tells of tables.
+//! The endpoints that list and describe tables.
 
 use super::{OF_READS, columns, problem, table_name};
 use crate::{catalog::user_tables, handle::READS};

@@ -1,4 +1,4 @@
-//! The tables that a statement sees: those of users, of other services, and those that describe them.
+//! The tables visible to a statement: user tables, tables of other services, and system catalogues.
 
 mod system;
 
@@ -13,24 +13,24 @@ use holdfast_columnar::{
 };
 use std::{cell::Cell, collections::BTreeMap};
 
-/// The schema with the data of other services.
+/// The schema that exposes the data of other services.
 const OWN: &str = "holdfast";
-/// The number in PostgreSQL's catalogue below those of users' tables.
+/// The base of the PostgreSQL OIDs of user tables.
 const FIRST_OID: i64 = 16_384;
 
-/// True for the schemas in which nobody can make tables.
+/// Returns whether this is a system schema, in which tables cannot be created.
 pub(crate) fn is_system(schema: &str) -> bool {
     [OWN, "pg_catalog", "information_schema", "system"].contains(&schema.to_lowercase().as_str())
 }
 
-/// The tables, without the hidden ones that keep empty schemas.
+/// Returns the tables, without the hidden placeholders for empty schemas.
 pub(crate) fn user_tables(
     catalog: &columnar::Catalog,
 ) -> impl Iterator<Item = (&Name, &columnar::Table)> {
     catalog.tables().filter(|(name, _)| !name.is_schema())
 }
 
-/// Gives a name without a schema the first one of the search path that has such a table, or else the first one.
+/// Qualifies a name with the first schema in the search path that has such a table, or else with the first schema.
 pub(crate) fn qualify(catalog: &columnar::Catalog, search_path: &[String], name: &Name) -> Name {
     let mut candidates = search_path.iter().map(|schema| name.within(schema));
     candidates
@@ -43,9 +43,9 @@ pub(crate) struct Scene {
     pub catalog: columnar::Catalog,
     pub environment: Environment,
     search_path: Vec<String>,
-    /// The tables of other services that were read, by their places in the node's list.
+    /// The loaded tables of other services, by their index in the node's list.
     own: BTreeMap<usize, Table>,
-    /// One that the statement has named, and that is not read yet.
+    /// The index of such a table that the statement references but that is not loaded yet.
     wanted: Cell<Option<usize>>,
 }
 
@@ -66,7 +66,7 @@ impl Scene {
         }
     }
 
-    /// Finds a table of a user.
+    /// Finds a user table.
     pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
         let name = qualify(&self.catalog, &self.search_path, name);
         match is_system(&name.schema) {
@@ -78,7 +78,7 @@ impl Scene {
         }
     }
 
-    /// Computes the default of a column.
+    /// Evaluates the default value of a column.
     pub fn constant(&self, default: &str, field: &Field) -> Result<Value> {
         Planner::constant(self, &self.environment, default, field)
     }
@@ -87,7 +87,7 @@ impl Scene {
         self.wanted.take()
     }
 
-    /// Reads a table of another service.
+    /// Loads a table of another service.
     pub async fn load(
         &mut self,
         wanted: usize,
@@ -113,7 +113,7 @@ impl Scene {
         }
     }
 
-    /// The answer to `SHOW`, `DESCRIBE` or `EXISTS`.
+    /// Returns the result of `SHOW`, `DESCRIBE` or `EXISTS`.
     pub fn show(&self, statement: &Statement) -> Result<Table> {
         let texts = |names: &[&str], rows: Vec<Vec<Value>>| {
             Table::of(
@@ -224,7 +224,7 @@ impl Scene {
         })
     }
 
-    /// The schemas that were created or have tables, and the usual one.
+    /// Returns the schemas that were created or have tables, and the default schema.
     pub fn schemas(&self) -> Vec<&str> {
         let all: std::collections::BTreeSet<&str> = self
             .catalog
@@ -235,7 +235,7 @@ impl Scene {
         all.into_iter().collect()
     }
 
-    /// The name of a schema in the statement's dialect.
+    /// Returns the name of a schema in the statement's dialect.
     fn spelt<'a>(&self, schema: &'a str) -> &'a str {
         if schema == Name::PUBLIC && self.environment.dialect == Dialect::ClickHouse {
             "default"
@@ -244,7 +244,7 @@ impl Scene {
         }
     }
 
-    /// The full name of a table of the engine, unless the name is that of a user's table.
+    /// Returns the qualified name of a system table, or `None` for a user table.
     fn system_name(&self, name: &Name) -> Option<String> {
         match name.schema.as_str() {
             "" if name.table.starts_with("pg_") && self.stored(name).is_err() => {

@@ -1,4 +1,5 @@
-//! The tables that describe tables: ours, PostgreSQL's, the standard's and ClickHouse's. They have the columns that drivers ask for.
+//! The system catalogues: Holdfast's, PostgreSQL's, `information_schema` and ClickHouse's. They have the columns that
+//! drivers query.
 
 use super::{FIRST_OID, Scene, user_tables};
 use crate::clickhouse::type_name;
@@ -7,19 +8,20 @@ use holdfast_columnar::{
     sql::{Field, Name, Table, Type, Value, time::Interval},
 };
 
-/// The tables for things that do not exist here.
+/// The catalogue tables for kinds of objects that do not exist here.
 pub(super) const ALWAYS_EMPTY: &str = "pg_auth_members pg_collation pg_constraint pg_depend pg_enum pg_extension pg_foreign_table pg_index pg_indexes pg_inherits pg_matviews \
     pg_policy pg_proc pg_publication pg_publication_namespace pg_publication_rel pg_range pg_rewrite pg_sequence pg_statistic_ext pg_trigger pg_views \
     key_column_usage referential_constraints table_constraints views";
 
-/// Values by the names of their columns.
+/// A row, as pairs of column name and value.
 type Row = Vec<(&'static str, Value)>;
 
 macro_rules! row {
     ($($name:ident: $value:expr),* $(,)?) => { vec![$((stringify!($name), Value::from($value))),*] };
 }
 
-/// Makes a table. Each column is written as `name:type`, and then `=value` unless rows that do not give it have null.
+/// Builds a table. Each column is specified as `name:type`, optionally followed by `=value` for a default other than
+/// null.
 fn filled(name: &str, columns: &str, rows: impl IntoIterator<Item = Row>) -> Table {
     let column = |written: &str| {
         let (declared, usual) = written
@@ -83,7 +85,7 @@ impl Scene {
             .map_or("", String::as_str)
     }
 
-    /// Each column with its table and its place from 1.
+    /// Iterates over all columns, each with its table and its one-based position.
     fn all_columns(&self) -> impl Iterator<Item = (&Name, &columnar::Table, i64, &Column)> {
         user_tables(&self.catalog).flat_map(|(name, table)| {
             (1..)
@@ -118,7 +120,7 @@ pub(super) fn table(scene: &Scene, name: &str) -> Option<Table> {
             }),
         ),
         "system.one" => filled(name, "dummy:int2=0", [row![]]),
-        // Clients send only the settings that are listed.
+        // Clients send only the settings that are listed here.
         "system.settings" => filled(name, "name value= readonly:int2=0", ["insert_deduplication_token", "max_execution_time", "readonly"].map(|name| row![name: name])),
         "system.databases" => filled(name, "name engine=Atomic", scene.schemas().into_iter().map(|schema| row![name: scene.spelt(schema)])),
         "system.tables" => filled(name, "database name engine=MergeTree total_rows:int8 total_bytes:int8 sorting_key comment=", tables.map(|(name, table)| {

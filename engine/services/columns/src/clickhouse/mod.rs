@@ -1,4 +1,4 @@
-//! ClickHouse's protocol over HTTP.
+//! The ClickHouse HTTP protocol.
 
 pub(crate) mod native;
 pub(crate) mod settings;
@@ -29,11 +29,11 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 pub use crate::compat::clickhouse_aliases::*;
 
-/// The most bytes of SQL in a body. The data of an insert come after them.
+/// The maximum size of the SQL in a request body. The data of an insert follows it.
 const MAX_SQL_BYTES: usize = 16 << 20;
 
 const fn operation(method: Method, id: &'static str, access: Access, run: table::Run) -> Operation {
-    // The session checks the scope of changes, and writes them into the audit log.
+    // The session checks the scope for writes, and records them in the audit log.
     Operation {
         method,
         head: Head::No,
@@ -63,7 +63,7 @@ const POST: Operation = operation(
     ANSWER,
 );
 
-/// The routes of the port. Its dispatcher needs the node's [`Columns`] among its parts.
+/// The routes of the ClickHouse listener. Its dispatcher needs the node's [`Columns`] among its parts.
 pub static SERVICE: Service = Service {
     name: "clickhouse",
     foreign: &[
@@ -83,7 +83,7 @@ pub static SERVICE: Service = Service {
     ..Service::BARE
 };
 
-/// Answers on the port, with a dispatcher for [`SERVICE`].
+/// The request handler of the ClickHouse listener. It wraps a dispatcher for [`SERVICE`].
 pub struct ClickHouseServer(pub Dispatcher);
 
 /// The address of a request's client.
@@ -96,7 +96,7 @@ impl Handler for ClickHouseServer {
         mut request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
-        // ClickHouse has two more places for a password.
+        // ClickHouse also accepts a password in a query parameter or in its own header.
         let in_query = request
             .uri()
             .query()
@@ -118,7 +118,7 @@ impl Handler for ClickHouseServer {
     }
 }
 
-/// The name that ClickHouse has for a column's type.
+/// Returns the ClickHouse name of a column's type.
 pub(crate) fn type_name(field: &Field) -> String {
     let name = match field.ty {
         Type::Decimal(precision, scale) => format!("Decimal({precision}, {scale})"),
@@ -154,7 +154,7 @@ fn error_response(error: Error) -> Response<ReplyBody> {
         Cancelled => (159, "TIMEOUT_EXCEEDED", 408),
         Denied => (497, "ACCESS_DENIED", 403),
         Unavailable | Conflict => (242, "TABLE_IS_READ_ONLY", 503),
-        // Not 503, after which clients send an insert again.
+        // Not 503, which would make clients retry the insert.
         Unknown => (319, "UNKNOWN_STATUS_OF_INSERT", 500),
         Storage | Internal => (1001, "STD_EXCEPTION", 500),
     };
@@ -168,7 +168,7 @@ fn error_response(error: Error) -> Response<ReplyBody> {
     response
 }
 
-/// Returns the SQL of a request, its body, and the place in it at which the data of an insert begin.
+/// Returns the SQL of a request, its body, and the offset of the insert data in the body.
 async fn read(
     columns: &Columns,
     call: &mut Call<'_>,
@@ -277,7 +277,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     if let (Statement::CopyIn(target, _) | Statement::Insert(target, _), Some(token)) =
         (&statement, settings.deduplication_token)
     {
-        // As in ClickHouse, the token alone tells that the table has had this insert.
+        // As in ClickHouse, the token alone identifies a duplicate insert into the table.
         let named = format!(
             "{}\0{token}",
             target.table.within(&session.settings.schema())

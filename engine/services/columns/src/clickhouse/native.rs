@@ -1,4 +1,4 @@
-//! ClickHouse's format `Native`: blocks of rows, column by column.
+//! ClickHouse's `Native` format: blocks of rows in columnar layout.
 
 use super::type_name;
 use crate::{output::Encode, postgres::binary::exactly};
@@ -20,7 +20,7 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(text);
 }
 
-/// The bytes of a decimal with so many digits.
+/// Returns the size in bytes of a decimal with this precision.
 fn decimal_bytes(precision: u8) -> usize {
     match precision {
         ..=9 => 4,
@@ -29,7 +29,7 @@ fn decimal_bytes(precision: u8) -> usize {
     }
 }
 
-/// A UUID is two numbers with their last bytes first.
+/// Converts a UUID to or from its wire format of two little-endian 64-bit integers.
 fn swapped(mut uuid: [u8; 16]) -> [u8; 16] {
     uuid.chunks_mut(8).for_each(<[u8]>::reverse);
     uuid
@@ -90,7 +90,7 @@ impl Encode for NativeWriter {
         Ok(())
     }
 
-    /// An answer without rows still tells its columns.
+    /// Writes an empty block if there were no rows, so that the client still receives the columns.
     fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
         if self.has_written {
             Ok(())
@@ -123,13 +123,13 @@ fn read_name(input: &mut impl BufRead) -> Result<String> {
     Ok(String::from_utf8_lossy(&exactly(input, length)?).into_owned())
 }
 
-/// The way in which a type's values are written.
+/// The wire format of a type's values.
 struct Written {
     ty: Type,
-    /// The bytes of a value. 0: each has its length before it.
+    /// The size of a value in bytes, or 0 if values are length-prefixed.
     width: usize,
     is_signed: bool,
-    /// For timestamps: the digits after the point of their seconds.
+    /// For timestamps: the number of fractional second digits.
     digits: u32,
 }
 

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 /// Settings that cannot change the result of a statement that succeeds.
 const NO_EFFECT: [&str; 5] = [
-    // Labels and logging. `password` is read before the request is dispatched, and no statement changes a session.
+    // Labels and logging. `password` is read before the request is dispatched, and no statement changes session state.
     "user password quota_key query_id session_id session_timeout session_check close_session log_comment log_queries \
      log_query_threads send_logs_level stacktrace",
-    // Transport: the response says how it is encoded.
+    // Transport: the response declares its own encoding.
     "client_protocol_version enable_http_compression http_zlib_compression_level http_headers_progress_interval_ms \
      send_progress_in_http_headers wait_end_of_query http_wait_end_of_query buffer_size http_response_buffer_size \
      http_write_exception_in_output_format cancel_http_readonly_queries_on_client_close connect_timeout receive_timeout \
@@ -19,15 +19,15 @@ const NO_EFFECT: [&str; 5] = [
      max_bytes_before_external_* max_query_size max_partitions_per_insert_block priority join_algorithm optimize_* \
      use_query_cache use_uncompressed_cache use_skip_indexes enable_analyzer distributed_product_mode load_balancing \
      index_granularity index_granularity_bytes min_bytes_for_wide_part min_rows_for_wide_part storage_policy",
-    // Every write is synchronous and on a quorum, every read sees it, and no table engine merges rows.
+    // Every write is synchronous, stored on a quorum and visible to every later read, and no table engine merges rows.
     "async_insert wait_for_async_insert async_insert_busy_timeout_ms insert_quorum insert_quorum_timeout mutations_sync \
      lightweight_deletes_sync alter_sync select_sequential_consistency insert_deduplicate final",
-    // These permit more. What they would permit and is not implemented is rejected where it occurs.
+    // These only permit more. Anything they permit that is not implemented is rejected where it is used.
     "allow_experimental_* allow_suspicious_* allow_nullable_key date_time_input_format input_format_skip_unknown_fields \
      input_format_null_as_default input_format_allow_errors_* cast_string_to_dynamic_use_inference",
 ];
 
-/// Settings that would change a result, with the only value that is implemented.
+/// Settings that would change a result, each with its only supported value.
 const FIXED: [(&str, &str); 19] = [
     ("compress", "0"),
     ("decompress", "0"),
@@ -50,7 +50,7 @@ const FIXED: [(&str, &str); 19] = [
     ("output_format_json_quote_64bit_integers", "0"),
 ];
 
-/// Writes a boolean as ClickHouse's number.
+/// Normalizes a boolean to ClickHouse's numeric form.
 fn normalized(value: &str) -> &str {
     match value.to_lowercase().as_str() {
         "true" => "1",
@@ -80,7 +80,7 @@ pub(crate) fn check_no_effect(name: &str, value: &str) -> Result<()> {
     )))
 }
 
-/// The settings that the handler of a request implements.
+/// The settings that the request handler implements.
 #[derive(Default)]
 pub(super) struct RequestSettings {
     pub default_format: Option<String>,
@@ -88,7 +88,7 @@ pub(super) struct RequestSettings {
 }
 
 impl RequestSettings {
-    /// Applies settings, over those that were applied before. An empty value is the default.
+    /// Applies settings, overriding earlier ones. An empty value is ignored.
     pub fn apply(
         &mut self,
         session: &mut Session,

@@ -1,9 +1,9 @@
-//! The things that are done to ClickHouse's SQL before it is parsed.
+//! Preprocesses ClickHouse SQL before it is parsed.
 
 use holdfast_columnar::sql::{ErrorKind, Result};
 use std::collections::BTreeMap;
 
-/// The place after a quoted text or a comment that begins here. `None`: none does.
+/// Returns the offset after the quoted string or comment that starts at `at`, or `None` if none starts there.
 fn end_of_quoted(sql: &[u8], at: usize) -> Option<usize> {
     let after = |mark: &[u8]| {
         memchr::memmem::find(&sql[at + 2..], mark)
@@ -23,7 +23,7 @@ fn end_of_quoted(sql: &[u8], at: usize) -> Option<usize> {
     }
 }
 
-/// For `INSERT ... FORMAT name`: the place at which the SQL ends, and the one at which its data begin.
+/// For `INSERT ... FORMAT name`, returns the offsets at which the SQL ends and the data begins.
 pub(super) fn end_of_insert(sql: &[u8]) -> Option<(usize, usize)> {
     let (mut at, mut words, mut depth, mut follows_format) = (0, 0, 0, false);
     while at < sql.len() {
@@ -58,7 +58,7 @@ pub(super) fn end_of_insert(sql: &[u8]) -> Option<(usize, usize)> {
     None
 }
 
-/// Replaces each `{name:Type}` by the value of `param_name`, as a constant of that type.
+/// Replaces each `{name:Type}` with the value of `param_name`, as a constant of that type.
 pub(super) fn with_parameters(sql: &str, parameters: &BTreeMap<String, String>) -> Result<String> {
     let (mut result, mut done, mut at) = (String::new(), 0, 0);
     while at < sql.len() {
@@ -86,7 +86,7 @@ pub(super) fn with_parameters(sql: &str, parameters: &BTreeMap<String, String>) 
     Ok(result + &sql[done..])
 }
 
-/// A text in quotes. The value has backslashes before special characters already.
+/// Quotes a value as a string literal. Its special characters are already backslash-escaped.
 fn quoted(value: &str) -> String {
     let (mut text, mut letters) = (String::from("'"), value.chars());
     while let Some(letter) = letters.next() {
@@ -129,7 +129,7 @@ fn constant(value: &str, ty: &str) -> Result<String> {
                 .flatten()
                 .unwrap_or(at + 1);
         }
-        // An array serves as the list of `IN`.
+        // An array is rendered as a list for `IN`.
         return Ok(if items.is_empty() {
             format!("(SELECT CAST(NULL AS {element}) WHERE false)")
         } else {

@@ -1,4 +1,4 @@
-//! Numbers and dates as people write them.
+//! Parses numbers and dates in human-written formats.
 
 use holdfast_columnar::sql::{
     ErrorKind, Result, Type, Value, excerpt,
@@ -6,21 +6,21 @@ use holdfast_columnar::sql::{
 };
 use holdfast_tabular::{DateOrder, Day, Mark, is_missing, number};
 
-/// The way in which the cells of a column are read.
+/// The rules for parsing the cells of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reading {
-    /// As SQL reads texts.
+    /// The same rules as for SQL string literals.
     Strict,
-    /// The same, and a timestamp may be seconds since 1970.
+    /// Like `Strict`, but a timestamp may also be given as seconds since 1970.
     ClickHouse,
-    /// Numbers have this mark before their fraction. Dates may have their year last, if their order is known.
+    /// Numbers use this decimal mark. Dates may have the year last, if the day/month order is known.
     Lenient {
         mark: Mark,
         order: Option<DateOrder>,
     },
 }
 
-/// Reads a date in any usual order, with the time that may follow it.
+/// Parses a date in any common order, optionally followed by a time.
 pub(super) fn moment(text: &str, order: Option<DateOrder>) -> Option<Written> {
     time::read_timestamp(text).or_else(|| {
         let (day, rest) = Day::split_prefix(text)?;
@@ -31,7 +31,7 @@ pub(super) fn moment(text: &str, order: Option<DateOrder>) -> Option<Written> {
 }
 
 impl Reading {
-    /// Returns the value of a cell, and true if digits of it were lost.
+    /// Returns the value of a cell, and whether precision was lost.
     pub fn read(self, text: &str, ty: Type) -> Result<(Value, bool)> {
         let (mark, order) = match self {
             Reading::ClickHouse

@@ -1,4 +1,4 @@
-//! The cells of a CSV or JSON file as they were written, for programs that need no table.
+//! Reads the raw cells of a CSV or JSON file, for callers that do not need a table.
 
 use super::{
     BoxedRecords, Import, READ_BYTES, Report,
@@ -19,19 +19,19 @@ use std::{
 
 pub use holdfast_tabular::is_missing as is_blank;
 
-/// The bytes by which the layout is chosen. A row of a hundred thousand numbers fits.
+/// The size of the prefix used to detect the layout. It fits a row of 100,000 numbers.
 const BEGIN_BYTES: usize = 4 << 20;
-/// A separator that no line of JSON has.
+/// A delimiter that cannot occur in a line of JSON.
 const NO_SEPARATOR: u8 = 0x1f;
 
-/// A cell as it was written.
+/// A raw cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Written<'a> {
-    /// It is empty, null or absent.
+    /// An empty, null or absent cell.
     Null,
-    /// A cell of a table, or a string of JSON.
+    /// A CSV cell or a JSON string.
     Text(&'a str),
-    /// A number, boolean, array or object of JSON.
+    /// A JSON number, boolean, array or object.
     Json(&'a str),
 }
 
@@ -39,13 +39,14 @@ pub enum Written<'a> {
 pub struct TextRows {
     records: BoxedRecords<'static>,
     record: Record,
-    /// The names of a table's columns.
+    /// The column names of a CSV file.
     names: Vec<String>,
     delimiter: Option<u8>,
     has_names: bool,
 }
 
-/// Rewrites a number as SQL has it. It may have a currency, groups of thousands, and parentheses for its minus.
+/// Normalizes a number to SQL syntax. The input may have a currency symbol, thousands separators, and parentheses for a
+/// negative value.
 pub fn number(text: &str, mark: u8) -> Option<Cow<'_, str>> {
     let mark = if mark == b',' {
         Mark::Comma
@@ -55,7 +56,7 @@ pub fn number(text: &str, mark: u8) -> Option<Cow<'_, str>> {
     holdfast_tabular::number(text, mark)
 }
 
-/// Unpacks and decodes a file, and reads its beginning.
+/// Decompresses and decodes a file, and buffers its beginning.
 fn plain(file: Box<dyn Read>) -> Result<Window<'static>> {
     let (magic, file) = holdfast_tabular::peek(file)?;
     let packed = BufReader::with_capacity(READ_BYTES, file);
@@ -65,7 +66,7 @@ fn plain(file: Box<dyn Read>) -> Result<Window<'static>> {
     Ok(text)
 }
 
-/// True for a cell that is a value rather than a name.
+/// Returns whether a cell looks like a value rather than a column name.
 fn is_value(text: &str) -> bool {
     Guess::is_data(text)
         || is_blank(text)
@@ -102,7 +103,7 @@ fn top(begin: &str, layout: &Layout) -> [Vec<String>; 2] {
     [(); 2].map(|()| rows.next().unwrap_or_default())
 }
 
-/// Tells whether the first row is a header. `None`: the usual rules decide.
+/// Returns whether the first row is a header, or `None` to leave it to the default detection.
 fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<bool> {
     let names = || first.iter().map(|name| name.trim());
     let is_expected = |name: &str| {
@@ -110,7 +111,7 @@ fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<
             .iter()
             .any(|own| own.trim().eq_ignore_ascii_case(name))
     };
-    // pandas numbers the columns of a frame that has no names, and leaves the name of its index empty.
+    // pandas numbers the columns of a data frame without column names, and leaves the index name empty.
     let index = usize::from(names().next() == Some(""));
     let is_numbered = names()
         .skip(index)
@@ -131,7 +132,8 @@ fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<
 }
 
 impl TextRows {
-    /// Finds out how a file is packed, encoded and laid out. A first row with one of the `expected` names is a header.
+    /// Opens a file, detecting its compression, encoding and layout. The first row is a header if it has one of the
+    /// `expected` names.
     pub fn open(file: Box<dyn Read>, expected: &[String]) -> Result<TextRows> {
         let text = plain(file)?;
         let begin = text.text();
@@ -176,7 +178,7 @@ impl TextRows {
         for _ in 0..above {
             records.next(&mut Record::default())?;
         }
-        // Spaces in the first row show that the file is padded. Otherwise they belong to the cells.
+        // Spaces around cells in the first row indicate padding. Otherwise, spaces are part of the values.
         records.keeps_spaces = top[0].iter().all(|cell| cell.trim() == cell);
         (records.header, records.keeps_empty_rows) = (header, true);
         let (records, record) = (Box::new(records), Record::default());
@@ -189,7 +191,7 @@ impl TextRows {
         })
     }
 
-    /// The names of the columns. For JSON, they are those of the rows so far.
+    /// Returns the column names. For JSON, these are the keys seen so far.
     pub fn names(&self) -> &[String] {
         match self.delimiter {
             Some(_) => &self.names,
@@ -197,17 +199,18 @@ impl TextRows {
         }
     }
 
-    /// False if the file has no header, so that its columns are called `column_1` and so on.
+    /// Returns whether the file names its columns. If not, they are called `column_1` and so on.
     pub fn has_names(&self) -> bool {
         self.has_names
     }
 
-    /// The separator of a table. `None` for JSON.
+    /// Returns the delimiter, or `None` for JSON.
     pub fn delimiter(&self) -> Option<u8> {
         self.delimiter
     }
 
-    /// Goes to the next row. Returns false at the end. A row of empty cells counts if it has one for each column.
+    /// Advances to the next row. Returns false at the end. A row of empty cells is skipped unless it has one cell per
+    /// column.
     pub fn advance(&mut self) -> Result<bool> {
         while self.records.next(&mut self.record)? {
             if !self.is_empty() || self.record.cells.len() == self.names.len() {
@@ -217,18 +220,18 @@ impl TextRows {
         Ok(false)
     }
 
-    /// True if the row has nothing but separators and spaces.
+    /// Returns whether the row contains only delimiters and spaces.
     pub fn is_empty(&self) -> bool {
         let is_quoted = matches!(&self.record.cells[..], [Cell::Plain(range)] if range.is_empty());
         self.delimiter.is_some() && self.record.text.trim_start().is_empty() && !is_quoted
     }
 
-    /// The line in which the row begins.
+    /// Returns the line on which the row starts.
     pub fn line(&self) -> u64 {
         self.record.line
     }
 
-    /// The reason why the row is malformed, if it is.
+    /// Returns the parse error of the row, if it is malformed.
     pub fn fault(&self) -> Option<&str> {
         self.record.fault.as_deref()
     }

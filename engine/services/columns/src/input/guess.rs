@@ -1,4 +1,4 @@
-//! Finds the type of a column, and the way in which it is written: the first one that fits all its cells.
+//! Infers the type and format of a column: the first candidate that matches all its cells.
 
 use super::{
     Import, OnError,
@@ -11,27 +11,27 @@ use holdfast_columnar::sql::{
 };
 use holdfast_tabular::{DateOrder, Mark, currency_sign, is_code, is_missing, number};
 
-/// The most digits after the point of a number that is taken for an exact one, such as an amount of money.
+/// The maximum scale at which a number is inferred to be an exact decimal, such as an amount of money.
 const EXACT_SCALE: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     Bool,
-    /// With this mark before the fraction.
+    /// A number with this decimal mark.
     Number(Mark),
-    /// With the day before the month, or after it.
+    /// A date with this day/month order.
     Date(DateOrder),
     Time,
     Json,
 }
 
-/// A way, and the things that were seen while cells were read so.
+/// A candidate format, and statistics on the cells parsed with it.
 #[derive(Clone, Debug)]
 struct Candidate {
     way: Way,
     misfits: u64,
     first_misfit: Option<(u64, String)>,
-    /// True once so many cells did not fit that it is no longer tried.
+    /// Whether it has been ruled out after too many mismatches.
     is_out: bool,
     whole: usize,
     scale: usize,
@@ -42,11 +42,11 @@ struct Candidate {
 }
 
 pub(super) struct Guess {
-    /// The type, if the table or the user has said it.
+    /// The type, if the target table or the user specifies it.
     known: Option<Type>,
     values: u64,
     candidates: Vec<Candidate>,
-    /// True if some cell has two meanings.
+    /// Whether some cell has two possible interpretations.
     is_ambiguous: bool,
     delimiter: u8,
 }
@@ -171,7 +171,7 @@ impl Guess {
         }
     }
 
-    /// True if a header could not have this cell.
+    /// Returns whether a cell is a number or a date, and so unlikely to be a column name.
     pub fn is_data(text: &str) -> bool {
         [Mark::Point, Mark::Comma]
             .into_iter()
@@ -211,7 +211,7 @@ impl Guess {
                 (Way::Number(one), Way::Number(other)) => {
                     text.contains(['.', ',']) && number(text, one) != number(text, other)
                 }
-                // Dates with dots begin with the day everywhere.
+                // Dates with dots are day-first in all locales.
                 (Way::Date(_), Way::Date(_)) => {
                     !text
                         .split(' ')
@@ -224,7 +224,7 @@ impl Guess {
         }
     }
 
-    /// The two first among the candidates that fit most cells.
+    /// Returns the first two candidates among those with the fewest mismatches.
     fn best(&self) -> [Option<&Candidate>; 2] {
         let fewest = self
             .candidates
@@ -240,19 +240,19 @@ impl Guess {
         [best.next(), best.next()]
     }
 
-    /// True if no cell had a value.
+    /// Returns whether no cell had a value.
     pub fn is_empty(&self) -> bool {
         self.values == 0
     }
 
-    /// True if further cells could change the result.
+    /// Returns whether further cells could change the result.
     pub fn is_open(&self) -> bool {
         self.known.is_none()
             || !self.candidates.is_empty() && self.values == 0
             || self.is_ambiguous && self.best()[1].is_some()
     }
 
-    /// Returns the type, the way to read it, and perhaps a note for the user.
+    /// Returns the type, the parsing rules, and an optional note for the user.
     pub fn decide(&self, import: &Import) -> (Type, Reading, Option<String>) {
         let best = self.best();
         let lenient = |mark, order| Reading::Lenient { mark, order };
@@ -281,7 +281,7 @@ impl Guess {
             Way::Date(order) => (lenient(Mark::Point, (!is_ambiguous).then_some(order)), None),
             _ => (lenient(Mark::Point, None), None),
         };
-        // A user who expects bad rows gets the type of the good ones.
+        // If the user allows invalid rows, use the type of the majority.
         let is_tolerated = first.misfits * 2 < self.values && import.on_error != OnError::Refuse;
         match (self.known, &first.first_misfit) {
             (Some(ty), _) => (ty, reading, doubt),

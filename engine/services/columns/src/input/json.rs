@@ -1,4 +1,4 @@
-//! Objects of JSON: one in each line, over many lines, or in one list.
+//! Reads JSON objects: one per line, spread over several lines, or in a single array.
 
 use super::{
     records::{Cell, Record, Records},
@@ -10,7 +10,7 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, fmt, io::BufRead};
 
-/// The most different names of members.
+/// The maximum number of distinct keys.
 const MAX_NAMES: usize = 1600;
 
 pub(super) struct Objects<'a> {
@@ -19,11 +19,12 @@ pub(super) struct Objects<'a> {
     bytes: Vec<u8>,
     names: Vec<String>,
     places: BTreeMap<String, usize>,
-    /// True once an object has stood in one line. A broken one then ends with its line, so that the next can be read.
+    /// Whether a single-line object has been seen. A malformed object then ends with its line, so that parsing can
+    /// resume at the next one.
     has_lines: bool,
 }
 
-/// The members of an object, in their order.
+/// A visitor that collects the members of an object, in order.
 struct Members;
 
 impl<'de> Visitor<'de> for Members {
@@ -42,7 +43,7 @@ impl<'de> Visitor<'de> for Members {
 }
 
 impl<'a> Objects<'a> {
-    /// These names get the first cells.
+    /// Creates a reader. The given names are assigned to the first cells.
     pub fn new(input: Window<'a>, names: Vec<String>) -> Objects<'a> {
         Objects {
             input,
@@ -54,7 +55,7 @@ impl<'a> Objects<'a> {
         }
     }
 
-    /// Reads the bytes of the next object, or of a line that is none. Returns the line in which they begin.
+    /// Reads the bytes of the next object, or of a line that is not an object. Returns the line on which they start.
     fn scan(&mut self) -> Result<Option<u64>> {
         self.bytes.clear();
         let (mut began, mut depth, mut is_in_string, mut is_escaped) = (None, 0, false, false);
@@ -79,7 +80,7 @@ impl<'a> Objects<'a> {
                     }
                     is_over = ends_line || byte == b'}' && !is_in_string && depth <= 0;
                     self.bytes.push(byte);
-                    // Python writes a missing number so.
+                    // Python writes a missing number as `NaN`.
                     if byte == b'N' && !is_in_string && self.bytes.ends_with(b"NaN") {
                         self.bytes.splice(self.bytes.len() - 3.., *b"null");
                     }

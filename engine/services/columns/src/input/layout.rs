@@ -1,4 +1,4 @@
-//! Finds out how a text is laid out: its separator, its header, and which cell goes to which column.
+//! Detects the layout of a text file: its delimiter, its header, and the mapping from cells to columns.
 
 use super::{
     BoxedRecords, Import, Input, OnError, Reopen, Report, Targets,
@@ -15,9 +15,10 @@ use crate::job::Job;
 use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Field, Result, Value, quote};
 use holdfast_tabular::{Mark, UTF_8, Window};
 
-/// The number of rows that tell whether the first one is a header.
+/// The number of rows sampled to detect a header.
 const SAMPLE: usize = 50;
-/// The number of rows that tell how the numbers and dates for an existing table are written, unless they leave a doubt.
+/// The number of rows sampled to detect number and date formats for an existing table. More are read if a format is
+/// still ambiguous.
 const ENOUGH: u64 = 20_000;
 
 pub(super) fn open<'a>(
@@ -71,7 +72,7 @@ pub(super) fn open<'a>(
             .as_ref()
             .map(|targets| (targets, find_target(targets, name)))
         {
-            // A column without a name is the index of a data frame, or comes from a separator at the end of each line.
+            // An unnamed column is the index of a data frame, or comes from a trailing delimiter.
             Some(_) if name.is_empty() => continue,
             None if name.is_empty() && guess.is_empty() => continue,
             Some((targets, found)) => {
@@ -112,13 +113,13 @@ pub(super) fn open<'a>(
     import.check_types(&converter.fields()).map(|()| converter)
 }
 
-/// True if a text that begins so has objects of JSON.
+/// Returns whether a file that starts with this text contains JSON objects.
 pub(super) fn has_objects(begin: &str) -> bool {
     let begin = begin.as_bytes();
     let first = begin
         .iter()
         .find(|byte| !b" \t\r\n[\xef\xbb\xbf".contains(byte));
-    // Objects below a comment are no table with one column.
+    // Objects after a leading comment must not be mistaken for a single-column table.
     let mut top = begin.split(|byte| *byte == b'\n').take(3);
     first == Some(&b'{') || top.any(|line| line.starts_with(b"{\""))
 }
@@ -133,7 +134,7 @@ fn new_name(written: &str, cell: usize, before: &[Filled]) -> String {
     }
 }
 
-/// The formats of `COPY` and of ClickHouse.
+/// Opens input in one of the strict formats of `COPY` and ClickHouse.
 fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result<Converter<'a>> {
     let options = &input.options;
     let suffixes = [("withnamesandtypes", 2), ("withnames", 1), ("", 0)];
@@ -218,7 +219,7 @@ pub(super) enum Layout {
     Json,
     Table {
         syntax: Syntax,
-        /// The number of records before the first row.
+        /// The number of records before the first data row.
         above: usize,
         names: Vec<String>,
         header: Option<String>,
@@ -226,7 +227,7 @@ pub(super) enum Layout {
 }
 
 impl Layout {
-    /// Opens the rows. Objects have these names in their first cells.
+    /// Opens the data rows. For JSON, `names` are assigned to the first cells.
     fn records<'a>(&self, input: Window<'a>, names: Vec<String>) -> Result<BoxedRecords<'a>> {
         let Layout::Table {
             syntax,
@@ -250,7 +251,7 @@ pub(super) fn window_of(text: &str) -> Window<'_> {
     Window::open(text.as_bytes(), Some(UTF_8)).expect("a string is UTF-8")
 }
 
-/// The first rows, if this is the separator.
+/// Parses the first rows with this delimiter.
 fn sample(begin: &str, delimiter: u8) -> (Syntax, Vec<Record>) {
     let syntax = Syntax {
         delimiter,
@@ -296,7 +297,7 @@ pub(super) fn table_layout(
     let first = rows.get(titles).ok_or_else(|| {
         ErrorKind::Value.because("the file is empty, or its first line has an unterminated quote")
     })?;
-    // A header may have years, but then it has texts above numbers, too.
+    // A header may contain years, but then it also has text labels above numeric columns.
     let labels_data = |at: usize| {
         first.get(at).is_some_and(|name| !Guess::is_data(name))
             && rows[titles + 1..]
@@ -358,7 +359,7 @@ pub(super) fn table_layout(
     })
 }
 
-/// Reads the rows for their names and types.
+/// Scans the rows to infer the column names and types.
 fn survey(
     mut records: BoxedRecords<'_>,
     layout: &Layout,

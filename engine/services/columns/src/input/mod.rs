@@ -1,4 +1,4 @@
-//! Reads the rows that clients send: strictly for `COPY` and ClickHouse's inserts, and as people save them for imports.
+//! Parses the rows that clients send: strictly for `COPY` and ClickHouse inserts, and leniently for file imports.
 
 mod cells;
 pub mod file;
@@ -24,9 +24,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufReader};
 
-/// The bytes that are read from a spool at once.
+/// The size of one read from a spool.
 const READ_BYTES: usize = 256 << 10;
-/// The most notes of an import.
+/// The maximum number of notes for an import.
 const MAX_NOTES: usize = 20;
 
 /// The action that an import takes on an invalid row.
@@ -42,35 +42,35 @@ pub enum OnError {
     Null,
 }
 
-/// The rows for one statement.
+/// The input rows of one statement.
 pub(crate) struct Input {
     pub spool: Spool,
-    /// The place at which they begin.
+    /// The offset at which the rows start.
     pub start: u64,
-    /// An import may leave the format empty.
+    /// The format options. For an import, the format may be empty.
     pub options: CopyOptions,
-    /// True for an insert of ClickHouse's, in which a null becomes the default of a column that cannot have it.
+    /// Whether this is a ClickHouse insert, in which a null in a non-nullable column becomes its default.
     pub is_clickhouse: bool,
     pub import: Option<Import>,
 }
 
-/// The wishes of an import.
+/// The options of an import.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Import {
-    /// True if the file replaces the table.
+    /// Whether the file replaces the table.
     pub replaces: bool,
     pub sort_by: Vec<String>,
     pub on_error: OnError,
     pub table: Options,
     pub has_header: Option<bool>,
-    /// The types of some columns of a new table.
+    /// Explicit column types for a new table.
     pub types: Vec<(String, Type)>,
 }
 
-/// The things that an import has to tell.
+/// The counters and notes that an import reports.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Report {
-    /// The columns, if it has made the table.
+    /// The columns of the table, if the import created it.
     pub created: Vec<Field>,
     pub skipped: u64,
     pub nulled: u64,
@@ -87,17 +87,17 @@ impl Report {
     }
 }
 
-/// The columns of a table that rows may have, with their defaults.
+/// The target columns that rows may supply, with their defaults.
 pub(crate) type Targets = Vec<(Field, Value)>;
 
-/// Rows with the names and types of a table's columns.
+/// A stream of rows with the column names and types of the target table.
 pub(crate) struct Source<'a> {
     pub fields: Vec<Field>,
     rows: Rows<'a>,
 }
 
 enum Rows<'a> {
-    /// With the types that they have.
+    /// Typed batches, with their source types.
     Typed(Vec<Type>, Batches<'a>),
     Texts(Converter<'a>),
 }
@@ -130,7 +130,7 @@ impl Source<'_> {
     }
 }
 
-/// Converts as `CAST` does, except that bytes are read as the text that they hold.
+/// Converts as `CAST` does, except that bytes are parsed as UTF-8 text.
 fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
     if from != Type::Bytes || to == Type::Bytes {
         return cast(array, from, to);
@@ -154,7 +154,7 @@ fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
     Ok(converted.finish())
 }
 
-/// Makes a name that needs no quotes of one that a file has, such as `order_date` of `Order Date`.
+/// Converts a column name from a file to one that needs no quotes, such as `Order Date` to `order_date`.
 fn plain_name(name: &str) -> String {
     let words: Vec<String> = name
         .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
@@ -164,7 +164,7 @@ fn plain_name(name: &str) -> String {
     words.join("_").chars().take(60).collect()
 }
 
-/// Finds the column of a table that a file means by a name.
+/// Finds the target column that matches a column name in a file.
 fn find_target(targets: &Targets, name: &str) -> Option<usize> {
     let bare = |name: &str| plain_name(name).replace('_', "");
     let names = || targets.iter().map(|(field, _)| field.name.as_str());
@@ -186,7 +186,7 @@ fn no_target(targets: &Targets, name: &str) -> Error {
     ))
 }
 
-/// Tells a failure of the disk from a bad file.
+/// Converts a reader error, distinguishing disk failures from invalid files.
 fn table_error(error: impl Into<holdfast_tabular::Error>) -> Error {
     use holdfast_tabular::Error as E;
 
@@ -201,7 +201,7 @@ fn table_error(error: impl Into<holdfast_tabular::Error>) -> Error {
 }
 
 impl Import {
-    /// The type that was asked for a column of a new table.
+    /// Returns the type requested for a column of a new table.
     fn type_of(&self, name: &str) -> Option<Type> {
         self.types
             .iter()
@@ -209,7 +209,7 @@ impl Import {
             .map(|(_, ty)| *ty)
     }
 
-    /// Applies the options to the columns of Parquet or Arrow.
+    /// Applies the import options to the columns of a Parquet or Arrow file.
     fn rename_typed(
         &self,
         fields: &mut [Field],
@@ -239,7 +239,7 @@ impl Import {
 }
 
 impl Input {
-    /// Returns the content of an import, if it is compressed.
+    /// Decompresses the content of an import, if it is compressed.
     pub fn unpack(&self, job: &Job<'_, '_>) -> Result<Option<Spool>> {
         match &self.import {
             Some(import) => unpacked(job, &self.spool, &import.table),
@@ -247,7 +247,7 @@ impl Input {
         }
     }
 
-    /// Begins to read. Without targets, the rows are for a new table.
+    /// Opens the input. `targets` is `None` if the rows are for a new table.
     pub fn open<'a>(
         &'a self,
         job: &'a Job<'_, '_>,
@@ -316,6 +316,6 @@ impl Input {
     }
 }
 
-/// Opens the text again from its beginning.
+/// Reopens the text from the start.
 type Reopen<'a, 'r> = &'r dyn Fn() -> Result<Window<'a>>;
 type BoxedRecords<'a> = Box<dyn Records + 'a>;

@@ -9,7 +9,7 @@ use std::io::{self, BufRead, BufReader, Read};
 const ZSTD: &[u8] = b"\x28\xB5\x2F\xFD";
 const LZ4: &[u8] = b"\x04\x22\x4D\x18";
 
-/// Reads frames of LZ4 that follow each other.
+/// Reads concatenated LZ4 frames.
 struct Frames<R: BufRead>(Option<lz4::Decoder<R>>);
 
 impl<R: BufRead> Read for Frames<R> {
@@ -47,7 +47,7 @@ fn copy(job: &Job<'_, '_>, mut from: impl Read) -> Result<Spool> {
     }
 }
 
-/// Unpacks gzip, zip, xlsx, zstd or LZ4. `None`: it is none of them.
+/// Unpacks gzip, zip, xlsx, zstd or LZ4. Returns `None` for any other format.
 pub(crate) fn unpacked(
     job: &Job<'_, '_>,
     spool: &Spool,
@@ -67,7 +67,7 @@ pub(crate) fn unpacked(
     copy(job, unpack(&begin, packed, options)?).map(Some)
 }
 
-/// Returns the content of a stream that begins so.
+/// Decompresses a stream, detecting its format from the first bytes in `begin`.
 pub(super) fn unpack<'a>(
     begin: &[u8],
     packed: impl BufRead + 'a,

@@ -1,32 +1,32 @@
-//! Rows of texts, and their conversion to the types of a table.
+//! Text records, and their conversion to the column types of a table.
 
 use super::{BoxedRecords, OnError, Report, cells::Reading};
 use holdfast_columnar::sql::{Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, quote};
 use std::ops::Range;
 
-/// The rows, and the bytes of their texts, at which a batch is full.
+/// The row count and the text size in bytes at which a batch is full.
 const BATCH: (usize, usize) = (8192, 4 << 20);
 
-/// A value as it was written. Ranges are those of its [`Record`]'s text.
+/// A raw value. The ranges index into the text of its [`Record`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Cell {
     Null,
-    /// The row does not have it, so the column's default counts.
+    /// The row omits the value, so the column's default applies.
     Absent,
     Plain(Range<usize>),
-    /// A string of JSON, which is no number or boolean even if it looks like one.
+    /// A JSON string, which is not inferred to be a number or boolean even if it looks like one.
     String(Range<usize>),
-    /// An object or array of JSON.
+    /// A JSON object or array.
     Nested(Range<usize>),
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Record {
-    /// The line in which it begins.
+    /// The line on which the record starts.
     pub line: u64,
     pub text: String,
     pub cells: Vec<Cell>,
-    /// The reason why it is no row.
+    /// The parse error, if the record is malformed.
     pub fault: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl Record {
         self.text.len() - text.len()..self.text.len()
     }
 
-    /// The text of a cell, unless it is null or absent.
+    /// Returns the text of a cell, unless it is null or absent.
     pub fn get(&self, at: usize) -> Option<&str> {
         match self.cells.get(at)? {
             Cell::Null | Cell::Absent => None,
@@ -52,7 +52,7 @@ impl Record {
         }
     }
 
-    /// The cells that are not empty.
+    /// Iterates over the non-empty cells.
     pub fn filled(&self) -> impl Iterator<Item = &str> {
         (0..self.cells.len())
             .filter_map(|at| self.get(at))
@@ -64,19 +64,19 @@ pub(super) trait Records {
     /// Reads the next record. Returns false at the end.
     fn next(&mut self, record: &mut Record) -> Result<bool>;
 
-    /// The names of cells so far, if records bring their own.
+    /// Returns the cell names seen so far, for formats whose records name their own cells.
     fn names(&self) -> &[String] {
         &[]
     }
 }
 
-/// A column that is filled from a cell.
+/// A target column and the cell that it is read from.
 pub(super) struct Filled {
     pub cell: usize,
     pub field: Field,
     pub default: Value,
     pub reading: Reading,
-    /// True once a value was rounded, which is told only once.
+    /// Whether a value has been rounded. This is reported only once.
     pub has_rounded: bool,
 }
 
@@ -87,7 +87,7 @@ pub(super) struct Converter<'a> {
 }
 
 impl Filled {
-    /// `None`: the cell's text is the value.
+    /// Parses the cell. Returns `None` if its text can be used as the value directly.
     fn value(&mut self, record: &Record, report: &mut Report) -> Result<Option<Value>> {
         let value = match (record.get(self.cell), record.cells.get(self.cell)) {
             (Some(_), _) if self.field.ty == Type::Text => return Ok(None),

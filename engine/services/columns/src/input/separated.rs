@@ -1,4 +1,4 @@
-//! CSV, and the lines with tabs and backslashes that PostgreSQL and ClickHouse use.
+//! CSV, and the tab-separated format with backslash escapes that PostgreSQL and ClickHouse use.
 
 use super::{
     records::{Cell, Record, Records},
@@ -10,15 +10,15 @@ use holdfast_tabular::{Form, Reader, Splitter, Window};
 #[derive(Clone, Debug)]
 pub(super) struct Syntax {
     pub delimiter: u8,
-    /// The cell without quotes that stands for null.
+    /// The unquoted string that represents null.
     pub null: String,
-    /// True for CSV. Otherwise backslashes escape.
+    /// Whether the format uses CSV quoting rather than backslash escapes.
     pub has_quotes: bool,
-    /// True for the files of people: spaces around cells and empty rows do not count.
+    /// Whether to ignore spaces around cells and empty rows, as needed for hand-edited files.
     pub is_lenient: bool,
-    /// True if `\N` is a null, too.
+    /// Whether `\N` also represents null.
     pub has_escaped_null: bool,
-    /// The system whose escapes and end marker are read.
+    /// The dialect, which determines the escapes and the end-of-data marker.
     pub dialect: Dialect,
     /// The number of cells in a row, once it is known.
     pub width: Option<usize>,
@@ -27,11 +27,11 @@ pub(super) struct Syntax {
 pub(super) struct Separated<'a> {
     reader: Reader<'a>,
     pub syntax: Syntax,
-    /// A header that may come again, where files were joined.
+    /// The header, which is skipped if it recurs in concatenated files.
     pub header: Option<String>,
-    /// True if spaces around a cell are part of it, even in a lenient syntax.
+    /// Whether spaces around a cell are preserved even in lenient mode.
     pub keeps_spaces: bool,
-    /// True if empty rows are read, even in a lenient syntax.
+    /// Whether empty rows are returned even in lenient mode.
     pub keeps_empty_rows: bool,
 }
 
@@ -149,7 +149,7 @@ impl Records for Separated<'_> {
                     return Ok(false);
                 }
                 line if !self.syntax.has_quotes => self.cut_escaped(line, record),
-                // PostgreSQL and ClickHouse do not take it for the end of a row either.
+                // PostgreSQL and ClickHouse do not treat a bare carriage return as the end of a row either.
                 _ if !self.syntax.is_lenient && text.ends_with('\r') => {
                     record.fault =
                         Some("a value that contains a carriage return must be quoted".into());

@@ -7,20 +7,20 @@ use serde_json::json;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
-    /// An object for each row, each in a line.
+    /// One object per row, each on its own line.
     Lines,
     /// `columns`, and `rows` as arrays.
     Ours,
     /// ClickHouse's `meta`, and `data` as objects.
     Objects,
-    /// The same with arrays.
+    /// ClickHouse's `meta`, and `data` as arrays.
     Arrays,
 }
 
 pub(super) struct Json {
     shape: Shape,
     spelling: Spelling,
-    /// The type of each column, and the text before its values.
+    /// The type of each column, and the prefix written before each of its values.
     columns: Vec<(Type, String)>,
     /// The text before the first row, until it is written.
     head: String,
@@ -72,7 +72,7 @@ impl Json {
             return out.extend(b"null");
         }
         if ty == Type::Json {
-            // A line break can only stand between tokens.
+            // In valid JSON, a line break can occur only between tokens, so a space can replace it.
             return out.extend(
                 cell.iter()
                     .map(|byte| if b"\r\n".contains(byte) { b' ' } else { *byte }),

@@ -1,4 +1,4 @@
-//! The formats in which rows are sent.
+//! The output formats for query results.
 
 mod json;
 mod table;
@@ -11,7 +11,7 @@ use holdfast_columnar::{
 };
 pub(crate) use text::{Separated, Spelling};
 
-/// Writes an answer piece by piece.
+/// A streaming encoder for a query result.
 pub(crate) trait Encode: Send {
     fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()>;
 
@@ -30,11 +30,11 @@ impl Encode for Exporter {
     }
 }
 
-/// Writes a file for other programs, piece by piece.
+/// A streaming encoder for exported files.
 pub struct FileEncoder(Box<dyn Encode>);
 
 impl FileEncoder {
-    /// Begins a file in the format `csv`, `tsv`, `jsonl` or `parquet`. TSV has the quotes of CSV, as spreadsheets expect.
+    /// Starts a file in `csv`, `tsv`, `jsonl` or `parquet` format. TSV uses CSV quoting, as spreadsheets expect.
     pub fn new(format: &str, fields: &[Field]) -> Result<FileEncoder> {
         if format != "tsv" {
             return Ok(FileEncoder(encoder(format, Dialect::Postgres, fields)?.0));
@@ -44,7 +44,7 @@ impl FileEncoder {
         Ok(FileEncoder(Box::new(lines)))
     }
 
-    /// Adds rows, or ends the file. Returns its next bytes.
+    /// Adds a batch, or finishes the file if given `None`. Returns the next bytes of the file.
     pub fn write(&mut self, batch: Option<&Batch>) -> Result<Vec<u8>> {
         let mut out = Vec::new();
         match batch {
@@ -55,7 +55,7 @@ impl FileEncoder {
     }
 }
 
-/// Computes an answer and sends nothing.
+/// An encoder that discards the result.
 struct Nothing;
 
 impl Encode for Nothing {
@@ -64,7 +64,7 @@ impl Encode for Nothing {
     }
 }
 
-/// The same columns with names that differ, for formats that find columns by name.
+/// Renames duplicate columns, for formats that identify columns by name.
 fn with_unique_names(fields: &[Field]) -> Vec<Field> {
     let mut unique: Vec<Field> = Vec::new();
     for field in fields {
@@ -86,7 +86,7 @@ fn with_unique_names(fields: &[Field]) -> Vec<Field> {
     unique
 }
 
-/// Returns the writer for a format by its name in our API or in ClickHouse's, and its media type.
+/// Returns the encoder and media type for a format name of the REST API or of ClickHouse.
 pub(crate) fn encoder(
     format: &str,
     dialect: Dialect,

@@ -1,23 +1,23 @@
-//! Rows as a table for people.
+//! Rows as a human-readable table.
 
 use super::Encode;
 use holdfast_columnar::sql::{Batch, Field, Result};
 use unicode_width::UnicodeWidthStr;
 
-/// The widths of columns are those of so many rows at the top.
+/// The number of leading rows that determine the column widths.
 const MEASURED: usize = 1000;
-/// A longer cell does not make its column wider.
+/// The maximum column width. Longer cells overflow it.
 const WIDEST: usize = 80;
 
 pub(super) struct Table {
     fields: Vec<Field>,
-    /// The lines that wait until the widths are known.
+    /// The lines that are buffered until the widths are known.
     waiting: Vec<Vec<String>>,
     widths: Vec<usize>,
     rows: usize,
 }
 
-/// Keeps a text in its line, and keeps it from steering the terminal.
+/// Escapes control characters, so that a string stays on one line and cannot control the terminal.
 fn printable(text: &str) -> String {
     text.chars()
         .flat_map(|letter| {

@@ -1,22 +1,22 @@
-//! Values as texts, and lines of them.
+//! Text formatting of values and of delimited lines.
 
 use super::Encode;
 use crate::clickhouse::type_name;
 use holdfast_columnar::sql::{Array, Batch, Field, Result, Type, Value};
 use holdfast_tabular::{Quoting, write_cell};
 
-/// The system whose way of writing values is followed.
+/// The convention for formatting values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Spelling {
     Usual,
     /// Booleans are `t` and `f`.
     Postgres,
-    /// Timestamps have no zone, and decimals no zeros at their end.
+    /// Timestamps have no time zone, and decimals have no trailing zeros.
     ClickHouse,
 }
 
 impl Spelling {
-    /// Writes a cell. Returns false for null, which writes nothing.
+    /// Writes a cell. For null, writes nothing and returns false.
     pub fn write(self, array: &Array, row: usize, ty: Type, out: &mut Vec<u8>) -> bool {
         match (array, self, ty) {
             _ if array.is_null(row) => return false,
@@ -46,19 +46,19 @@ impl Spelling {
     }
 }
 
-/// CSV, or values between tabs with backslashes before special characters.
+/// CSV, or tab-separated values with backslash escapes.
 pub(crate) struct Separated {
     types: Vec<Type>,
     spelling: Spelling,
     pub delimiter: u8,
     pub null: Vec<u8>,
     is_csv: bool,
-    /// The lines before the rows, until they are written.
+    /// The header lines, until they are written.
     headers: Vec<Vec<String>>,
 }
 
 impl Separated {
-    /// The first line of the header has the names, and the second the types.
+    /// Creates a TSV encoder with `headers` header lines: first the names, then the types.
     pub fn tsv(fields: &[Field], spelling: Spelling, headers: usize) -> Separated {
         let headers = [
             fields.iter().map(|field| field.name.clone()).collect(),
@@ -101,7 +101,7 @@ impl Separated {
                 }
             }
         } else {
-            // Without quotes, these are a null to many readers, and the end of the data of `COPY`.
+            // Unquoted, these would mean null to many readers, or the end of data to `COPY`.
             let is_special =
                 cell == self.null || cell == b"\\N" || cell == b"\\." && self.types.len() == 1;
             let quoting = if is_special {
@@ -113,7 +113,7 @@ impl Separated {
         }
     }
 
-    /// The lines of the header, the first time that it is asked for.
+    /// Returns the header lines on the first call, and nothing afterwards.
     pub fn header(&mut self) -> Vec<u8> {
         let mut out = Vec::new();
         for line in std::mem::take(&mut self.headers) {
@@ -126,7 +126,7 @@ impl Separated {
         out
     }
 
-    /// Writes one row. `cell` is room to work in.
+    /// Writes one row. `cell` is a scratch buffer.
     pub fn line(&self, batch: &Batch, row: usize, cell: &mut Vec<u8>, out: &mut Vec<u8>) {
         for (at, (array, ty)) in batch.columns.iter().zip(&self.types).enumerate() {
             out.extend((at > 0).then_some(self.delimiter));

@@ -1,4 +1,4 @@
-//! Values in PostgreSQL's binary form.
+//! Values in PostgreSQL's binary format.
 
 use super::wire::{Fields, utf8};
 use holdfast_columnar::{
@@ -10,17 +10,17 @@ use holdfast_columnar::{
 };
 use std::io::{BufRead, Read};
 
-/// The beginning of a binary `COPY`: its mark, no flags, and no extension.
+/// The header of a binary `COPY`: the signature, no flags, and an empty extension area.
 pub(super) const COPY_HEAD: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
-/// The days from 1970 to 2000, from which PostgreSQL counts.
+/// The days from 1970 to 2000, which is PostgreSQL's epoch.
 const EPOCH: i64 = 10_957;
-/// The rows and bytes at which a batch of `COPY` is full.
+/// The row count and the size in bytes at which a `COPY` batch is full.
 const BATCH: (usize, usize) = (4096, 4 << 20);
-/// The sign of a negative decimal.
+/// The sign field of a negative decimal.
 const NEGATIVE: u16 = 0x4000;
 const JSONB: u32 = 3802;
 
-/// The bytes of a value, or -1 if they vary.
+/// Returns the size of a value in bytes, or -1 for a variable-length type.
 pub(super) fn size(ty: Type) -> i16 {
     match ty {
         Type::Bool => 1,
@@ -58,7 +58,7 @@ pub(super) fn write(value: &Value, ty: Type, out: &mut Vec<u8>) {
             );
         }
         Type::Decimal(_, scale) => {
-            // Its digits are of base 10,000, on both sides of the point.
+            // The digits are in base 10,000, aligned at the decimal point.
             let text = ty.show(&Value::Int(value.int().abs()));
             let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
             let padded = format!(
@@ -86,7 +86,7 @@ pub(super) fn write(value: &Value, ty: Type, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads a decimal with the digits that it is written with.
+/// Parses a decimal, keeping the precision and scale that it is written with.
 pub(super) fn decimal(text: &str) -> Result<(Type, Value)> {
     match Type::read_number(text)? {
         (ty, value) if let Some((whole, scale)) = ty.digits() => {
@@ -148,7 +148,7 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
         Type::Float64 => f64::from_bits(signed(bytes) as u64).into(),
         Type::Uuid => Value::uuid(signed(bytes).to_be_bytes()),
         Type::Bytes => Value::Text(bytes.to_vec()),
-        // `jsonb` begins with its version.
+        // `jsonb` starts with a version byte.
         Type::Json => ty.read(utf8(bytes.strip_prefix(&[1]).unwrap_or(bytes))?)?,
         Type::Text => utf8(bytes)?.into(),
         Type::Decimal(..) => ty.read(&decimal_text(Fields(bytes))?)?,
@@ -178,7 +178,7 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
     }
 }
 
-/// Reads a parameter whose type has this number. An array becomes its text, which `ANY` takes.
+/// Decodes a parameter with this type OID. An array is converted to its text form, which `ANY` accepts.
 pub(super) fn parameter(bytes: &[u8], oid: u32) -> Result<(Type, Value)> {
     let ty = match (Type::of_oid(oid), oid) {
         (Some(Type::Decimal(..)), _) => return decimal(&decimal_text(Fields(bytes))?),
@@ -223,7 +223,7 @@ fn array_text(mut fields: Fields<'_>) -> Result<String> {
     Ok(format!("{{{}}}", elements.join(",")))
 }
 
-/// Reads so many bytes. The memory grows only as they come.
+/// Reads exactly `length` bytes. The buffer grows only as data arrives.
 pub(crate) fn exactly(input: &mut impl Read, length: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length.min(1 << 16));
     match input.take(length as u64).read_to_end(&mut bytes)? == length {

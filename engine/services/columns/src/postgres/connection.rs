@@ -1,4 +1,4 @@
-//! One session: the simple protocol, and what both protocols share.
+//! A client connection: the simple query protocol, and the parts shared with the extended protocol.
 
 use super::{
     extended::{Portal, Prepared},
@@ -24,7 +24,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-/// The reason why a message was not carried out.
+/// The reason why handling a message failed.
 pub(super) enum Stop {
     Failed(Error),
     Gone(io::Error),
@@ -42,7 +42,7 @@ impl From<io::Error> for Stop {
     }
 }
 
-/// Tells whether a statement is the last of those that came together.
+/// Whether a statement is the last one in its batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     Last,
@@ -57,7 +57,7 @@ pub(super) struct Connection {
     pub portals: BTreeMap<String, Portal>,
 }
 
-/// Waits for work, unless the client goes away first.
+/// Awaits `work`, unless the client disconnects first.
 async fn unless_gone<T>(
     wire: &mut Wire,
     work: impl Future<Output = Result<T, Error>>,
@@ -81,7 +81,7 @@ impl Connection {
 
     pub async fn serve(mut self) -> io::Result<()> {
         self.ready();
-        // After an error in the extended protocol, everything up to the next `Sync` is dropped.
+        // After an error in the extended protocol, all messages up to the next `Sync` are discarded.
         let mut skips = false;
         let (columns, mut share) = (self.session.columns.clone(), None);
         loop {
@@ -96,7 +96,7 @@ impl Connection {
                 b'X' => return Ok(()),
                 b'S' => self.session.end().await.map_err(Stop::from),
                 b'H' => self.wire.flush().await.map_err(Stop::from),
-                // The rest of a `COPY` that has failed.
+                // Leftover messages of a failed `COPY`.
                 b'd' | b'c' | b'f' => Ok(()),
                 _ if skips => Ok(()),
                 b'Q' => self.query(Fields(&body)).await,
@@ -176,7 +176,7 @@ impl Connection {
         });
     }
 
-    /// Runs a statement to its end, unless it has rows, which are returned.
+    /// Runs a statement to completion, or returns its result stream if it produces rows.
     pub async fn run(
         &mut self,
         mut request: Request,
@@ -202,7 +202,8 @@ impl Connection {
                 .retain(|own, _| name.as_ref().is_some_and(|name| name != own)),
             _ => {}
         }
-        // Rows are computed as they are sent, and an error among them must still roll the transaction back.
+        // Rows are computed as they are sent, so defer the commit: an error in them must still roll back the
+        // transaction.
         let work = if place == Place::Last && !statement.has_rows() {
             self.session.execute_last(&request)
         } else {
@@ -226,7 +227,7 @@ impl Connection {
         Ok(None)
     }
 
-    /// Sends rows, at most so many.
+    /// Sends up to `most` rows.
     pub async fn send_rows(&mut self, answer: &mut Answer, most: usize) -> Result<(), Stop> {
         let end = answer.rows.saturating_add(most as u64);
         while !answer.is_over() && answer.rows < end {

@@ -10,13 +10,13 @@ use crate::{answer::Answer, session::Request};
 use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Type, Value};
 use std::sync::Arc;
 
-/// The most prepared statements, and the most portals, of a session.
+/// The maximum number of prepared statements, and of portals, in a session.
 const MAX_OPEN: usize = 4096;
 
 pub(super) struct Prepared {
-    /// `None` for an empty text.
+    /// `None` for an empty query string.
     request: Option<Request>,
-    /// For each parameter: the number of its type as the client has given it or is told it, and true in the first case.
+    /// For each parameter: its type OID, and whether the client declared it rather than the server inferring it.
     parameters: Vec<(u32, bool)>,
     fields: Option<Vec<Field>>,
 }
@@ -25,11 +25,12 @@ pub(super) struct Portal {
     prepared: Arc<Prepared>,
     parameters: Vec<(Type, Option<Value>)>,
     formats: Vec<u16>,
-    /// The rows that are left of a statement that has begun.
+    /// The remaining rows of a statement that has started executing.
     answer: Option<Box<Answer>>,
 }
 
-/// The type of a parameter that was declared so. Texts, arrays and all that is unknown take the type of their place.
+/// Returns the type for a declared parameter OID. Text, arrays and unknown OIDs map to text, whose type is inferred
+/// from context.
 fn declared(oid: u32) -> Type {
     Type::of_oid(oid).unwrap_or(Type::Text)
 }

@@ -1,4 +1,4 @@
-//! PostgreSQL's protocol, version 3: the simple and the extended one, `COPY`, TLS and cancelling.
+//! Version 3 of the PostgreSQL wire protocol: simple and extended queries, `COPY`, TLS and cancellation.
 
 pub(crate) mod binary;
 mod connection;
@@ -33,36 +33,37 @@ use wire::{Fields, Wire};
 
 pub use crate::compat::postgres_aliases::*;
 
-/// The numbers that stand in place of a version in the first message.
+/// The request codes that replace the protocol version in the first message.
 const CANCEL: i32 = 80_877_102;
 const TLS: i32 = 80_877_103;
 const GSS: i32 = 80_877_104;
-/// The time in which a client must have said who it is.
+/// The timeout for startup and authentication.
 const GREETING: Duration = Duration::from_secs(30);
-/// The pause after a connection could not be accepted.
+/// The backoff after a failure to accept a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// The connections beyond the limit that are told so, or may cancel statements.
+/// The number of extra connections accepted beyond the limit, in order to report the error or to handle cancel
+/// requests.
 const SPARE: usize = 16;
 
-/// The port for PostgreSQL's clients.
+/// The server for PostgreSQL clients.
 pub struct PostgresServer {
     /// The column store.
     pub columns: Columns,
-    /// The node's TLS. If it has one, clients must use it.
+    /// The node's TLS acceptor. If set, clients must use TLS.
     pub acceptor: Option<Arc<dyn Acceptor>>,
-    /// The most sessions at a time.
+    /// The maximum number of concurrent sessions.
     pub connections: usize,
 }
 
 struct Open {
     server: PostgresServer,
     sessions: Semaphore,
-    /// The flags that cancel statements, by the secrets of their sessions.
+    /// The cancellation flags of the sessions, by secret key.
     cancels: Mutex<BTreeMap<u64, Weak<AtomicBool>>>,
 }
 
 impl PostgresServer {
-    /// Serves clients. Their connections end when this is dropped.
+    /// Serves clients. Their connections are closed when the future is dropped.
     pub fn serve(self, mut listener: Listener) -> BoxFuture<'static, ()> {
         let (host, slots, (serving, _)) = (
             self.columns.host().clone(),
@@ -148,7 +149,7 @@ impl Open {
         Connection::new(wire, session, credentials).serve().await
     }
 
-    /// Reads the first messages. `None`: the connection has done what it was for.
+    /// Handles the startup messages. Returns `None` if no session follows, as after a cancel request.
     async fn greet(
         &self,
         stream: Stream,
@@ -223,7 +224,7 @@ impl Open {
         let identity = match authenticator.identify(&credentials).await {
             Ok(anybody) => anybody,
             Err(_) => {
-                // Only hashes of keys are stored, so the password must come as it is.
+                // Only hashes of keys are stored, so the password must be sent in cleartext.
                 wire.send(b'R', |out| out.extend(3i32.to_be_bytes()));
                 let (_, password) = wire.short_message().await?;
                 let basic = format!(

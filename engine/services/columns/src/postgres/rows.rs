@@ -1,4 +1,4 @@
-//! Rows as messages.
+//! Encodes rows as protocol messages.
 
 use super::{
     binary,
@@ -9,7 +9,8 @@ use holdfast_columnar::sql::{
     Batch, Error, ErrorKind, Field, Result, Type, cast, statement::CopyOptions,
 };
 
-/// A list of formats has none for text everywhere, one for all columns, or one for each.
+/// Returns whether a column uses the binary format. `formats` is empty for all text, or has one code for all columns,
+/// or one per column.
 pub(super) fn is_binary(formats: &[u16], column: usize) -> bool {
     formats.get(if formats.len() == 1 { 0 } else { column }) == Some(&1)
 }
@@ -28,7 +29,7 @@ pub(super) fn describe(fields: &[Field], formats: &[u16], out: &mut Vec<u8>) {
     });
 }
 
-/// For each column: the type that it has, the one that is sent, and true if it is sent in binary.
+/// For each column: its actual type, the type that is sent, and whether it is sent in binary.
 pub(super) struct DataRows(Vec<(Type, Type, bool)>);
 
 impl DataRows {
@@ -42,7 +43,7 @@ impl DataRows {
         )
     }
 
-    /// Sends the types that the client was told before the parameters had values.
+    /// Creates an encoder that casts to the types described to the client before the parameters were bound.
     pub fn as_told(fields: &[Field], told: &[Field], formats: &[u16]) -> Result<DataRows> {
         let mut rows = DataRows::new(fields, formats);
         let is_alike = |(field, told): (&Field, &Field)| {
@@ -50,7 +51,7 @@ impl DataRows {
                 && (field.ty.common(told.ty).is_some() || field.ty == Type::Text)
         };
         if fields.len() != told.len() || !fields.iter().zip(told).all(is_alike) {
-            // Drivers know these words, and prepare the statement again.
+            // Drivers recognize this message and prepare the statement again.
             return Err(ErrorKind::Unsupported.because("cached plan must not change result type"));
         }
         for ((ty, sent, _), told) in rows
@@ -106,9 +107,9 @@ impl Encode for DataRows {
     }
 }
 
-/// The rows of `COPY TO`, each in a message.
+/// An encoder for `COPY TO`, with one message per row.
 pub(super) struct CopyRows {
-    /// The bytes before the first row, until they are sent.
+    /// The header, until it is sent.
     head: Vec<u8>,
     rows: std::result::Result<Separated, DataRows>,
 }
@@ -148,7 +149,7 @@ impl Encode for CopyRows {
                 });
                 Ok(())
             }
-            // As in PostgreSQL, the head comes in one message with the first row.
+            // As in PostgreSQL, the header is sent in the same message as the first row.
             Err(rows) if !head.is_empty() && batch.rows > 0 => {
                 rows.write(&batch.slice(0, 1), b'd', &mut cell)?;
                 message(b'd', out, |out| out.extend(head.iter().chain(&cell[5..])));

@@ -5,7 +5,7 @@ use holdfast_columnar::sql::{Error, Result};
 
 /// Applies each parameter, or rejects the connection.
 pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Result<()> {
-    // As in PostgreSQL, a parameter of its own overrides `options`.
+    // As in PostgreSQL, a separate parameter overrides `options`.
     for (_, options) in parameters.iter().filter(|(name, _)| *name == "options") {
         for (name, value) in settings_in(options)? {
             session.settings.set_initial(&name, &value)?;
@@ -18,7 +18,8 @@ pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Resul
             continue;
         }
         match session.settings.set_initial(name, value) {
-            // Drivers send the time zone and encoding of their machine by default. `ParameterStatus` reports the values in effect.
+            // Drivers send their host's time zone and encoding by default. `ParameterStatus` reports the values in
+            // effect.
             Err(error)
                 if REPORTED
                     .iter()
@@ -34,7 +35,7 @@ pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Resul
     Ok(())
 }
 
-/// Reads `-c name=value` and `--name=value`.
+/// Parses `-c name=value` and `--name=value`.
 fn settings_in(options: &str) -> Result<Vec<(String, String)>> {
     let mut arguments = split(options).into_iter();
     let mut settings = Vec::new();
@@ -53,7 +54,7 @@ fn settings_in(options: &str) -> Result<Vec<(String, String)>> {
     Ok(settings)
 }
 
-/// Splits at white space that no backslash escapes.
+/// Splits at unescaped whitespace.
 fn split(options: &str) -> Vec<String> {
     let mut arguments = Vec::new();
     let mut argument = String::new();

@@ -1,4 +1,4 @@
-//! The frames of messages.
+//! Message framing.
 
 use bytes::{Buf, Bytes, BytesMut};
 use holdfast_api::Acceptor;
@@ -7,21 +7,21 @@ use holdfast_host::Stream;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// The largest message.
+/// The maximum size of a message.
 const MAX_BYTES: usize = 64 << 20;
-/// The largest message of a client that has not said who it is.
+/// The maximum size of a message before authentication.
 const MAX_FIRST_BYTES: usize = 10_000;
-/// The bytes that are read or written at once, and that are read ahead while a statement runs.
+/// The I/O chunk size, which also limits read-ahead while a statement runs.
 const PIECE_BYTES: usize = 64 << 10;
 
 pub(super) struct Wire {
     stream: Stream,
     input: BytesMut,
-    /// The bytes that wait to be sent.
+    /// The output buffer.
     pub out: Vec<u8>,
 }
 
-/// Writes a text with a zero after it.
+/// Writes a NUL-terminated string.
 pub(super) fn text(text: &str, out: &mut Vec<u8>) {
     out.extend(text.bytes().filter(|byte| *byte != 0).chain([0]));
 }
@@ -44,7 +44,7 @@ impl Wire {
         }
     }
 
-    /// Agrees to TLS. Bytes that came before the handshake are dropped, since anybody could have sent them.
+    /// Upgrades to TLS. Bytes received before the handshake are discarded, since an attacker could have injected them.
     pub async fn secured(mut self, acceptor: &dyn Acceptor) -> io::Result<Wire> {
         self.out.push(b'S');
         self.flush().await?;
@@ -71,21 +71,21 @@ impl Wire {
         });
     }
 
-    /// Sends the error that ends the connection.
+    /// Sends a fatal error, which ends the connection.
     pub async fn fatal(&mut self, code: &str, words: &str) -> io::Result<()> {
         self.tell(b'E', "FATAL", code, words);
         self.flush().await
     }
 
     pub async fn flush(&mut self) -> io::Result<()> {
-        // A client may take its time between rows, so a slow one is not cut off.
+        // No timeout, since a client may legitimately pause between rows.
         self.stream
             .write_all(&std::mem::take(&mut self.out))
             .await?;
         self.stream.flush().await
     }
 
-    /// Sends what waits, if it is much.
+    /// Flushes the output buffer if it is large.
     pub async fn drain(&mut self) -> io::Result<()> {
         if self.out.len() >= PIECE_BYTES {
             self.flush().await
@@ -112,7 +112,7 @@ impl Wire {
         Ok(())
     }
 
-    /// Completes when the client has gone.
+    /// Completes when the client disconnects.
     pub async fn closed(&mut self) {
         while self.input.len() < PIECE_BYTES {
             if self.read_more().await.is_err() {
@@ -122,7 +122,7 @@ impl Wire {
         std::future::pending().await
     }
 
-    /// The kind of the next message, if it has come.
+    /// Returns the type of the next message, if it has arrived.
     pub fn next_kind(&self) -> Option<u8> {
         self.input.first().copied()
     }
@@ -146,7 +146,7 @@ impl Wire {
         Ok(self.input.split_to(length).freeze())
     }
 
-    /// Reads the message that has no kind.
+    /// Reads a startup message, which has no type byte.
     pub async fn first_message(&mut self) -> io::Result<Bytes> {
         self.body(MAX_FIRST_BYTES).await
     }
@@ -165,7 +165,7 @@ impl Wire {
     }
 }
 
-/// The rest of a message's body.
+/// A cursor over the unread part of a message body.
 pub(super) struct Fields<'a>(pub &'a [u8]);
 
 fn malformed() -> Error {
@@ -194,7 +194,7 @@ impl<'a> Fields<'a> {
         utf8(&self.bytes(length + 1)?[..length])
     }
 
-    /// Reads a count, and so many items.
+    /// Reads a count, followed by that many items.
     pub fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         (0..self.short()?).map(|_| item(self)).collect()
     }

@@ -91,7 +91,8 @@ impl Session {
                     draft: transaction.draft.clone(),
                     settings: transaction.settings.clone(),
                 });
-                // Going back to it must not go back to a draft that has seen no tables.
+                // Take the snapshot now, so that rolling back to the savepoint does not restore a draft with an empty
+                // catalog.
                 if !transaction.has_snapshot {
                     let snapshot = self.columns.snapshot(self.consistency).await?;
                     let transaction = self.transaction();

@@ -1,4 +1,4 @@
-//! The steps of `CREATE`, `ALTER` and `DROP`.
+//! Builds the transaction steps for `CREATE`, `ALTER` and `DROP`.
 
 use super::rows::{Changes, Effect, Filler, Sink};
 use crate::{
@@ -14,7 +14,7 @@ use holdfast_columnar::{
 };
 use std::sync::Arc;
 
-/// Gives a new table's name its schema, and checks it.
+/// Qualifies and validates the name of a new table.
 pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
     let name = name.within(&scene.environment.schema);
     if is_system(&name.schema) {
@@ -46,7 +46,7 @@ fn add(scene: &Scene, schema: &mut Schema, column: &ColumnDefinition) -> Result<
     Ok(missing)
 }
 
-/// The definition of a table with these columns.
+/// Builds the definition of a table with these columns.
 pub(super) fn schema_of(scene: &Scene, fields: &[Field], sort_by: &[String]) -> Result<Schema> {
     let columns: Vec<_> = fields
         .iter()
@@ -128,11 +128,11 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Resul
     Ok(changes)
 }
 
-/// A schema exists while it has tables. `CREATE SCHEMA` adds a hidden one without a name, which needs no command or stored form of
-/// its own.
+/// Creates a schema. A schema exists while it has tables, so this adds a hidden, unnamed table, which needs no new
+/// command or storage format.
 pub(super) fn create_schema(scene: &Scene, create: &Create) -> Result<Changes> {
     let schema = &create.name.schema;
-    // The rules are those for the schema of a new table.
+    // The same rules apply as for the schema name of a new table.
     new_name(scene, &Name::new(schema, schema))?;
 
     let mut changes = Changes::new("CREATE SCHEMA");

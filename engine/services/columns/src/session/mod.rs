@@ -1,7 +1,7 @@
-//! Runs the statements of one client, for every face.
+//! Runs the statements of one client, for all front ends.
 //!
-//! Statements belong to a transaction, which `BEGIN` opens or which lasts until the face [ends](Session::end) it. Each statement sees
-//! the newest state of the tables that its transaction has not changed.
+//! Every statement belongs to a transaction, which is either opened by `BEGIN` or lasts until the front end
+//! [ends](Session::end) it. Each statement sees the latest state of the tables that its transaction has not changed.
 
 mod control;
 mod define;
@@ -40,17 +40,17 @@ use std::{
     time::Duration,
 };
 
-/// A statement that is alone in its transaction is tried so often while others get in its way.
+/// The maximum number of attempts for a single-statement transaction that hits conflicts.
 const ATTEMPTS: u32 = 20;
 
-/// The types of a statement's parameters, and the columns of its answer if it has one.
+/// The parameter types of a statement, and its result columns, if any.
 type Description = (Vec<Type>, Option<Vec<Field>>);
 
-/// A statement with what its client has sent for it.
+/// A statement with the parameters and data that the client sent for it.
 #[derive(Clone)]
 pub(crate) struct Request {
     pub statement: Arc<Statement>,
-    /// The changes of settings that a [`Statement::Control`] makes.
+    /// The assignments to settings that a [`Statement::Control`] makes.
     pub assignments: Vec<Assignment>,
     pub parameters: Vec<(Type, Option<Value>)>,
     /// The rows of a [`Statement::CopyIn`].
@@ -70,19 +70,19 @@ impl From<Statement> for Request {
 
 pub(crate) enum Reply {
     Rows(Box<Answer>),
-    /// PostgreSQL's tag for the statement, and the number of rows that it has changed.
+    /// The PostgreSQL command tag, and the number of affected rows.
     Done(&'static str, Option<u64>),
 }
 
 struct Transaction {
     draft: Draft,
-    /// True if `BEGIN` has opened it.
+    /// Whether it was opened by `BEGIN`.
     is_explicit: bool,
     has_failed: bool,
     has_snapshot: bool,
-    /// True if a statement that changes tables has run, whether or not it changed any.
+    /// Whether a write statement has run, even if it changed nothing.
     has_written: bool,
-    /// The session's settings as this transaction has changed them, with its modes.
+    /// The transaction's copy of the session settings, including its modes.
     settings: Settings,
     now: i64,
     rows: u64,
@@ -97,7 +97,7 @@ struct Savepoint {
     settings: Settings,
 }
 
-/// The uploads that a transaction has begun. Those that are left when it ends are abandoned.
+/// The uploads that a transaction has started. Any that remain when it ends are abandoned.
 struct Uploads(Columns, Vec<u128>);
 
 impl Drop for Uploads {
@@ -115,22 +115,22 @@ pub(crate) struct Session {
     pub columns: Columns,
     pub identity: Identity,
     pub dialect: Dialect,
-    /// The settings as the last commit has left them.
+    /// The settings as of the last commit.
     pub settings: Settings,
     pub consistency: Consistency,
     /// The idempotency key of the next transaction.
     pub key: Option<Key>,
-    /// Set to cancel the statement that runs.
+    /// Set to cancel the running statement.
     pub is_cancelled: Arc<AtomicBool>,
-    /// The things that the client should know of its last statements.
+    /// The pending notices for the client.
     pub notices: Vec<String>,
     /// The outcome of the last import.
     pub report: Report,
     /// The outcome of the last commit.
     pub done: Option<Done>,
-    /// The client, if the session is to write its commits into the audit log.
+    /// The client address, if the session must record its commits in the audit log.
     pub audited: Option<SocketAddr>,
-    /// True if no statement may write, whatever its settings.
+    /// Whether all writes are rejected, regardless of the settings.
     is_read_only: bool,
     transaction: Option<Transaction>,
 }
@@ -154,7 +154,7 @@ impl Session {
         }
     }
 
-    /// PostgreSQL's letter for the state of the transaction.
+    /// Returns PostgreSQL's transaction status indicator.
     pub fn status(&self) -> u8 {
         match &self.transaction {
             Some(Transaction {
@@ -188,7 +188,8 @@ impl Session {
         })
     }
 
-    /// Says that something has failed. A transaction that `BEGIN` has opened then takes only its end.
+    /// Records a failure. An implicit transaction is rolled back, and an explicit one rejects statements until it is
+    /// rolled back.
     pub fn fail(&mut self) {
         self.transaction = self
             .transaction
@@ -200,7 +201,7 @@ impl Session {
             });
     }
 
-    /// Reads statements. Long ones are read beside the node's other tasks.
+    /// Parses statements in a job, so that long input does not block the node's other tasks.
     pub async fn parse_clauses(&self, text: String) -> Result<Vec<Parsed>> {
         let dialect = self.dialect;
         let database = self.settings.get("database").to_owned();
@@ -211,7 +212,7 @@ impl Session {
             .await
     }
 
-    /// Reads statements for a protocol that does not implement ClickHouse's `FORMAT` and `SETTINGS`.
+    /// Parses statements for a protocol that does not implement ClickHouse's `FORMAT` and `SETTINGS`.
     pub async fn parse(&self, text: String) -> Result<Vec<Request>> {
         let request = |parsed: Parsed| {
             if let Some(format) = parsed.format {
@@ -242,14 +243,15 @@ impl Session {
         })
     }
 
-    /// Runs a statement, and commits unless `BEGIN` has opened a transaction. If it is all of its transaction, it outlasts conflicts.
+    /// Runs a statement, and commits unless `BEGIN` opened the transaction. A single-statement transaction is retried
+    /// on conflict.
     pub fn execute_last<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Reply>> {
         Box::pin(async move {
             let is_alone = self
                 .transaction
                 .as_ref()
                 .is_none_or(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
-            // A conflict rolls the transaction back, and the next attempt needs what earlier statements have set.
+            // A conflict rolls back the transaction, but the next attempt needs the settings from earlier statements.
             let settings = self.transaction().settings.clone();
             for attempt in 1.. {
                 self.transaction().settings = settings.clone();
@@ -273,7 +275,7 @@ impl Session {
         })
     }
 
-    /// Commits the transaction, unless `BEGIN` has opened it.
+    /// Commits the transaction, unless it was opened by `BEGIN`.
     pub async fn end(&mut self) -> Result<()> {
         match self
             .transaction
@@ -285,7 +287,7 @@ impl Session {
     }
 
     async fn commit(&mut self, mut transaction: Transaction) -> Result<()> {
-        // A change of no rows uses up its key, too: sent again later, it must not find any.
+        // A write that affects no rows must still record its idempotency key, so that a later retry cannot affect any.
         if transaction.draft.is_empty() && (self.key.is_none() || !transaction.has_written) {
             self.settings = transaction.settings.committed();
             return Ok(());
@@ -321,9 +323,9 @@ impl Session {
         Ok(())
     }
 
-    /// Checks the caller and the transaction, and takes the snapshot for a statement.
+    /// Checks the caller's scopes and the transaction state, and takes the snapshot for a statement.
     async fn begin(&mut self, statement: &Statement) -> Result<()> {
-        // An insert of given rows tells nothing of the tables.
+        // An insert of literal rows reveals no table data, so it needs no read scope.
         let reads = !matches!(statement, Statement::CopyIn(..))
             && !matches!(statement, Statement::Insert(_, rows) if rows.is_plain_values());
         let scopes = [(reads, READS), (statement.writes(), WRITES)];
@@ -341,7 +343,7 @@ impl Session {
         if (is_read_only || modes.is_read_only) && statement.writes() {
             return Err(ErrorKind::Denied.because("this transaction or request is read-only"));
         }
-        // A batch of inserts need not ask the cluster for each of them.
+        // A batch of inserts does not need a linearizable read for each statement.
         let keeps_snapshot = modes.is_repeatable
             || !reads
                 && matches!(statement, Statement::Insert(target, _) if transaction.draft.has_changed(&target.table.within(&transaction.settings.schema())));
@@ -375,7 +377,8 @@ impl Session {
         }
     }
 
-    /// Does work with the tables that the statement sees. If it names data of other services, these are read, and it begins again.
+    /// Runs `work` with the tables visible to the statement. If it references another service's table, loads that table
+    /// and runs it again.
     async fn in_scene<T: Send + 'static>(
         &mut self,
         request: &Request,
@@ -463,7 +466,7 @@ impl Session {
         })
     }
 
-    /// The columns that a client sends for `COPY`.
+    /// Returns the columns that a client sends for `COPY`.
     pub async fn copied_fields(&mut self, request: &Request) -> Result<Vec<Field>> {
         self.begin(&request.statement).await?;
         let fields = self.in_scene(request, |_, scene, request| match &*request.statement {
@@ -523,7 +526,7 @@ impl Session {
             Some(name) => vec![catalog.find(&qualify(catalog, &search_path, name))?.1.id],
             None => user_tables(catalog).map(|(_, table)| table.id).collect(),
         };
-        // Its snapshot would keep the old files on the disk.
+        // Drop the snapshot, which would keep the old files on disk.
         if !transaction.is_explicit && transaction.draft.is_empty() {
             transaction.draft = Draft::default();
             transaction.has_snapshot = false;
@@ -596,7 +599,7 @@ fn lines(name: &str, lines: Vec<String>) -> Query {
     ))
 }
 
-/// The query for a statement that answers with rows.
+/// Plans the query for a statement that returns rows.
 fn query_of<'a>(
     statement: &'a Statement,
     scene: &Scene,
@@ -611,7 +614,7 @@ fn query_of<'a>(
     }
 }
 
-/// Runs a query, and returns its plan with what it has read.
+/// Runs a query, and returns its plan with scan statistics.
 fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
     let (mut plan, began, mut cursor, mut rows) =
         (query.explain(), job.columns.host().now(), query.run(), 0);

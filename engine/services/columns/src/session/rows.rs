@@ -1,4 +1,4 @@
-//! Works out what a statement changes. Nothing reaches the log before all its rows are known to fit.
+//! Computes the changes of a statement. Nothing is written to the log until all its rows have been validated.
 
 use super::{Request, define};
 use crate::{
@@ -17,12 +17,12 @@ use holdfast_columnar::{
 };
 use std::{ops::Range, sync::Arc};
 
-/// Rows that take more memory than this share of a full file are sent as a file, and not row by row.
+/// Rows larger than a full file divided by this number are replicated as a file rather than inline.
 const SMALL_SHARE: usize = 128;
 
 pub(crate) enum Effect {
     Step(Step),
-    /// Files for a table, which follow each other in the spool and end at these places.
+    /// New files for a table, which are consecutive in the spool and end at these offsets.
     Files(Name, Spool, Vec<u64>),
 }
 
@@ -105,7 +105,7 @@ pub(super) fn changes(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Re
     }
 }
 
-/// An update deletes rows and inserts their successors.
+/// Runs an `UPDATE` or `DELETE`. An update deletes the old rows and inserts new ones.
 fn change(job: &Job<'_, '_>, scene: &Scene, change: &Change, changes: &mut Changes) -> Result<()> {
     let filler = Filler::of_all(scene, &change.table)?;
     let (name, mut cursor) = (
@@ -132,7 +132,7 @@ fn change(job: &Job<'_, '_>, scene: &Scene, change: &Change, changes: &mut Chang
                 _ => ids.push(id..id + 1),
             }
         }
-        // A sorted file has its rows in another order, and their ranges join only later.
+        // A sorted file yields row ids out of order, so coalesce the ranges periodically.
         if ids.len() > 2 * joined + (1 << 20) {
             ids = Ids::from_iter(ids).ranges().collect();
             joined = ids.len();
@@ -152,7 +152,7 @@ fn change(job: &Job<'_, '_>, scene: &Scene, change: &Change, changes: &mut Chang
     Ok(())
 }
 
-/// Inserts the rows of a file. An import makes the table if there is none.
+/// Inserts the rows of a file. An import creates the table if it does not exist.
 fn load(job: &Job<'_, '_>, scene: &Scene, target: &Target, input: &Input) -> Result<Changes> {
     let mut changes = Changes::new("COPY");
     let found = match scene.stored(&target.table) {
@@ -206,11 +206,11 @@ fn load(job: &Job<'_, '_>, scene: &Scene, target: &Target, input: &Input) -> Res
     sink.finish(&mut changes).map(|()| changes)
 }
 
-/// Completes rows that have some columns of a table.
+/// Fills in defaults for the columns that inserted rows omit.
 pub(super) struct Filler {
     table: Name,
     schema: Arc<Schema>,
-    /// The places in the table of the columns that rows have.
+    /// The indexes in the table of the supplied columns.
     given: Vec<usize>,
     defaults: Vec<Value>,
 }
@@ -231,7 +231,7 @@ impl Filler {
         )
     }
 
-    /// No names stand for all columns.
+    /// Creates a filler for the named columns, or for all columns if `names` is empty.
     pub fn of_schema(
         scene: &Scene,
         table: Name,
@@ -273,7 +273,7 @@ impl Filler {
         self
     }
 
-    /// The columns that rows have, with their defaults.
+    /// Returns the supplied columns, with their defaults.
     pub fn targets(&self) -> Vec<(Field, Value)> {
         self.given
             .iter()
@@ -318,7 +318,7 @@ impl Filler {
     }
 }
 
-/// Takes the new rows of a statement, however many they are.
+/// Collects the new rows of a statement, spilling to files as needed.
 pub(super) struct Sink<'a, 'j, 'd> {
     job: &'a Job<'j, 'd>,
     filler: Filler,
@@ -353,7 +353,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
     }
 
     fn push(&mut self, batch: Batch) -> Result<()> {
-        // A large batch is cut, so that no file grows far beyond its size.
+        // Split a large batch, so that no file grows far beyond the target size.
         let most =
             batch.rows * (self.job.columns.options.sizes.part_bytes / 8) / batch.size().max(1) + 1;
         for first in (0..batch.rows).step_by(most) {
@@ -367,7 +367,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         Ok(())
     }
 
-    /// Takes all rows of a query.
+    /// Consumes all rows of a query.
     pub fn drain(mut self, query: Query, changes: &mut Changes) -> Result<()> {
         let mut cursor = query.run();
         while let Some(batch) = self.job.next(&mut cursor)? {

@@ -1,11 +1,11 @@
-//! The settings of a session, by PostgreSQL's names in small letters. Each is implemented, listed here, or rejected.
+//! Session settings, keyed by their lowercase PostgreSQL names. Each is implemented, listed here, or rejected.
 
 use holdfast_columnar::sql::{
     Dialect, Error, ErrorKind, Name, Result, Type, Value, excerpt, statement::Modes, time::Interval,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// The settings that PostgreSQL tells each client, spelt as it spells them.
+/// The settings that PostgreSQL reports to every client, with its capitalization.
 pub(crate) const REPORTED: [(&str, &str); 10] = [
     ("server_version", "15.0"),
     ("server_encoding", "UTF8"),
@@ -29,7 +29,7 @@ const OTHERS: [(&str, &str); 9] = [
     ("user", "holdfast"),
     ("database", "holdfast"),
 ];
-/// The settings that would change answers, with the beginnings of the values that can be had.
+/// Settings that would change results, each with the supported values for its first comma-separated item.
 const FIXED: [(&str, &[&str]); 14] = [
     (
         "client_encoding",
@@ -49,7 +49,7 @@ const FIXED: [(&str, &[&str]); 14] = [
     ("role", &["none"]),
     ("session_authorization", &["default"]),
 ];
-/// Settings that cannot change a result. They are kept for `SHOW`.
+/// Settings that cannot change a result. They are stored for `SHOW`.
 const NO_EFFECT: [&str; 4] = [
     // Labels and messages.
     "application_name client_min_messages lc_messages log_* debug_* track_* escape_string_warning",
@@ -58,28 +58,28 @@ const NO_EFFECT: [&str; 4] = [
      work_mem maintenance_work_mem hash_mem_multiplier temp_buffers temp_file_limit from_collapse_limit join_collapse_limit \
      plan_cache_mode cursor_tuple_fraction constraint_exclusion default_statistics_target synchronize_seqscans synchronous_commit \
      default_tablespace temp_tablespaces default_table_access_method default_toast_compression",
-    // Nothing waits for a lock, so an idle session blocks nobody.
+    // Nothing waits for a lock, so an idle session never blocks another.
     "lock_timeout deadlock_timeout idle_in_transaction_session_timeout idle_session_timeout tcp_* client_connection_check_interval",
     // Settings of features that do not exist here.
     "row_security check_function_bodies session_replication_role xmloption xmlbinary lc_monetary lc_numeric lc_time \
      default_text_search_config transaction_deferrable default_transaction_deferrable ssl_renegotiation_limit",
 ];
-/// The modes of a transaction. Each begins as the setting with `default_` before its name.
+/// The transaction modes. Each is initialized from the setting with the prefix `default_`.
 const MODES: [&str; 2] = ["transaction_isolation", "transaction_read_only"];
 const MAX_SETTINGS: usize = 200;
 const MAX_BYTES: usize = 1024;
-/// The version of ClickHouse whose interface this follows.
+/// The ClickHouse version whose interface is emulated.
 const CLICKHOUSE: &str = "24.8.1.1";
 
 type Values = BTreeMap<String, String>;
 
-/// A transaction works on a copy, so a rollback undoes its changes by dropping it.
+/// The settings of a session. A transaction works on a copy, which a rollback simply drops.
 #[derive(Clone)]
 pub(crate) struct Settings {
     /// The values that `RESET` restores.
     initial: Arc<Values>,
     session: Arc<Values>,
-    /// The values that end with the transaction.
+    /// The values that last only until the end of the transaction.
     local: Values,
 }
 
@@ -104,7 +104,7 @@ impl Settings {
         }
     }
 
-    /// The copy for a new transaction.
+    /// Returns a copy for a new transaction.
     pub fn begin(&self) -> Settings {
         let modes = MODES.map(|mode| {
             (
@@ -118,7 +118,7 @@ impl Settings {
         }
     }
 
-    /// What remains after a commit.
+    /// Returns the settings that remain after a commit.
     pub fn committed(self) -> Settings {
         Settings {
             local: Values::new(),
@@ -139,7 +139,7 @@ impl Settings {
         all
     }
 
-    /// Sets one for a session that is starting.
+    /// Sets a value at session startup.
     pub fn set_initial(&mut self, name: &str, value: &str) -> Result<()> {
         match name.to_lowercase().as_str() {
             name @ ("user" | "database") => {
@@ -153,7 +153,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Sets one for the session, or resets it.
+    /// Sets a value for the session, or resets it if `value` is `None`.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
         if name == "all" && value.is_none() {
             self.session = self.initial.clone();
@@ -170,7 +170,7 @@ impl Settings {
         Ok(())
     }
 
-    /// Sets one until the transaction ends.
+    /// Sets a value until the end of the transaction.
     pub fn set_local(&mut self, name: &str, value: Option<&str>) -> Result<()> {
         let value = self.checked(name, value)?;
         self.local.insert(name.to_owned(), value);
@@ -179,7 +179,7 @@ impl Settings {
 
     /// Returns the value to store, or rejects the setting.
     fn checked(&self, name: &str, value: Option<&str>) -> Result<String> {
-        // A name with a period is an application's own, for `current_setting`.
+        // A name with a period is an application-defined setting, for `current_setting`.
         let is_free = name == "search_path" || name.contains('.') || is_listed(&NO_EFFECT, name);
         let fixed = FIXED.iter().find(|(fixed, _)| *fixed == name);
         self.check_room(name, value.unwrap_or_default())?;
@@ -254,7 +254,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The modes of the transaction that has this copy.
+    /// Returns the modes of the transaction that owns this copy.
     pub fn modes(&self) -> Modes {
         Modes {
             is_repeatable: self.get("transaction_isolation") == "repeatable read",
@@ -262,7 +262,7 @@ impl Settings {
         }
     }
 
-    /// The schemas in which a table is looked up. There is at least one.
+    /// Returns the schemas in which tables are looked up. There is at least one.
     pub fn search_path(&self) -> Vec<String> {
         let mut schemas: Vec<String> = self
             .get("search_path")
@@ -277,7 +277,7 @@ impl Settings {
         schemas
     }
 
-    /// The schema of new tables that name none.
+    /// Returns the schema for new tables with unqualified names.
     pub fn schema(&self) -> String {
         self.search_path().swap_remove(0)
     }
@@ -289,7 +289,7 @@ impl Settings {
     }
 }
 
-/// True if one of the lists has the name. In a list, a final `*` stands for any ending.
+/// Returns whether one of the lists contains the name. A trailing `*` in a list matches any suffix.
 pub(crate) fn is_listed(lists: &[&str], name: &str) -> bool {
     let mut listed = lists.iter().flat_map(|list| list.split_whitespace());
     listed.any(|listed| {
@@ -299,7 +299,7 @@ pub(crate) fn is_listed(lists: &[&str], name: &str) -> bool {
     })
 }
 
-/// Reads milliseconds, or a number with its unit.
+/// Parses a number of milliseconds, or a number with a unit.
 fn timeout_of(text: &str) -> Result<Duration> {
     match text.parse() {
         Ok(milliseconds) => Ok(Duration::from_millis(milliseconds)),

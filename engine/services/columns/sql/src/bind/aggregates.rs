@@ -1,4 +1,4 @@
-//! Aggregate functions. They are made of a few folds, over a group or over a window's frame.
+//! Aggregate functions. They are built from a few folds over a group or a window frame.
 
 use super::{
     Planner,
@@ -15,12 +15,12 @@ use crate::{
 };
 use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
 
-/// The names of aggregate functions. With `If` after it, each takes a condition as its last argument.
+/// The names of the aggregate functions. With the suffix `If`, each takes a condition as its last argument.
 pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
     stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
     percentile_disc arg_min argmin min_by arg_max argmax max_by";
 
-/// The name without a suffix `if`, and whether it had one.
+/// Returns the name of an aggregate without its `if` suffix, and whether it had one.
 fn aggregate_name(name: &str) -> Option<(&str, bool)> {
     let known = |name: &str| NAMES.split_whitespace().any(|known| known == name);
     let bare = name
@@ -31,16 +31,16 @@ fn aggregate_name(name: &str) -> Option<(&str, bool)> {
         .or(known(name).then_some((name, false)))
 }
 
-/// True if an item calls an aggregate function anywhere.
+/// Returns whether a select item is an aggregate call or contains a call to `count`.
 pub(super) fn is_aggregate_item(item: &ast::SelectItem) -> bool {
     let text = item.to_string().to_lowercase();
     matches!(item, ast::SelectItem::UnnamedExpr(ast::Expr::Function(function)) | ast::SelectItem::ExprWithAlias { expr: ast::Expr::Function(function), .. } if aggregate_name(&name_of(function)).is_some())
         || text.contains("count(")
 }
 
-/// The rows that an aggregate takes, and how.
+/// The clauses that select and order the input rows of an aggregate.
 pub(super) struct Over {
-    /// `None` for a group.
+    /// The window, or `None` for a grouped aggregate.
     window: Option<Window>,
     distinct: bool,
     condition: Vec<Expr>,
@@ -48,7 +48,7 @@ pub(super) struct Over {
 }
 
 impl<'a> Planner<'a> {
-    /// Returns `None` for a function of one row.
+    /// Binds an aggregate or window function call. Returns `None` for a scalar function.
     pub(super) fn aggregate_or_window(
         &mut self,
         name: &str,
@@ -69,7 +69,7 @@ impl<'a> Planner<'a> {
                 "aggregate function {name} is not allowed here; filter groups with HAVING, or use a subquery"
             ));
         }
-        // Arguments are computed before the aggregate, so they cannot have another one.
+        // Arguments are evaluated before the aggregate, so they cannot contain another aggregate.
         let scope = self.scope();
         let (windows, aggregates, before) = (
             scope.windows.take(),
@@ -95,7 +95,7 @@ impl<'a> Planner<'a> {
         self.aggregate(name, arguments, &mut over).map(Some)
     }
 
-    /// Reads the clauses of a call. ClickHouse's `quantile(0.5)(x)` has the arguments `x` and `0.5`.
+    /// Binds the clauses and arguments of a call. ClickHouse's `quantile(0.5)(x)` has the arguments `x` and `0.5`.
     fn over(
         &mut self,
         function: &'a ast::Function,
@@ -260,7 +260,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// `whole` is the type of a sum of whole numbers.
+    /// Binds a sum. `whole` is the result type for integer arguments.
     fn sum(&mut self, argument: Expr, whole: Type, over: &Over) -> Result<Expr> {
         let argument = match argument.ty {
             Type::Interval => argument,
@@ -295,7 +295,7 @@ impl<'a> Planner<'a> {
                 values.ty,
                 over,
             ),
-            // ClickHouse takes the next value where the share ends exactly at one.
+            // ClickHouse takes the next value when the fraction falls exactly on a boundary between values.
             "quantileexact" => self.folded(
                 Fold::DiscretePercentile(share.next_up().next_up().min(1.0)),
                 values.clone(),
@@ -311,7 +311,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Uses that var(x + y) - var(x - y) is four times the covariance.
+    /// Computes the covariance from the identity var(x + y) - var(x - y) = 4 cov(x, y).
     fn covariance(
         &mut self,
         name: &str,
@@ -347,7 +347,7 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    /// Returns the column with the result of a fold.
+    /// Adds a fold to the query and returns its result column.
     fn folded(&mut self, fold: Fold, mut argument: Expr, ty: Type, over: &Over) -> Result<Expr> {
         if !over.condition.is_empty() {
             argument = argument.only_if(Expr::joined(Op::And, over.condition.clone()));

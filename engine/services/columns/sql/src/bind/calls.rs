@@ -1,4 +1,4 @@
-//! Calls of functions.
+//! Binds function calls.
 
 use super::{
     Planner,
@@ -15,7 +15,7 @@ use crate::{
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use std::sync::{Arc, atomic::AtomicU64};
 
-/// The name of a function in small letters, without its schema.
+/// Returns the lowercase name of a function, without its schema.
 pub(super) fn name_of(function: &ast::Function) -> String {
     function
         .name
@@ -25,7 +25,7 @@ pub(super) fn name_of(function: &ast::Function) -> String {
         .map_or(String::new(), |name| name.value.to_lowercase())
 }
 
-/// The arguments of a call. `*` counts as none.
+/// Returns the arguments of a call. `*` counts as no arguments.
 pub(super) fn unnamed(arguments: &[FunctionArg]) -> Result<Vec<&ast::Expr>> {
     let argument = |argument| match argument {
         &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
@@ -47,7 +47,7 @@ pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Ex
     }
 }
 
-/// Calls a function whose arguments have the right types.
+/// Builds a function call from arguments that already have the right types.
 pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
     Expr::call(
         Op::Function(Function::find(name).expect("the planner names functions that exist")),
@@ -159,7 +159,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Conversions and parts of dates that have functions of their own, mostly in ClickHouse.
+    /// Binds the shorthand functions for casts and date parts, most of which come from ClickHouse.
     fn shorthand(&mut self, name: &str, argument: &Expr) -> Result<Option<Expr>> {
         let (argument, bare) = (argument.clone(), name.strip_prefix("to").unwrap_or(name));
         let ty = match bare {
@@ -244,7 +244,7 @@ impl<'a> Planner<'a> {
         )
     }
 
-    /// Calls a function of the list.
+    /// Binds a call to a function in the table of built-in scalar functions.
     fn listed(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
         let Some(function) = Function::find(name) else {
             let names = Function::all()

@@ -1,4 +1,4 @@
-//! The queries behind `INSERT`, `UPDATE` and `DELETE`.
+//! Plans the queries that produce the rows for `INSERT`, `UPDATE` and `DELETE`.
 
 use super::{Planner, Query, clauses::check_query, invalid, query::with_constants, scope::Reach};
 use crate::{
@@ -10,7 +10,8 @@ use crate::{
 use sqlparser::ast;
 
 impl<'a> Planner<'a> {
-    /// Plans the rows of an `INSERT`, for these columns with their defaults. The answer has the types of the first ones of them.
+    /// Plans the rows of an `INSERT` into these columns, given with their defaults. The result has the types of the
+    /// leading target columns.
     pub fn insertion(&mut self, rows: &'a Select, targets: &[(Field, Value)]) -> Result<Query> {
         let query = &rows.query;
         check_query(query)?;
@@ -60,8 +61,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Plans an `UPDATE` or `DELETE` of a table with these columns and defaults. The answer has the new values of each row that is
-    /// updated, and last the table's hidden column, which numbers its rows.
+    /// Plans an `UPDATE` or `DELETE` of a table with these columns and defaults. Each result row has the new values,
+    /// for an update, followed by the hidden row id.
     pub fn change(&mut self, change: &'a Change, targets: &[(Field, Value)]) -> Result<Query> {
         let table = self.scan(self.catalog.table(&change.table, None)?);
         let mut entries = table.entries(&match &change.alias {

@@ -1,7 +1,7 @@
 //! Rejects the clauses that the planner does not implement.
 //!
-//! Each pattern here names every field of its syntax node, so a field that a later `sqlparser` adds does not compile until it is
-//! implemented or rejected. A field bound to `_` is read by the planner, or is only spelling.
+//! Each pattern here names every field of its syntax node, so a field added by a later `sqlparser` is a compile error
+//! until it is implemented or rejected. A field bound to `_` is either read by the planner or purely syntactic.
 
 use super::refuse;
 use crate::{Error, Result};
@@ -64,7 +64,8 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
     Ok(())
 }
 
-/// A `WITH` query is planned only where it is used, but PostgreSQL runs one that changes rows in any case.
+/// Checks a `WITH` query. A data-modifying one is rejected: PostgreSQL always runs it, but this planner plans it only
+/// where it is used.
 fn check_cte(cte: &ast::Cte) -> Result<()> {
     let ast::Cte {
         alias: _,
@@ -188,7 +189,7 @@ pub(super) fn check_function(function: &ast::Function) -> Result<()> {
     check_function_name(name)
 }
 
-/// All functions are built in, so one of another schema is not the one that is meant.
+/// Rejects functions in schemas other than `pg_catalog`, since only built-in functions exist.
 pub(super) fn check_function_name(name: &ast::ObjectName) -> Result<()> {
     match &name.0[..] {
         [_] => Ok(()),
@@ -203,7 +204,7 @@ pub(super) fn check_function_name(name: &ast::ObjectName) -> Result<()> {
     }
 }
 
-/// True if a call has a clause that only aggregate functions take.
+/// Returns whether a call has a clause that is valid only for aggregate functions.
 pub(super) fn has_aggregate_clauses(function: &ast::Function) -> bool {
     has_clauses(&function.args)
         || function.filter.is_some()

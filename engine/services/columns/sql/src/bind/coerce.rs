@@ -1,4 +1,4 @@
-//! The conversions that need no `CAST`.
+//! Implicit type conversions.
 
 use super::Planner;
 use crate::{
@@ -8,12 +8,12 @@ use crate::{
     quote,
 };
 
-/// True for a null, a quoted text or a parameter, which take the type that their place asks for.
+/// Returns whether an expression is a null, string literal or parameter, whose type is inferred from context.
 pub(super) fn is_open(expr: &Expr) -> bool {
     expr.ty == Type::Text && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
 }
 
-/// The type of an exact number. A constant has no more digits than it needs.
+/// Returns the narrowest type of an exact number. An integer constant gets only as many digits as it needs.
 pub(super) fn narrowest(expr: &Expr) -> Type {
     match expr.value() {
         Some(Value::Int(number)) if expr.ty.is_integer() => Type::decimal(
@@ -44,7 +44,7 @@ impl Planner<'_> {
         Ok(expr.cast(ty))
     }
 
-    /// Converts to a type that is as wide, or wider.
+    /// Converts implicitly to a type that is at least as wide.
     pub(super) fn coerce(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
         let is_whole = expr.ty.digits().is_some_and(|(_, scale)| scale == 0);
         let is_allowed = is_open(&expr)
@@ -59,13 +59,13 @@ impl Planner<'_> {
         }
     }
 
-    /// Converts a value that is stored in a column.
+    /// Converts a value for assignment to a column.
     pub(super) fn assign(&mut self, expr: Expr, field: &Field) -> Result<Expr> {
         self.convert(expr, field.ty)
             .map_err(|error| error.at(format!("column {}", quote(&field.name))))
     }
 
-    /// The type that holds all these values.
+    /// Returns the type that can hold all these values.
     pub(super) fn common_type<'e>(
         &self,
         values: impl Iterator<Item = &'e Expr> + Clone,
@@ -87,7 +87,7 @@ impl Planner<'_> {
                 ))
             })
         })?;
-        // A number in a text must not be rounded to the digits of the others.
+        // A number in a string literal must not be rounded to the scale of the other values.
         let written = values
             .filter(|value| has_fractions && is_open(value))
             .filter_map(|value| Type::read_number(&value.value()?.text()).ok());
@@ -98,7 +98,7 @@ impl Planner<'_> {
         }))
     }
 
-    /// Gives values one type.
+    /// Converts values to their common type.
     pub(super) fn unify(&mut self, values: Vec<Expr>) -> Result<Vec<Expr>> {
         let ty = self.common_type(values.iter())?;
         values
@@ -137,7 +137,7 @@ impl Planner<'_> {
         Ok(Expr::call(Op::Coalesce, values[0].ty, values))
     }
 
-    /// `CASE`, of conditions with their results and the result for all other rows.
+    /// Builds a `CASE` from condition and result pairs, and the `ELSE` result.
     pub(super) fn case(&mut self, branches: Vec<(Expr, Expr)>, otherwise: Expr) -> Result<Expr> {
         let (conditions, mut results): (Vec<Expr>, Vec<Expr>) = branches.into_iter().unzip();
         results.push(otherwise);
@@ -154,7 +154,7 @@ impl Planner<'_> {
         ))
     }
 
-    /// Makes a condition. As in ClickHouse, a number is true unless it is 0.
+    /// Converts an expression to a boolean. In the ClickHouse dialect, any non-zero number is true.
     pub(super) fn truth(&mut self, expr: Expr) -> Result<Expr> {
         if self.is_clickhouse() && expr.ty.is_number() {
             self.convert(expr, Type::Bool)

@@ -1,4 +1,4 @@
-//! Expressions.
+//! Binds expressions.
 
 use super::{Planner, calls::planned, coerce::is_open, invalid, operators::comparison_of, refuse};
 use crate::{
@@ -10,10 +10,10 @@ use crate::{
 };
 use sqlparser::ast::{self, BinaryOperator, CastKind, TrimWhereField, UnaryOperator};
 
-/// The most parameters of a statement, as in PostgreSQL.
+/// The maximum number of parameters in a statement, as in PostgreSQL.
 const MAX_PARAMETERS: usize = 65_535;
 
-/// The operands of a chain such as `a AND b AND c`.
+/// Returns the operands of a chain such as `a AND b AND c`.
 pub(super) fn operands<'a>(chain: &'a ast::Expr, joint: &BinaryOperator) -> Vec<&'a ast::Expr> {
     let (mut open, mut operands) = (vec![chain], Vec::new());
     while let Some(next) = open.pop() {
@@ -251,7 +251,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// The functions that have a syntax of their own.
+    /// Binds the functions that have special syntax.
     fn special_call(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         use ast::Expr::*;
         let (name, arguments): (_, Vec<&ast::Expr>) = match written {
@@ -329,7 +329,7 @@ impl<'a> Planner<'a> {
                         .collect(),
                 )
             }
-            // The first schema of the search path, which JDBC asks for.
+            // The first schema in the search path, which JDBC drivers query.
             CompoundFieldAccess { root, access_chain }
                 if root.to_string().contains("current_schemas(")
                     && matches!(&access_chain[..], [index] if index.to_string() == "[1]") =>
@@ -425,7 +425,7 @@ impl<'a> Planner<'a> {
             _ if self.is_clickhouse() && ty.is_integer() && expr.ty.is_number() => self
                 .call("trunc", vec![expr])
                 .and_then(|whole| self.convert(whole, ty)),
-            // A decimal without digits keeps those that the number has.
+            // A cast to `numeric` without a precision keeps the digits of the value.
             _ if ty != Type::NUMERIC || text.contains('(') => self.convert(expr, ty),
             Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
                 .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
@@ -464,7 +464,7 @@ impl<'a> Planner<'a> {
         self.arithmetic(Arithmetic::Multiply, unit, amount)
     }
 
-    /// Compares two values, or two rows of them.
+    /// Binds a comparison of two values or two row values.
     fn compare_written(
         &mut self,
         comparison: Comparison,
@@ -504,7 +504,7 @@ impl<'a> Planner<'a> {
         Ok(result)
     }
 
-    /// `IN` with a list.
+    /// Binds `IN` with a list.
     pub(super) fn among(&mut self, value: Expr, list: Vec<Expr>) -> Result<Expr> {
         let mut all = self.unify([value].into_iter().chain(list).collect())?;
         let value = all.remove(0);
@@ -527,7 +527,7 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    /// `ANY`, of a subquery or an array.
+    /// Binds `ANY` over a subquery or an array.
     fn any_of(
         &mut self,
         left: &'a ast::Expr,
@@ -555,7 +555,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The elements of a constant array.
+    /// Binds the elements of a constant array.
     fn elements(&mut self, array: &'a ast::Expr) -> Result<Vec<Expr>> {
         Ok(match array {
             ast::Expr::Nested(inner) => self.deeper(|planner| planner.elements(inner))?,
@@ -598,7 +598,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// The character after `ESCAPE`. An empty string means none.
+/// Returns the character after `ESCAPE`. An empty string disables escaping.
 fn escape_character(written: &ast::Value) -> Result<Option<char>> {
     match written.clone().into_string() {
         Some(text) if text.chars().count() <= 1 => Ok(text.chars().next()),
@@ -609,7 +609,7 @@ fn escape_character(written: &ast::Value) -> Result<Option<char>> {
     }
 }
 
-/// Reads PostgreSQL's text of an array, such as `{1,"a b",NULL}`.
+/// Parses a PostgreSQL array literal, such as `{1,"a b",NULL}`.
 fn array_elements(text: &str) -> Result<Vec<Expr>> {
     let inner = text
         .trim()

@@ -1,4 +1,4 @@
-//! The tables and joins after `FROM`.
+//! Binds the tables and joins of a `FROM` clause.
 
 use super::{
     Bound, Moment, Planner,
@@ -17,10 +17,10 @@ use crate::{
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor, TableVersion};
 use std::sync::Arc;
 
-/// The most tables that one `FROM` joins.
+/// The maximum number of tables joined in one `FROM` clause.
 const MAX_JOINED: usize = 64;
 
-/// The rows of a `FROM`, and the names in them.
+/// The plan of a `FROM` clause, and the column names that it brings into scope.
 pub(super) struct From {
     pub plan: Plan,
     pub entries: Vec<Entry>,
@@ -77,13 +77,14 @@ impl<'a> Planner<'a> {
         }))
     }
 
-    /// True if the result is empty whatever the tables hold. Drivers ask so about what does not exist here, in SQL that is not supported.
+    /// Returns whether the result is empty regardless of the data. Drivers query catalogue tables that are always empty
+    /// here, using SQL that is not supported.
     pub(super) fn has_no_rows(&self, select: &ast::Select) -> bool {
         let mut items = select.projection.iter();
         self.needs_empty_table(&select.from) && !items.any(super::aggregates::is_aggregate_item)
     }
 
-    /// True if each row would need one of a table that never has any.
+    /// Returns whether every result row requires a row from a table that is always empty.
     fn needs_empty_table(&self, list: &[ast::TableWithJoins]) -> bool {
         let joins = || list.iter().flat_map(|joined| &joined.joins);
         let is_inner = |join: &&ast::Join| {
@@ -122,7 +123,7 @@ impl<'a> Planner<'a> {
         let ast::TableWithJoins { relation, joins } = joined;
         let mut left = self.factor(relation)?;
         for join in joins {
-            // `GLOBAL` is about shards, and every node has all rows.
+            // `GLOBAL` matters only with shards, and every node has all rows.
             let ast::Join {
                 relation,
                 global: _,
@@ -314,7 +315,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Plans a table, a table function or a query of `WITH`. Also returns its number of hidden columns, and its name.
+    /// Plans a table, a table function or a `WITH` query. Also returns its number of hidden columns and its name.
     fn relation(
         &mut self,
         written: &ast::ObjectName,
@@ -338,7 +339,7 @@ impl<'a> Planner<'a> {
         Ok((self.scan(table), hidden, self.qualified(&name)))
     }
 
-    /// Plans a query of `WITH` for one of its uses. It sees only those before it.
+    /// Plans one use of a `WITH` query. It can reference only the queries defined before it.
     fn named_at(&mut self, at: usize) -> Result<Bound> {
         let later = self.named.split_off(at);
         let bound = self
@@ -384,7 +385,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// `generate_series` and ClickHouse's `numbers`.
+    /// Plans `generate_series` and ClickHouse's `numbers`.
     fn table_function(
         &mut self,
         name: &str,

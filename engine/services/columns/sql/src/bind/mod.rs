@@ -1,4 +1,4 @@
-//! Turns statements into plans: looks up names, checks types, and makes joins of subqueries.
+//! Turns statements into plans: resolves names, checks types, and rewrites subqueries as joins.
 
 mod aggregates;
 mod calls;
@@ -26,63 +26,65 @@ use scope::Scope;
 use sqlparser::ast;
 use std::collections::BTreeMap;
 
-/// The most tables and subqueries in a statement, counted each time that they are used.
+/// The maximum number of tables and subqueries in a statement, counting every use.
 const MAX_RELATIONS: usize = 1000;
-/// The most levels of an expression.
+/// The maximum nesting depth of an expression.
 const MAX_DEPTH: usize = 200;
 
-/// Finds tables by their names.
+/// Looks up tables by name.
 pub trait Catalog {
-    /// Returns a table as it is now, or as it was.
+    /// Returns a table at its current version or at an earlier one.
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table>;
 
-    /// Gives a name the schema in which the search path finds it. A name that it does not find stays as it is.
+    /// Qualifies a name with the schema in which the search path finds it. A name that is not found is returned
+    /// unchanged.
     fn qualify(&self, name: &Name) -> Name {
         name.clone()
     }
 
-    /// Lists the tables with their numbers in PostgreSQL's catalogue and their bytes on the disk.
+    /// Lists the tables with their PostgreSQL OIDs and their sizes on disk in bytes.
     fn listed(&self) -> Vec<(Name, i64, u64)> {
         Vec::new()
     }
 
-    /// True for a table of PostgreSQL's catalogue that never has rows, such as that of triggers. A query that needs rows of one has
-    /// none either, and its expressions are not looked at.
+    /// Returns whether this is a PostgreSQL catalogue table that is always empty, such as the table of triggers. A
+    /// query that requires its rows is also empty, and its expressions are not bound.
     fn is_always_empty(&self, _name: &Name) -> bool {
         false
     }
 }
 
-/// An earlier state of a table.
+/// A reference to an earlier version of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// By its number.
+    /// A version number.
     Version(u64),
-    /// By a time, in microseconds since 1970.
+    /// A timestamp, in microseconds since 1970.
     Time(i64),
 }
 
-/// The things that a statement sees beside tables.
+/// The session context of a statement.
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
-    /// The dialect that it was written in.
+    /// The SQL dialect of the statement.
     pub dialect: Dialect,
     /// The value of `now()`.
     pub now: i64,
     /// The seed of `random()`.
     pub seed: u64,
-    /// The schema of tables that name none.
+    /// The schema for unqualified table names.
     pub schema: String,
-    /// The settings of the session, with names in small letters. `user` and `database` are among them.
+    /// The session settings, with lowercase names. They include `user` and `database`.
     pub settings: BTreeMap<String, String>,
-    /// `$1` and so on. A text takes the type that its place asks for. Without a value, the statement can only be described.
+    /// The parameters `$1`, `$2` and so on. The type of a text parameter is inferred from context. Without values, the
+    /// statement can only be described.
     pub parameters: Vec<(Type, Option<Value>)>,
 }
 
 /// A query that is ready to run.
 #[derive(Clone, Debug)]
 pub struct Query {
-    /// The columns of its answer.
+    /// The result columns.
     pub fields: Vec<Field>,
     plan: Plan,
     columns: Vec<Var>,
@@ -91,7 +93,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// A query for all of a table.
+    /// Creates a query that scans a whole table.
     pub fn of(table: Table) -> Query {
         let var = |(id, field): (usize, &Field)| Var {
             id,
@@ -110,12 +112,12 @@ impl Query {
         }
     }
 
-    /// Begins to run it.
+    /// Starts executing the query.
     pub fn run(self) -> Cursor {
         Cursor::new(self.plan, &self.columns)
     }
 
-    /// Returns its steps as lines for people.
+    /// Returns the plan as human-readable lines.
     pub fn explain(&self) -> Vec<String> {
         let (mut lines, name) = (Vec::new(), |id: usize| {
             self.names
@@ -129,7 +131,7 @@ impl Query {
     }
 }
 
-/// A plan with the names of its columns. It puts out exactly these.
+/// A plan with the names of its columns. It outputs exactly these columns.
 #[derive(Clone)]
 struct Bound {
     plan: Plan,
@@ -140,11 +142,11 @@ struct Bound {
 pub struct Planner<'a> {
     catalog: &'a dyn Catalog,
     environment: &'a Environment,
-    /// The name of each column so far, by its id.
+    /// The names of the columns created so far, indexed by id.
     names: Vec<String>,
-    /// The queries that are being planned, the innermost last.
+    /// The scopes of the queries being planned, innermost last.
     scopes: Vec<Scope<'a>>,
-    /// The queries that `WITH` has named.
+    /// The `WITH` queries in scope.
     named: Vec<&'a ast::Cte>,
     parameters: Vec<Type>,
     relations: usize,
@@ -152,7 +154,7 @@ pub struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    /// Makes a planner.
+    /// Creates a planner.
     pub fn new(catalog: &'a dyn Catalog, environment: &'a Environment) -> Planner<'a> {
         let parameters = environment.parameters.iter().map(|(ty, _)| *ty).collect();
         Planner {
@@ -167,7 +169,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The types of the parameters that were met, as far as their places tell them.
+    /// Returns the types of the parameters seen so far, as far as they could be inferred.
     pub fn parameters(&self) -> &[Type] {
         &self.parameters
     }
@@ -178,7 +180,7 @@ impl<'a> Planner<'a> {
             .map(|bound| self.finish(bound))
     }
 
-    /// Computes the default of a column.
+    /// Evaluates the default value of a column.
     pub fn constant(
         catalog: &dyn Catalog,
         environment: &Environment,
@@ -227,7 +229,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Computes named expressions from the rows of a plan.
+    /// Projects named expressions from the rows of a plan.
     fn select_from(&mut self, plan: Plan, items: Vec<(String, Expr)>) -> Bound {
         let item = |(name, expr): (String, Expr)| {
             let var = self.var(&name, expr.ty, expr.nullable);
@@ -250,7 +252,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Does work one level deeper.
+    /// Runs `work` one nesting level deeper, enforcing the depth limit.
     fn deeper<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
@@ -278,7 +280,7 @@ impl<'a> Planner<'a> {
         self.table_name(crate::parse::identifiers(name))
     }
 
-    /// The name of a table with its schema.
+    /// Returns the schema-qualified name of a table.
     fn qualified(&self, name: &Name) -> Name {
         self.catalog.qualify(name).within(&self.environment.schema)
     }
@@ -292,7 +294,7 @@ fn invalid<T>(message: impl Into<String>) -> Result<T> {
     Err(ErrorKind::Invalid.because(message))
 }
 
-/// Refuses the first of some clauses that a statement has.
+/// Returns an "unsupported" error for the first of these clauses that is present.
 fn refuse<const N: usize>(clauses: [(bool, &str); N]) -> Result<()> {
     clauses
         .iter()

@@ -114,7 +114,7 @@ impl Planner<'_> {
         self.call(name, vec![text, pattern])
     }
 
-    /// Gives an operand without a type of its own the one that suits the other operand.
+    /// Infers the type of an untyped operand from the other operand.
     fn operand(&mut self, operand: Expr, op: Arithmetic, other: Type) -> Result<Expr> {
         let text = operand
             .value()
@@ -200,7 +200,8 @@ impl Planner<'_> {
     }
 }
 
-/// Whole numbers give a `bigint`. Decimals stay exact, except that their quotient is a floating-point number.
+/// Builds a numeric operation. Integers yield a `bigint`. Decimals stay exact, except that division yields a
+/// floating-point number.
 pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
     let call = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
     let scaled = |side: Expr, scale| match narrowest(&side).digits() {
@@ -223,7 +224,7 @@ pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
                 scaled(right, scale),
             )
         }
-        // Whole numbers are exact as floats, so 0.30 / 0.10 is 30 / 10.
+        // Integers are exact as floats, so 0.30 / 0.10 is computed as 30 / 10.
         (Arithmetic::Divide, Some(_)) if left.ty.scale().abs_diff(right.ty.scale()) <= 9 => {
             let scale = left.ty.scale().max(right.ty.scale());
             let whole = |side: Expr| {

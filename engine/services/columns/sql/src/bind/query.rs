@@ -1,4 +1,4 @@
-//! Queries: `WITH`, set operations, `VALUES`, and the order and limit of their rows.
+//! Binds queries: `WITH`, set operations, `VALUES`, `ORDER BY` and `LIMIT`.
 
 use super::{
     Bound, Planner,
@@ -24,7 +24,7 @@ impl Bound {
         self.columns.iter().map(entry).collect()
     }
 
-    /// Each column as itself.
+    /// Returns the identity projection of its columns.
     pub fn unchanged(&self) -> Vec<(Var, Expr)> {
         self.columns
             .iter()
@@ -41,7 +41,7 @@ impl Bound {
     }
 }
 
-/// The order and the limit of a query.
+/// The `ORDER BY`, `OFFSET` and `LIMIT` of a query.
 #[derive(Default)]
 pub(super) struct Ending<'a> {
     pub order: Option<&'a ast::OrderBy>,
@@ -125,7 +125,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Reads a constant number of rows.
+    /// Evaluates a constant row count.
     pub(super) fn count(&mut self, written: Option<&'a ast::Expr>) -> Result<Option<usize>> {
         let Some(count) = written.map(|written| self.alone(written)).transpose()? else {
             return Ok(None);
@@ -138,7 +138,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The value of a constant. It is null while parameters have no values.
+    /// Evaluates a constant expression. Returns null if it uses a parameter that has no value yet.
     pub(super) fn known(&mut self, expr: Expr, ty: Type) -> Result<Value> {
         match self.coerce(expr, ty)? {
             expr if expr.any(&mut |part| matches!(part.kind, Kind::Parameter(_))) => {
@@ -212,7 +212,7 @@ impl<'a> Planner<'a> {
         Ok(self.stacked(plans.into_iter().zip(rows).collect(), &names))
     }
 
-    /// Puts rows under each other whose columns have the same types.
+    /// Builds the `UNION ALL` of inputs that have the same column types.
     fn stacked(&mut self, sides: Vec<(Plan, Vec<Expr>)>, names: &[String]) -> Bound {
         let column = |(at, name): (usize, &String)| {
             (
@@ -238,7 +238,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Gives the values of each column one type.
+    /// Coerces the values of each column to their common type.
     fn aligned(&mut self, rows: Vec<Vec<Expr>>, what: &str) -> Result<Vec<Vec<Expr>>> {
         let width = rows[0].len();
         if rows.iter().any(|row| row.len() != width) {
@@ -257,7 +257,8 @@ impl<'a> Planner<'a> {
             .collect()
     }
 
-    /// `INTERSECT` and `EXCEPT`: groups the rows of both sides, and looks at the sides that each group has.
+    /// Plans `INTERSECT` or `EXCEPT`: groups the rows of both inputs, and filters on the inputs in which each group
+    /// occurs.
     fn compare_sides(&mut self, sides: Vec<Bound>, op: SetOperator) -> Result<Bound> {
         let marked = |(number, side): (i64, Bound)| {
             let items = side
@@ -304,7 +305,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// `VALUES`. In an `INSERT`, they are for these columns, which have these defaults.
+    /// Plans `VALUES`. For an `INSERT`, `targets` holds the target columns and their defaults.
     pub(super) fn values(
         &mut self,
         values: &'a ast::Values,
@@ -392,7 +393,8 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// The columns of a query. Constants stay such, so that a null or a text can take the type that its place asks for.
+/// Returns the columns of a query as expressions. Constants are kept as constants, so that the type of a null or a
+/// string literal can still be inferred from context.
 pub(super) fn with_constants(bound: &Bound) -> Vec<Expr> {
     let constant = |var: &Var| match &bound.plan {
         Plan::Project(_, columns) => columns

@@ -1,4 +1,4 @@
-//! The names that a query's expressions can see.
+//! Name resolution for the expressions of a query.
 
 use super::{Planner, invalid, subquery::Subquery};
 use crate::{
@@ -12,7 +12,7 @@ use sqlparser::ast;
 
 #[derive(Clone)]
 pub(super) struct Entry {
-    /// An alias has no schema.
+    /// The table name. It has no schema if it is an alias.
     pub table: Name,
     pub name: String,
     pub expr: Expr,
@@ -20,7 +20,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// True if the qualifier of a column, such as `t` or `s.t`, names its table.
+    /// Returns whether a column qualifier, such as `t` or `s.t`, refers to this column's table.
     pub fn belongs_to(&self, qualifier: &Name, alike: impl Fn(&str, &str) -> bool) -> bool {
         alike(&self.table.table, &qualifier.table)
             && (qualifier.schema.is_empty()
@@ -31,29 +31,29 @@ impl Entry {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
     Usual,
-    /// `*` leaves it out.
+    /// Excluded from `*`.
     Hidden,
-    /// `USING` has merged it with another, so it needs the name of its table.
+    /// Merged with another column by `USING`, so it must be qualified with its table name.
     Qualified,
 }
 
 #[derive(Default)]
 pub(super) struct Scope<'a> {
     pub entries: Vec<Entry>,
-    /// The expressions that the list after `SELECT` names. A column of that name comes first.
+    /// The aliases in the select list. A column with the same name takes precedence.
     pub aliases: Vec<(String, &'a ast::Expr)>,
     pub named_windows: &'a [ast::NamedWindowDefinition],
-    /// `None` in a place that cannot have aggregates.
+    /// `None` where aggregates are not allowed.
     pub aggregates: Option<Vec<(Var, Aggregate)>>,
-    /// `None` in a place that cannot have window functions.
+    /// `None` where window functions are not allowed.
     pub windows: Option<Vec<(Var, Window)>>,
     /// The subqueries that are not yet part of the plan.
     pub subqueries: Vec<Subquery>,
-    /// Those among them that must come before the rows are grouped.
+    /// The pending subqueries that must be evaluated before grouping.
     pub early_subqueries: Vec<Subquery>,
 }
 
-/// The places of the entries with a name: those that are spelt alike, or else those that differ in case alone.
+/// Returns the indexes of the entries that match a name exactly or, if there are none, case-insensitively.
 pub(super) fn lookup(entries: &[Entry], table: Option<&Name>, name: &str) -> Vec<usize> {
     let matching = |alike: &dyn Fn(&str, &str) -> bool| -> Vec<usize> {
         let fits = |entry: &Entry| {
@@ -81,7 +81,7 @@ impl<'a> Planner<'a> {
             .expect("expressions stand within a query")
     }
 
-    /// Does work within a new scope, and returns that scope, too.
+    /// Runs `work` in a new scope, and returns its result and that scope.
     pub(super) fn within<T>(
         &mut self,
         entries: Vec<Entry>,
@@ -96,7 +96,7 @@ impl<'a> Planner<'a> {
         Ok((done?, scope))
     }
 
-    /// Binds an expression that has no table and no subquery.
+    /// Binds an expression that references no table and no subquery.
     pub(super) fn alone(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         let (expr, _) = self.within(Vec::new(), |planner| planner.expr(written))?;
         match expr.columns().is_empty() {
@@ -127,7 +127,7 @@ impl<'a> Planner<'a> {
                 && level + 1 == self.scopes.len()
                 && let Some(at) = scope.aliases.iter().position(|(alias, _)| alias == name)
             {
-                // An alias sees only those before it, so that none stands for itself.
+                // An alias can reference only earlier aliases, which prevents cycles.
                 let later = self.scope().aliases.split_off(at);
                 let expr = self.count_relation().and_then(|()| self.expr(later[0].1));
                 self.scope().aliases.extend(later);

@@ -1,4 +1,4 @@
-//! One `SELECT`, from its rows to their order.
+//! Binds one `SELECT`, from `FROM` to `ORDER BY`.
 
 use super::{
     Bound, Planner,
@@ -20,12 +20,12 @@ use sqlparser::ast::{
 };
 use std::collections::BTreeSet;
 
-/// The most groupings of `ROLLUP`, `CUBE` and `GROUPING SETS`.
+/// The maximum number of grouping sets from `ROLLUP`, `CUBE` and `GROUPING SETS`.
 const MAX_SETS: usize = 64;
-/// The most columns of an answer, as in PostgreSQL.
+/// The maximum number of result columns, as in PostgreSQL.
 const MAX_COLUMNS: usize = 1664;
 
-/// The expressions that are computed after rows are grouped.
+/// The expressions that are evaluated after grouping.
 struct Late {
     items: Vec<(String, Expr)>,
     having: Vec<Expr>,
@@ -37,7 +37,7 @@ struct Late {
 #[derive(Default)]
 struct Grouping {
     keys: Vec<Expr>,
-    /// The places of the keys that each grouping has.
+    /// The indexes of the keys in each grouping set.
     sets: Vec<Vec<usize>>,
 }
 
@@ -173,7 +173,8 @@ impl<'a> Planner<'a> {
         )
     }
 
-    /// A key that is a column keeps its id, so that subqueries can go on using it.
+    /// Returns the output column for a grouping key. A plain column keeps its id, so that subqueries can still
+    /// reference it.
     fn key_var(&mut self, grouping: &Grouping, at: usize, rows: &BTreeSet<Id>) -> Var {
         let key = &grouping.keys[at];
         let nullable = key.nullable || grouping.sets.iter().any(|set| !set.contains(&at));
@@ -233,7 +234,7 @@ impl<'a> Planner<'a> {
         Ok(Plan::Union(inputs, columns))
     }
 
-    /// `DISTINCT`, the order and the limit.
+    /// Applies `DISTINCT`, `ORDER BY` and `LIMIT`.
     fn ended(
         &mut self,
         mut plan: Plan,
@@ -255,7 +256,7 @@ impl<'a> Planner<'a> {
                 vec![number.into(), Expr::int(1)],
             )]);
         }
-        // The keys of the order are computed as further columns, so that each is computed once.
+        // Sort keys are projected as extra columns, so that each is evaluated only once.
         let (shown, mut places) = (late.items.len(), Vec::new());
         for key in &late.order {
             places.push(
@@ -312,7 +313,7 @@ impl<'a> Planner<'a> {
                         )
                     );
                     let (name, entries) = (self.item_name(item), &self.scope().entries);
-                    // The answer spells a column as its table does.
+                    // The result uses the table's spelling of the column name.
                     let entry = entries.iter().find(|entry| {
                         is_column && entry.expr == bound && entry.name.eq_ignore_ascii_case(&name)
                     });
@@ -405,7 +406,7 @@ impl<'a> Planner<'a> {
             Some(ast::ExcludeSelectItem::Multiple(names)) => names,
         };
         for written in excluded {
-            // In `t.a`, the table stands where a table's name has its schema.
+            // Parsed as a table name, `t.a` has the table in the schema position.
             let Name {
                 schema: table,
                 table: column,
@@ -430,7 +431,7 @@ impl<'a> Planner<'a> {
             .collect())
     }
 
-    /// An item by its number or name, or else any expression.
+    /// Resolves a select item by position or name, or else binds the expression.
     fn item_or_expr(&mut self, written: &'a ast::Expr, items: &[(String, Expr)]) -> Result<Expr> {
         let at = match written {
             ast::Expr::Identifier(name) => find_name(
@@ -460,7 +461,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Sorts by `expr` in the direction that the key has.
+    /// Builds a sort key for `expr` with the direction of `key`.
     pub(super) fn sort_key(&self, expr: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
         let ast::OrderByExpr {
             expr: _,
@@ -501,7 +502,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// `computed` has the columns of aggregates and window functions, which cannot be keys.
+    /// Binds `GROUP BY`. `computed` holds the result columns of aggregates and window functions, which cannot be keys.
     fn grouping(
         &mut self,
         written: &'a GroupByExpr,
@@ -552,7 +553,7 @@ impl<'a> Planner<'a> {
     ) -> Result<Vec<Vec<usize>>> {
         let mut places = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
             let key = |key: &'a ast::Expr| match key {
-                // Here a column of the table comes before an alias, except in ClickHouse.
+                // In `GROUP BY`, a table column takes precedence over an alias, except in ClickHouse.
                 ast::Expr::Identifier(name)
                     if !self.is_clickhouse()
                         && let name = self.fold(name)

@@ -1,4 +1,5 @@
-//! Subqueries in expressions. One that is tied to the outer query by its `WHERE` alone becomes a join. Any other runs for each row.
+//! Subqueries in expressions. A subquery that is correlated only through its `WHERE` becomes a join. Any other is
+//! executed per row.
 
 use super::{Planner, expr::operands, invalid};
 use crate::{
@@ -11,14 +12,15 @@ use std::collections::BTreeSet;
 
 #[derive(Clone)]
 pub(super) struct Subquery {
-    /// The column that stands for it in expressions.
+    /// The column that represents its result in expressions.
     pub result: Var,
     pub plan: Plan,
-    /// True for `EXISTS`. Otherwise the plan has one column, whose only value is wanted.
+    /// Whether it is an `EXISTS` test. Otherwise it is a scalar subquery, and the plan has one column.
     is_test: bool,
 }
 
-/// Takes the conditions that use `outer` columns out of a plan, unless other parts use them, too.
+/// Decorrelates a plan by extracting the conditions that use `outer` columns. Returns `None` if other parts of the plan
+/// use them too.
 fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>)> {
     if plan.outer_columns().is_empty() {
         return Some((plan, Vec::new()));
@@ -78,7 +80,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Returns the rows of a subquery, and the comparison of each with the left side.
+    /// Returns the plan of a subquery, and the condition that compares each of its rows with the left side.
     fn compared(
         &mut self,
         left: &'a ast::Expr,
@@ -108,7 +110,7 @@ impl<'a> Planner<'a> {
         Ok((bound.plan, Expr::joined(Op::And, tests)))
     }
 
-    /// `IN` and `ANY`: true if a comparison is true, and otherwise null if one is null.
+    /// Binds `IN` and `ANY`. The result is true if any comparison is true, and otherwise null if any is null.
     pub(super) fn any_row(
         &mut self,
         left: &'a ast::Expr,
@@ -119,7 +121,7 @@ impl<'a> Planner<'a> {
         let is_true = self.exists(rows.clone().filter(vec![test.clone()]))?;
         let is_unknown = match test.arguments_of(&Op::Compare(comparison)) {
             _ if !test.nullable => return Ok(is_true),
-            // Neither of these two needs to look at pairs of rows.
+            // Neither of these two tests needs to compare pairs of rows.
             Some([left, right]) => {
                 let left_is_null = Expr::test(
                     Op::And,
@@ -144,7 +146,7 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    /// Applies a `WHERE`. A subquery that decides by itself whether a row stays becomes a semi join or an anti join.
+    /// Applies a `WHERE` clause. A subquery test that is a top-level conjunct becomes a semi join or an anti join.
     pub(super) fn filtered(
         &mut self,
         mut plan: Plan,
@@ -205,7 +207,7 @@ impl<'a> Planner<'a> {
         Ok(plan.filter(conditions))
     }
 
-    /// Adds a column to the rows for each subquery.
+    /// Adds a result column to the plan for each subquery.
     pub(super) fn attach(&mut self, mut rows: Plan, subqueries: Vec<Subquery>) -> Plan {
         for Subquery {
             result,
@@ -254,7 +256,8 @@ impl<'a> Planner<'a> {
         rows
     }
 
-    /// Turns a subquery for one value into rows to join with, the conditions of that join, and the value after it.
+    /// Decorrelates a scalar subquery. Returns the plan to join with, the join conditions, and the expression for its
+    /// value after the join.
     fn lookup(&mut self, plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>, Expr)> {
         let Plan::Project(input, columns) = &plan else {
             return None;
@@ -283,7 +286,7 @@ impl<'a> Planner<'a> {
                 vec![key.into(), other.clone()],
             ));
         }
-        // An outer row without a group has counted no rows.
+        // For an outer row without a matching group, a count is 0 rather than null.
         let counts = calls.iter().filter(|(_, call)| call.fold == Fold::Count);
         value.substitute(
             &counts

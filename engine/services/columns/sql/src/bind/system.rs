@@ -1,4 +1,4 @@
-//! Functions that tell of the session and of PostgreSQL's catalogue. Drivers call them to list tables.
+//! Session and PostgreSQL catalogue information functions. Drivers call them to list tables.
 
 use super::Planner;
 use crate::{
@@ -14,7 +14,7 @@ impl Planner<'_> {
         Expr::literal(Type::Text, self.environment.settings.get(name).cloned())
     }
 
-    /// The value of a function that needs no parentheses.
+    /// Returns the value of a function that is called without parentheses.
     pub(super) fn session_value(&self, name: &str) -> Option<Expr> {
         let now = self.environment.now;
         Some(match name.to_lowercase().as_str() {
@@ -112,7 +112,7 @@ impl Planner<'_> {
         }))
     }
 
-    /// The number of a table that is given by its name or number.
+    /// Returns the OID of a table given by name or OID.
     fn oid_of(&mut self, table: &Expr) -> Result<Expr> {
         let Some(text @ Value::Text(_)) = table
             .value()
@@ -121,7 +121,7 @@ impl Planner<'_> {
             return self.coerce(table.clone(), Type::Int64);
         };
         let name = self.qualified(&parse_name(&text.text())?);
-        // Drivers ask for it to find the comments of tables.
+        // Drivers look this up to find table comments.
         if name.table == "pg_class" {
             return Ok(Expr::int(1259));
         }
@@ -147,7 +147,7 @@ impl Planner<'_> {
         self.case(branches, Expr::null(Type::Text))
     }
 
-    /// Casts to `regclass` and `regtype`. A name gives its number, and a number its name.
+    /// Binds casts to `regclass` and `regtype`. A name is converted to its OID, and an OID to its name.
     pub(super) fn catalog_cast(
         &mut self,
         value: &Expr,

@@ -1,4 +1,4 @@
-//! `OVER`, and the functions that need it.
+//! Binds `OVER` clauses and window functions.
 
 use super::{
     Planner,
@@ -14,7 +14,7 @@ use crate::{
 use sqlparser::ast::{self, NamedWindowExpr, WindowFrameBound, WindowFrameUnits, WindowType};
 
 impl<'a> Planner<'a> {
-    /// Returns a window without its function. Its arguments are those that the frame needs.
+    /// Binds a window without its function. Its arguments are only those of the frame.
     pub(super) fn window(&mut self, written: &'a WindowType) -> Result<Window> {
         let Some(windows) = self.scope().windows.take() else {
             return invalid("window functions are not allowed here; use QUALIFY or a subquery");
@@ -109,7 +109,7 @@ impl<'a> Planner<'a> {
             return invalid("RANGE with an offset requires exactly one ORDER BY key");
         };
         let distance = match self.alone(distance)? {
-            // The parser reads `'3' PRECEDING` as an interval.
+            // The parser treats `'3' PRECEDING` as an interval.
             interval if key.expr.ty.is_number() && interval.ty == Type::Interval => {
                 return invalid("the RANGE offset must be a number for a numeric ORDER BY key");
             }
@@ -217,7 +217,7 @@ fn positive(number: i64, function: &str) -> Result<i64> {
 }
 
 impl Window {
-    /// Gives it its function, whose arguments come before those of the frame.
+    /// Sets the window function, and inserts its arguments before those of the frame.
     pub(super) fn with(mut self, function: WindowFunction, arguments: Vec<Expr>) -> Window {
         for edge in &mut self.frame {
             if let Edge::Reach(place) = edge {

@@ -1,10 +1,10 @@
-//! Arithmetic that fails where the kernels of polars would wrap around.
+//! Checked arithmetic, which fails where the Polars kernels would wrap around.
 
 use super::both_valid;
 use crate::{Array, Builder, Error, ErrorKind, Result, Type, Value, expr::Arithmetic};
 use polars_arrow::array::PrimitiveArray;
 
-/// Applies an operation to two slices, either of which may be a constant. Also returns true if it has failed for some row.
+/// Applies an operation to two slices, either of which may be a constant. Also returns whether it failed for any row.
 fn zip<T: Copy + Default>(
     one: &[T],
     other: &[T],
@@ -21,7 +21,7 @@ fn zip<T: Copy + Default>(
     }
 }
 
-/// A plain loop, in which the flag stays in a register.
+/// Collects the results in a plain loop, so that the failure flag stays in a register.
 fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) -> (Vec<T>, bool) {
     let (mut all, mut has_failed) = (vec![T::default(); results.len()], false);
     for (place, (result, fails)) in all.iter_mut().zip(results) {
@@ -70,7 +70,7 @@ pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> R
                     zip(one, other, |one, other| checked(one.checked_rem(other)))
                 }
             };
-            // The type of a number has room for every result that fits into 64 bits.
+            // A numeric result type can hold every result that fits in 64 bits.
             if !has_failed
                 && (ty.is_number() || results.iter().all(|result| ty.holds((*result).into())))
             {
@@ -82,7 +82,7 @@ pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> R
     row_by_row(op, one, other, ty)
 }
 
-/// Computes with 128 bits, and only for rows that are not null.
+/// Computes the result in 128 bits, skipping null rows.
 fn row_by_row(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Array> {
     let mut results = Builder::new(ty);
     for row in 0..one.len().max(other.len()) {

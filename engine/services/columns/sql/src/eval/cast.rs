@@ -9,7 +9,7 @@ use crate::{
 };
 use polars_arrow::array::PrimitiveArray;
 
-/// True if `CAST` leads from one type to the other.
+/// Returns whether `CAST` can convert from one type to the other.
 pub(crate) fn can_cast(from: Type, to: Type) -> bool {
     use Type::*;
     match (from, to) {
@@ -40,7 +40,7 @@ pub fn cast(array: &Array, from: Type, to: Type) -> Result<Array> {
     .eval(&batch)
 }
 
-/// Converts an array. Long decimals may be held in 64 bits, before and after.
+/// Casts an array. Wide decimals may be stored in 64 bits in both the input and the output.
 pub(super) fn cast_narrow(array: &Array, from: Type, to: Type) -> Result<Array> {
     match array {
         _ if from.is_within(to) => Ok(array.clone()),

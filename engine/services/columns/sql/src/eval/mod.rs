@@ -1,4 +1,4 @@
-//! Computes expressions for a batch. A result with one row is a constant for all rows.
+//! Evaluates expressions over a batch. A single-row result represents a constant for all rows.
 
 mod arithmetic;
 mod cast;
@@ -17,18 +17,18 @@ use polars_arrow::{array::PrimitiveArray, compute::utils::combine_validities_and
 use polars_compute::comparisons::{TotalEqKernel, TotalOrdKernel};
 use std::sync::atomic::Ordering;
 
-/// The most bytes of text that a function may return for one batch.
+/// The maximum number of bytes of text that a function may return for one batch.
 const MAX_TEXT_BYTES: usize = 256 << 20;
-/// Up to so many values of a list are compared one after the other.
+/// The maximum length of an `IN` list that is searched linearly.
 const SHORT_LIST: usize = 6;
 
 impl Expr {
-    /// Returns a value for each row.
+    /// Evaluates the expression for each row.
     pub fn eval(&self, batch: &Batch) -> Result<Array> {
         Ok(self.compute(batch)?.spread(batch.rows))
     }
 
-    /// Returns a value for each row. Long decimals may be held in 64 bits.
+    /// Evaluates the expression for each row. Wide decimals may be stored in 64 bits.
     pub fn eval_narrow(&self, batch: &Batch) -> Result<Array> {
         Ok(self.compute_narrow(batch)?.spread(batch.rows))
     }
@@ -54,7 +54,8 @@ impl Expr {
         })
     }
 
-    /// Most long decimals are small numbers, and computing with 64 bits is several times as fast.
+    /// Keeps wide decimals in 64 bits where possible: most values are small, and 64-bit arithmetic is several times
+    /// faster.
     fn compute_narrow(&self, batch: &Batch) -> Result<Array> {
         let (op, arguments) = match &self.kind {
             _ if batch.rows == 0 => return Ok(Builder::new(self.ty).finish()),
@@ -124,7 +125,7 @@ impl Expr {
         }
     }
 
-    /// Computes it for some rows only, since the others might make it fail.
+    /// Evaluates the expression for the given rows only, since other rows might cause an error.
     fn eval_at(&self, batch: &Batch, rows: &[u32]) -> Result<Array> {
         if rows.len() == batch.rows {
             return self.eval(batch);
@@ -144,12 +145,12 @@ impl Expr {
     }
 }
 
-/// The result of a test, which is null where its argument is.
+/// Builds the result of a predicate, which is null wherever its argument is null.
 fn tested(argument: &Array, result: Bitmap) -> Array {
     Array::bools(result).with_validity(argument.validity().cloned())
 }
 
-/// The rows in which neither of two arrays is null, either of which may be a constant.
+/// Returns the combined validity of two arrays, either of which may be a constant.
 fn both_valid(one: &Array, other: &Array) -> Option<Bitmap> {
     let rows = one.len().max(other.len());
     let spread = |array: &Array| {
@@ -164,7 +165,7 @@ fn both_valid(one: &Array, other: &Array) -> Option<Bitmap> {
     combine_validities_and(spread(one).as_ref(), spread(other).as_ref())
 }
 
-/// SQL's logic with three values.
+/// Evaluates `AND` or `OR` with SQL's three-valued logic.
 fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     let (mut decided, mut unknown) = (
         Bitmap::new_zeroed(batch.rows),
@@ -172,7 +173,7 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     );
     for argument in arguments {
         let array = argument.eval(batch).or_else(|_| {
-            // As in `x <> 0 AND 1 / x > 1`, rows that are decided must not make it fail.
+            // Rows whose result is already known must not cause an error, as in `x <> 0 AND 1 / x > 1`.
             let open: Vec<u32> = (!&decided).true_idx_iter().map(|row| row as u32).collect();
             let mut places = vec![Array::NO_ROW; batch.rows];
             (0..)
@@ -196,7 +197,7 @@ fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     Ok(Array::bools(if *op == Op::Or { decided } else { !&decided }).with_validity(validity))
 }
 
-/// `CASE` and `coalesce`. Each branch sees only the rows that reach it.
+/// Evaluates `CASE` or `coalesce`. Each branch is evaluated only for the rows that reach it.
 fn choose(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     let mut open: Vec<u32> = (0..batch.rows as u32).collect();
     let (mut results, mut places, mut length) = (Vec::new(), vec![0; batch.rows], 0);
@@ -257,7 +258,7 @@ fn compare(comparison: Comparison, one: &Array, other: &Array) -> Array {
     let result = match (one, other) {
         _ if one.len() < other.len() => return compare(comparison.swapped(), other, one),
         (Array::Bool(one), Array::Bool(other)) => kernel(comparison, one, other, &other.value(0)),
-        // The kernel has vector instructions only with a nightly compiler.
+        // The Polars kernel uses SIMD only with a nightly compiler.
         (Array::Int(numbers), Array::Int(other)) if other.len() == 1 => {
             let (numbers, other) = (numbers.values(), other.value(0));
             match comparison {

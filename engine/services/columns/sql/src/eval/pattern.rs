@@ -4,13 +4,13 @@ use crate::{Array, Bitmap, ErrorKind, Result, excerpt};
 use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 
-/// The most memory of a compiled expression.
+/// The maximum size of a compiled regular expression.
 const MAX_REGEX_BYTES: usize = 4 << 20;
 
-/// The language of a pattern.
+/// The syntax of a pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Syntax {
-    /// With the character that escapes `%` and `_`.
+    /// `LIKE`, with the character that escapes `%` and `_`.
     Like(Option<char>),
     LikeIgnoringCase(Option<char>),
     Regex,
@@ -25,7 +25,7 @@ pub(crate) struct Pattern {
 
 #[derive(Debug)]
 enum Matcher {
-    /// The texts around each `%`. There are at least two.
+    /// The literal segments that `%` separates. There are at least two.
     Pieces(Vec<Finder<'static>>),
     Regex(Regex),
 }

@@ -1,4 +1,4 @@
-//! Functions of dates and times.
+//! Date and time functions.
 
 use super::{Call, FLOAT, Function, INT, INTERVAL, TEXT, Takes, function, invalid};
 use crate::{
@@ -111,19 +111,19 @@ fn no_unit<T>(unit: &str, ty: Type) -> Result<T> {
     )))
 }
 
-/// Counts from Monday as 0.
+/// Returns the day of the week, with Monday as 0.
 fn weekday(date: i64) -> i64 {
     (date + 3).rem_euclid(7)
 }
 
-/// The year and the week by ISO 8601: those of the week's Thursday.
+/// Returns the ISO 8601 year and week number, which are those of the week's Thursday.
 fn iso_week(date: i64) -> (i64, i64) {
     let thursday = date - weekday(date) + 3;
     let year = civil(thursday).0;
     (year, (thursday - first_of(year, 1)) / 7 + 1)
 }
 
-/// The microseconds of the second argument.
+/// Returns the second argument in microseconds.
 fn micros(call: &Call) -> i64 {
     match call.types[1] {
         Date => call.int(1) * DAY,
@@ -184,7 +184,7 @@ fn seconds(call: &mut Call) -> Result<Value> {
     }))
 }
 
-/// Counts the units before a time. Weeks begin on Mondays.
+/// Returns the number of whole units before a time. Weeks begin on Monday.
 fn units_before(time: i64, unit: Interval) -> i64 {
     if unit.months == 0 {
         return (time + 3 * DAY).div_euclid(unit.micros);
@@ -224,7 +224,7 @@ fn date_bin(call: &mut Call) -> Result<Value> {
     }
 }
 
-/// The text for a field of `to_char`, and the width to which it is filled.
+/// Returns the text of a `to_char` field, and the width to which it is padded.
 fn field(name: &str, micros: i64) -> Option<(String, usize)> {
     let (date, time) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
     let (year, month, day) = civil(date);

@@ -1,4 +1,4 @@
-//! The functions that take one row at a time.
+//! Scalar functions.
 
 mod dates;
 mod numbers;
@@ -9,18 +9,18 @@ use jiff::tz::TimeZone;
 use regex::bytes::Regex;
 use std::borrow::Cow;
 
-/// The type that a function takes in one place.
+/// The type that a function accepts for one parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Takes {
-    /// This type, or one that converts to it without being asked.
+    /// This type, or one that converts to it implicitly.
     Type(Type),
-    /// Any number, as it is.
+    /// Any number, without conversion.
     Number,
-    /// A timestamp, or a date as its midnight.
+    /// A timestamp, or a date converted to midnight.
     Moment,
-    /// Anything, as a text.
+    /// Any type, converted to text.
     Shown,
-    /// Anything, as it is.
+    /// Any type, without conversion.
     Any,
 }
 
@@ -31,18 +31,18 @@ const INTERVAL: Takes = Takes::Type(Type::Interval);
 
 #[derive(Debug)]
 pub(crate) struct Function {
-    /// Its name, and other names, with spaces between them. Those with a colon are for the planner alone.
+    /// The name and its aliases, separated by spaces. Names that start with a colon are internal to the planner.
     names: &'static str,
     pub takes: &'static [Takes],
-    /// The number of arguments at the end that may be left out.
+    /// The number of optional trailing arguments.
     pub optional: usize,
-    /// True if the last argument may be repeated.
+    /// Whether the last argument may be repeated.
     pub repeats: bool,
-    /// The type of the result, or the place of the argument whose type it has.
+    /// The result type, or the index of the argument whose type the result has.
     pub result: std::result::Result<Type, usize>,
-    /// False if a null among the arguments makes the result null.
+    /// Whether the function is called with null arguments. Otherwise, any null argument makes the result null.
     pub takes_nulls: bool,
-    /// True if the result may be null although no argument is.
+    /// Whether the result can be null even if no argument is.
     pub makes_nulls: bool,
     pub run: Run,
 }
@@ -123,7 +123,7 @@ impl Function {
     }
 }
 
-/// The arguments of a function for one row, and what it keeps from row to row.
+/// The arguments of a function for one row, and the state that is cached across rows.
 pub(crate) struct Call {
     pub values: Vec<Value>,
     types: Vec<Type>,
@@ -165,7 +165,7 @@ impl Call {
         self.values[at].float()
     }
 
-    /// Compiles an expression, unless the row before had the same.
+    /// Compiles a regular expression, reusing that of the previous row if it is the same.
     fn regex(&mut self, source: &str) -> Result<(&Regex, &[Value])> {
         let known = self.regex.take().filter(|known| known.as_str() == source);
         Ok((

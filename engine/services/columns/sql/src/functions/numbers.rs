@@ -1,4 +1,4 @@
-//! Functions of numbers.
+//! Numeric functions.
 
 use super::{Call, FLOAT, Function, INT, Takes, function, invalid};
 use crate::{
@@ -22,7 +22,7 @@ pub(super) const ALL: &[Function] = &[
     function("sign", &[FLOAT], Int32, |c| {
         Ok((i64::from(c.float(0) > 0.0) - i64::from(c.float(0) < 0.0)).into())
     }),
-    // The planner chooses the digits of these five.
+    // The planner chooses the result precision and scale of these five.
     function("round", &[NUMBER, INT], Float64, |c| {
         rounded(c, round_division, f64::round)
     })
@@ -105,7 +105,7 @@ pub(super) const ALL: &[Function] = &[
     function("bitor", &[INT, INT], Int64, |c| {
         Ok((c.int(0) | c.int(1)).into())
     }),
-    // The planner gives their arguments one type.
+    // The planner converts their arguments to a common type.
     function("greatest", &[Takes::Any], Float64, |c| {
         Ok(c.values
             .iter()
@@ -125,7 +125,7 @@ pub(super) const ALL: &[Function] = &[
     .typed_as(0),
 ];
 
-/// Refuses a result that is no finite number although the arguments are.
+/// Rejects a non-finite result if all arguments are finite.
 fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
     if result.is_finite() || call.values.iter().any(|value| !value.float().is_finite()) {
         return Ok(result.into());
@@ -141,7 +141,7 @@ fn defined(call: &Call, name: &str, result: f64) -> Result<Value> {
     ))
 }
 
-/// Rounds to the digits in the second argument.
+/// Rounds to the number of decimal places in the second argument.
 fn rounded(call: &Call, exactly: fn(i128, i128) -> i128, float: fn(f64) -> f64) -> Result<Value> {
     let (ty, digits) = (call.types[0], call.int_or(1, 0).clamp(-400, 400));
     let Value::Int(number) = call.values[0] else {
@@ -149,7 +149,7 @@ fn rounded(call: &Call, exactly: fn(i128, i128) -> i128, float: fn(f64) -> f64) 
         let result = if digits < 0 {
             float(call.float(0) / unit) * unit
         } else {
-            // The float that is nearest to 1.005 stands for it, although it is a little less.
+            // Treat the float nearest to 1.005 as exactly 1.005, although it is slightly smaller.
             let halves = (call.float(0) * unit * 2.0).round() / 2.0;
             let is_meant = halves / unit == call.float(0);
             float(if is_meant {

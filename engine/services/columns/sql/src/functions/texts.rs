@@ -1,4 +1,4 @@
-//! Functions of texts. Places count characters, from 1.
+//! String functions. Positions count characters, starting at 1.
 
 use super::{Call, Function, INT, TEXT, Takes, function, invalid};
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
     eval::{Pattern, Syntax},
 };
 
-/// The longest text that a function makes of shorter ones.
+/// The maximum length of a string that a function builds from shorter ones.
 const MAX_BYTES: usize = 64 << 20;
 
 pub(super) const ALL: &[Function] = &[
@@ -209,7 +209,7 @@ fn substring(call: &mut Call) -> Result<Value> {
         .into())
 }
 
-/// The number of characters that `left` and `right` keep.
+/// Returns the number of characters that `left` and `right` keep.
 fn kept(call: &Call) -> usize {
     usize::try_from(call.int(1))
         .unwrap_or_else(|_| (count(&call.text(0)) + call.int(1)).max(0) as usize)
@@ -282,7 +282,7 @@ fn like(call: &Call, syntax: Syntax) -> Result<Value> {
         .into())
 }
 
-/// The expression in the second argument, with the flags at this place.
+/// Returns the regular expression in the second argument, with the flags from argument `flags` applied.
 fn flagged(call: &Call, flags: usize) -> Result<String> {
     match call.text_or(flags, "").replace(['g', 'c'], "").as_str() {
         "" => Ok(call.text(1).into_owned()),
@@ -298,7 +298,7 @@ fn regexp_like(call: &mut Call) -> Result<Value> {
     Ok(regex.is_match(values[0].bytes()).into())
 }
 
-/// The first match, or a group of it if the expression has one.
+/// Returns the first match, or the given capture group if the expression has one.
 fn regexp_part(call: &mut Call, group: usize) -> Result<Value> {
     let (regex, values) = call.regex(&flagged(call, 2)?)?;
     let found = regex
@@ -340,7 +340,7 @@ fn regexp_replace(call: &mut Call) -> Result<Value> {
     Ok(String::from_utf8_lossy(&result).into_owned().into())
 }
 
-/// A member of a JSON object or an element of an array, as it is written.
+/// Returns the raw JSON of an object member or an array element.
 fn member(call: &Call) -> Option<&serde_json::value::RawValue> {
     let json = call.values[0].bytes();
     match &call.values[1] {

@@ -1,4 +1,4 @@
-//! Guesses how many rows a step puts out, from the sizes and zone maps of tables.
+//! Estimates the output cardinality of plan nodes from table sizes and zone maps.
 
 use crate::{
     Table, Value,
@@ -6,9 +6,9 @@ use crate::{
     plan::{JoinKind, Plan},
 };
 
-/// The number of pieces that are looked at.
+/// The number of row groups that are sampled.
 const SAMPLE: usize = 32;
-/// The share of rows that a condition is taken to keep if nothing is known.
+/// The default selectivity of a condition.
 pub(super) const USUAL: f64 = 0.25;
 
 fn sample(table: &Table) -> impl Iterator<Item = usize> {
@@ -27,7 +27,7 @@ fn table_rows(table: &Table) -> f64 {
     sampled as f64 * pieces as f64 / pieces.clamp(1, SAMPLE) as f64
 }
 
-/// The smallest and the largest value of a column of whole numbers.
+/// Returns the minimum and maximum of an integer column in the sample.
 fn span(table: &Table, column: usize) -> Option<(f64, f64)> {
     let zones = sample(table).filter_map(|piece| table.rows.zone(piece, column));
     let spans = zones.filter_map(|zone| match (zone.least, zone.most) {
@@ -81,7 +81,7 @@ pub(super) fn rows(plan: &Plan) -> f64 {
 type Span<'a> = &'a dyn Fn(Id) -> Option<(f64, f64)>;
 
 fn share_of_all(conditions: &[Expr], span: Span<'_>) -> f64 {
-    // Two bounds on one column are not independent: what each leaves out adds up.
+    // Two bounds on the same column are not independent: the fractions that they exclude add up.
     let (mut ranges, mut others) = (std::collections::BTreeMap::new(), 1.0);
     for condition in conditions {
         match condition.bound() {
@@ -126,7 +126,7 @@ fn share(condition: &Expr, span: Span<'_>) -> f64 {
     }
 }
 
-/// The facts of a column in the table that it comes from.
+/// The statistics of a column in its source table.
 #[derive(Clone, Copy)]
 pub(super) struct Origin {
     rows: f64,
@@ -160,7 +160,8 @@ pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
     }
 }
 
-/// The rows of an inner join. The keys of the table with fewer different ones are taken to be unique in it.
+/// Estimates the cardinality of an inner join. The keys are assumed to be unique in the table with fewer distinct
+/// values.
 pub(super) fn joined<'a>(
     left: f64,
     right: f64,

@@ -1,4 +1,4 @@
-//! Orders inner joins: again and again, the two inputs with the smallest result are joined.
+//! Greedy ordering of inner joins: repeatedly joins the two inputs with the smallest estimated result.
 
 use super::{conjuncts, estimate, push};
 use crate::{
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 struct Input {
     plan: Plan,
     rows: f64,
-    /// The original inputs in it, as bits.
+    /// A bit set of the original inputs that it contains.
     parts: u128,
 }
 
@@ -105,7 +105,7 @@ pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
     inputs.remove(0).plan.filter(random)
 }
 
-/// Takes the conditions that need no other inputs than these.
+/// Removes and returns the conditions that reference only these inputs.
 fn take(open: &mut Vec<(u128, Expr)>, there: u128) -> Vec<Expr> {
     open.extract_if(.., |(parts, _)| *parts & !there == 0)
         .map(|(_, condition)| condition)

@@ -1,4 +1,4 @@
-//! Moves conditions towards the tables, and orders joins.
+//! Predicate pushdown and join ordering.
 
 mod estimate;
 mod joins;
@@ -10,14 +10,15 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// The most parts that a condition may have to be moved further. It grows with each column that is replaced in it.
+/// The maximum number of nodes in a condition that is pushed down further. A condition grows with each column
+/// substituted into it.
 const MAX_MOVED_PARTS: usize = 2000;
 
 pub(crate) fn optimize(plan: Plan) -> Plan {
     push(plan, Vec::new())
 }
 
-/// Returns a plan for the rows of `plan` for which all conditions hold.
+/// Pushes conditions down into `plan`. The result produces the rows for which all of them hold.
 fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
     match plan {
         Plan::Scan(table, columns, own) => Plan::Scan(table, columns, [own, conditions].concat()),
@@ -75,7 +76,7 @@ fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
     }
 }
 
-/// Sorts conditions into those that can be tested before these columns are computed, and the others.
+/// Partitions conditions into those that can be pushed below the computation of these columns, and the rest.
 fn through(
     conditions: Vec<Expr>,
     columns: &[(Var, Expr)],
@@ -97,7 +98,7 @@ fn through(
     (below, above)
 }
 
-/// Cuts conditions at `AND`, also where all branches of an `OR` have the same part.
+/// Splits conditions into conjuncts, also factoring out terms common to all branches of an `OR`.
 fn conjuncts(conditions: Vec<Expr>) -> Vec<Expr> {
     let split = |condition: Expr, op| {
         let mut parts = Vec::new();
@@ -133,7 +134,7 @@ fn conjuncts(conditions: Vec<Expr>) -> Vec<Expr> {
     all
 }
 
-/// A join that keeps left rows without a partner, or that only tests for partners.
+/// Pushes conditions into a join other than an inner join, such as an outer, semi or anti join.
 fn outer_join(join: Join, conditions: Vec<Expr>) -> Plan {
     let Join {
         kind,

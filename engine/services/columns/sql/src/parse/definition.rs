@@ -37,7 +37,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Refuses a statement by its first words.
+    /// Rejects a statement as unsupported, naming its first words.
     fn refuse_object<T>(&self, verb: &str) -> Result<T> {
         Err(Error::unsupported(format!(
             "{verb} {}",
@@ -104,7 +104,7 @@ impl Reader<'_> {
         Ok(Statement::Create(create))
     }
 
-    /// Takes the word for a schema, which is `DATABASE` in ClickHouse.
+    /// Consumes the keyword for a schema, which is `DATABASE` in ClickHouse.
     fn takes_schema(&mut self, verb: &str) -> Result<bool> {
         if self.dialect == Dialect::Postgres && self.sees("DATABASE") {
             return Err(ErrorKind::Unsupported.because(format!(
@@ -123,11 +123,11 @@ impl Reader<'_> {
 
     fn create_schema(&mut self) -> Result<Statement> {
         let if_there = self.if_there();
-        // Without a name of its own, a schema has that of its owner.
+        // If no name is given, a schema is named after its owner.
         self.takes("AUTHORIZATION");
         let name = self.schema_name()?;
 
-        // Schemas have no owners, and every node has all of them.
+        // Both clauses are ignored: schemas have no owners, and exist on every node.
         if self.takes("AUTHORIZATION") || self.takes("ON CLUSTER") {
             self.word()?;
         }
@@ -143,7 +143,7 @@ impl Reader<'_> {
         Ok(Statement::Create(without_columns(name, if_there)))
     }
 
-    /// Reads the columns and constraints, if there are any. `key` and `index` are names here, not MySQL's constraints.
+    /// Parses the columns and constraints, if any. `key` and `index` are column names here, not MySQL constraints.
     fn columns(&mut self) -> Result<(Vec<ColumnDef>, Vec<TableConstraint>)> {
         let (mut columns, mut constraints) = (Vec::new(), Vec::new());
         if self.parser.consume_token(&Token::LParen) && !self.parser.consume_token(&Token::RParen) {
@@ -166,7 +166,7 @@ impl Reader<'_> {
         Ok((columns, constraints))
     }
 
-    /// Reads a clause after the columns. Returns false if there is none.
+    /// Parses a table option after the columns. Returns whether more options may follow.
     fn table_option(&mut self, create: &mut Create) -> Result<bool> {
         if self.takes("ENGINE") {
             let _ = self.parser.consume_token(&Token::Eq);
@@ -198,7 +198,7 @@ impl Reader<'_> {
             };
             create.sort_by = self.sorting_key(keys)?;
         } else if self.dialect == Dialect::ClickHouse && self.takes("PARTITION BY") {
-            // Partitions change no answer, and zone maps skip the same rows.
+            // Ignored: partitions do not affect results, and zone maps skip the same rows.
             self.parser.parse_expr()?;
         } else if self.takes("WITH") {
             create.history = Some(self.history()?);
@@ -237,7 +237,7 @@ impl Reader<'_> {
         Ok(columns)
     }
 
-    /// Reads `(history = '7 days')`.
+    /// Parses `(history = '7 days')`.
     fn history(&mut self) -> Result<i64> {
         self.enclosed(|reader| {
             reader.expect("history")?;
@@ -397,7 +397,8 @@ fn without_columns(name: Name, if_there: IfThere) -> Create {
     }
 }
 
-/// A notice says that keys are not enforced, which covers how they are checked. An action that changes other rows is rejected.
+/// Rejects referential actions that change other rows. Options that only affect checking are accepted, since a notice
+/// reports that keys are not enforced.
 fn check_foreign_key(key: &ForeignKeyConstraint) -> Result<()> {
     let ForeignKeyConstraint {
         name: _,
@@ -426,7 +427,7 @@ fn is_key(option: &ColumnOption) -> bool {
     )
 }
 
-/// The value that ClickHouse gives a column that is left out.
+/// Returns the default value that ClickHouse uses for an omitted column.
 fn zero(ty: Type) -> Option<&'static str> {
     match ty {
         Type::Text | Type::Bytes => Some(""),

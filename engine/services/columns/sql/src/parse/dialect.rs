@@ -8,17 +8,18 @@ use sqlparser::{
 };
 use std::any::TypeId;
 
-/// The system whose habits a statement follows where the two differ.
+/// The SQL dialect, which determines behaviour where PostgreSQL and ClickHouse differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
-    /// Names without quotes are in small letters, `/` divides whole numbers without a fraction, and nulls are the largest values.
+    /// Unquoted names are folded to lowercase, `/` on integers truncates, and nulls sort as the largest values.
     #[default]
     Postgres,
-    /// Names stay as they are written, `/` gives a fraction, nulls are sorted last, and a backslash escapes in texts.
+    /// Names keep their case, `/` returns a fraction, nulls sort last, and backslash is an escape character in strings.
     ClickHouse,
 }
 
-/// True before a word that is a function without parentheses in PostgreSQL, and can be a column in ClickHouse.
+/// Returns whether the next word is a function without parentheses in PostgreSQL, but can be a column name in
+/// ClickHouse.
 fn sees_session_keyword(parser: &Parser<'_>) -> bool {
     const KEYWORDS: [Keyword; 9] = [
         Keyword::USER,
@@ -35,7 +36,7 @@ fn sees_session_keyword(parser: &Parser<'_>) -> bool {
         && parser.peek_nth_token_ref(1).token != Token::LParen
 }
 
-/// Says yes to parts of the grammar.
+/// Enables optional grammar features.
 macro_rules! supports {
     ($($name:ident)+) => {
         $(fn $name(&self) -> bool { true })+
@@ -43,7 +44,7 @@ macro_rules! supports {
 }
 
 impl sqlparser::dialect::Dialect for Dialect {
-    // The parser asks for this before it reads ClickHouse's types or PostgreSQL's `OPERATOR(...)`.
+    // The parser checks this before it accepts ClickHouse's types or PostgreSQL's `OPERATOR(...)`.
     fn dialect(&self) -> TypeId {
         TypeId::of::<GenericDialect>()
     }
@@ -98,7 +99,7 @@ impl sqlparser::dialect::Dialect for Dialect {
     }
 
     fn is_table_alias(&self, keyword: &Keyword, _: &mut Parser<'_>) -> bool {
-        // As an alias, the first word of `ANY JOIN` would leave an ordinary join.
+        // If `ANY` could be an alias, `ANY JOIN` would be parsed as an ordinary join.
         *keyword != Keyword::ANY && !RESERVED_FOR_TABLE_ALIAS.contains(keyword)
     }
 

@@ -1,5 +1,5 @@
-//! Reads statements. The crate `sqlparser` reads queries and expressions. The statements around them are read here, so that no clause
-//! is accepted and then ignored.
+//! Parses statements. The `sqlparser` crate parses queries and expressions. The enclosing statements are parsed here,
+//! so that no clause is accepted and then silently ignored.
 
 mod definition;
 mod dialect;
@@ -22,13 +22,13 @@ use sqlparser::{
 };
 pub(crate) use types::type_of;
 
-/// The longest text of statements.
+/// The maximum size of the SQL text.
 const MAX_BYTES: usize = 16 << 20;
-/// The most levels of parentheses and subqueries.
+/// The maximum nesting depth of parentheses and subqueries.
 const MAX_NESTING: usize = 48;
-/// The most operators in a row, such as `a OR b OR ...`, each of which makes the tree one level deeper.
+/// The maximum length of an operator chain, such as `a OR b OR ...`. Each operator adds a level to the syntax tree.
 const MAX_CHAIN: usize = 4000;
-/// Words that are names only in quotes.
+/// Reserved words, which must be quoted to be used as names.
 const RESERVED: &str = "all and as by case default end false from group having in is isnull join limit not null on or order select table true union user when where with";
 
 impl From<ParserError> for Error {
@@ -61,7 +61,7 @@ fn too_deep() -> Error {
     ))
 }
 
-/// Reads statements with semicolons between them. Each comes with the name in its `FORMAT` clause, if it has one. To run them, use
+/// Parses semicolon-separated statements, each with the name in its `FORMAT` clause, if any. To execute them, use
 /// [`parse_in`], which also returns their settings.
 pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<String>)>> {
     let statements = parse_in(text, dialect, None)?.into_iter();
@@ -70,7 +70,7 @@ pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<Stri
         .collect())
 }
 
-/// Reads statements with semicolons between them. If a database is given, tables of any other are rejected.
+/// Parses semicolon-separated statements. If a database is given, tables in any other database are rejected.
 pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<Vec<Parsed>> {
     let mut reader = Reader::new(text, &dialect)?;
     reader.database = database;
@@ -101,12 +101,12 @@ pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<
     }
 }
 
-/// Reads the name of a table as a statement would have it.
+/// Parses a table name as it would appear in a statement.
 pub fn parse_name(text: &str) -> Result<Name> {
     Reader::whole(text, Reader::name)
 }
 
-/// Reads the name of a type.
+/// Parses a type name.
 pub fn parse_type(text: &str) -> Result<Type> {
     Reader::whole(text, |reader| {
         Ok(type_of(&reader.parser.parse_data_type()?)?.0)
@@ -117,7 +117,7 @@ pub(crate) fn parse_expression(text: &str) -> Result<ast::Expr> {
     Reader::whole(text, |reader| Ok(reader.parser.parse_expr()?))
 }
 
-/// Writes a name so that a statement reads it as it is.
+/// Quotes a name if needed, so that it parses back unchanged.
 pub fn quote(name: &str) -> String {
     let is_plain = name.starts_with(|first: char| first.is_lowercase() || first == '_')
         && name
@@ -130,7 +130,7 @@ pub fn quote(name: &str) -> String {
 }
 
 impl Dialect {
-    /// The name that an identifier stands for.
+    /// Returns the name that an identifier denotes, after case folding.
     pub(crate) fn fold(self, identifier: &Ident) -> String {
         match (self, identifier.quote_style) {
             (Dialect::Postgres, None) => identifier.value.to_lowercase(),
@@ -138,7 +138,8 @@ impl Dialect {
         }
     }
 
-    /// Reads `table`, `schema.table` or `database.schema.table`. `database` is the only one that may be named, if it is known.
+    /// Parses `table`, `schema.table` or `database.schema.table`. If `database` is given, no other database may be
+    /// named.
     pub(crate) fn table_name<'i>(
         self,
         parts: impl IntoIterator<Item = &'i Ident>,
@@ -162,14 +163,14 @@ impl Dialect {
     }
 }
 
-/// The identifiers of a name. Our dialects have no other parts.
+/// Returns the identifiers of a name. The supported dialects have no other kinds of name parts.
 pub(crate) fn identifiers(name: &ast::ObjectName) -> impl Iterator<Item = &Ident> {
     name.0.iter().filter_map(ast::ObjectNamePart::as_ident)
 }
 
-/// Refuses a text whose tree would be so deep that walking it could exhaust the stack.
+/// Rejects input whose syntax tree would be deep enough to overflow the stack.
 fn check_depth(tokens: &[TokenWithSpan]) -> Result<()> {
-    // For each open parenthesis: the tokens since the last comma, and the queries that are chained.
+    // For each open parenthesis: the tokens since the last comma, and the chained set operations.
     let mut levels = vec![(0, 0)];
     for token in tokens {
         let level = levels.last_mut().expect("the first one stays");
@@ -211,7 +212,7 @@ struct Reader<'a> {
     parser: Parser<'a>,
     dialect: Dialect,
     database: Option<&'a str>,
-    /// See [`Parsed`]: these two belong to the statement that is being read.
+    /// The settings and assignments of the current statement. See [`Parsed`].
     settings: Vec<(String, String)>,
     assignments: Vec<Assignment>,
 }
@@ -260,12 +261,12 @@ impl<'a> Reader<'a> {
         error.expect_err("it only makes errors").into()
     }
 
-    /// True if these words come next.
+    /// Returns whether these words come next.
     fn sees(&self, words: &str) -> bool {
         words.split(' ').enumerate().all(|(at, wanted)| matches!(&self.parser.peek_nth_token_ref(at).token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted)))
     }
 
-    /// Takes these words if they come next.
+    /// Consumes these words if they come next.
     fn takes(&mut self, words: &str) -> bool {
         let is_there = self.sees(words);
         words
@@ -283,7 +284,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Refuses a clause that begins with one of these.
+    /// Rejects the next clause if it begins with one of these keywords.
     fn refuse(&self, clauses: &[&str]) -> Result<()> {
         clauses
             .iter()
@@ -300,7 +301,7 @@ impl<'a> Reader<'a> {
         self.dialect.table_name(identifiers(&name), self.database)
     }
 
-    /// Reads a word, a number or a quoted text.
+    /// Parses a word, a number or a string literal.
     fn setting(&mut self) -> Result<String> {
         let sign = if self.parser.consume_token(&Token::Minus) {
             "-"
@@ -337,7 +338,7 @@ impl<'a> Reader<'a> {
         self.parser.peek_token_ref().token == Token::LParen
     }
 
-    /// Reads ClickHouse's `SETTINGS` clause.
+    /// Parses ClickHouse's `SETTINGS` clause.
     fn settings(&mut self) -> Result<()> {
         if self.takes("SETTINGS") {
             let settings = self.list(|reader| {
@@ -450,7 +451,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads options in parentheses, or in the older form without them.
+    /// Parses `COPY` options, in parentheses or in the older form without them.
     fn copy_options(&mut self) -> Result<CopyOptions> {
         self.takes("WITH");
         let (mut options, is_enclosed) = (
@@ -517,7 +518,7 @@ impl<'a> Reader<'a> {
                 && !["SET", "WHERE", "USING", "RETURNING"]
                     .iter()
                     .any(|word| self.sees(word));
-        // As an alias, the rest of `DELETE FROM t 'id = 1'` would leave a statement that deletes all rows.
+        // If a string could be an alias, `DELETE FROM t 'id = 1'` would delete all rows.
         let is_name = matches!(self.parser.peek_token_ref().token, Token::Word(_))
             && !RESERVED.split(' ').any(|word| self.sees(word));
         if has_alias && !is_name {
@@ -561,7 +562,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Rejects an option that the format does not have.
+/// Rejects options that do not apply to the format.
 fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
     let format = &options.format;
     let is_text = ["text", "csv", "tsv", "tabseparated"]
@@ -580,7 +581,7 @@ fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
     })
 }
 
-/// Deletes all rows.
+/// Returns a change that deletes all rows.
 fn whole(table: Name) -> Change {
     Change {
         table,
@@ -591,7 +592,7 @@ fn whole(table: Name) -> Change {
 }
 
 fn everything(Target { table, columns }: &Target) -> Result<Select> {
-    // Always in quotes: a column may be called `current_date`.
+    // Always quote, since a column may be named `current_date`.
     let quote = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
     let columns = if columns.is_empty() {
         "*".into()

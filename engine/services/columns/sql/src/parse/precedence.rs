@@ -10,7 +10,7 @@ use sqlparser::{
 
 type Result<T> = std::result::Result<T, ParserError>;
 
-/// The symbols of the two binary operators that [`rewrite`] makes.
+/// The symbols of the two binary operators that [`rewrite`] produces.
 pub(crate) const DISTINCT: &str = "IS DISTINCT FROM";
 pub(crate) const NOT_DISTINCT: &str = "IS NOT DISTINCT FROM";
 
@@ -22,8 +22,8 @@ fn is_word(token: &Token, wanted: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
 
-/// Makes `IS [NOT] DISTINCT FROM` one token, since `sqlparser` would take all that follows it as its operand. Spells out `ISNULL`,
-/// which it would take as an alias. The tokens have no white space.
+/// Merges `IS [NOT] DISTINCT FROM` into one token, since `sqlparser` would parse everything after it as its operand.
+/// Expands `ISNULL`, which it would parse as an alias. The tokens must contain no whitespace.
 pub(super) fn rewrite(tokens: Vec<TokenWithSpan>, dialect: Dialect) -> Vec<TokenWithSpan> {
     let mut rewritten: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     let mut tokens = tokens.into_iter().peekable();
@@ -60,7 +60,7 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>, dialect: Dialect) -> Vec<Token
     rewritten
 }
 
-/// The precedence of the next token as an infix or postfix operator. `None` leaves it to `sqlparser`.
+/// Returns the precedence of the next token as an infix or postfix operator. `None` defers to `sqlparser`.
 pub(super) fn of_next(parser: &Parser<'_>) -> Option<Result<u8>> {
     let precedence = match &parser.peek_token_ref().token {
         Token::Tilde
@@ -80,7 +80,7 @@ pub(super) fn of_next(parser: &Parser<'_>) -> Option<Result<u8>> {
     Some(Ok(level(precedence)))
 }
 
-/// Parses a sign or `NOT` with its operand. `None` if neither comes next.
+/// Parses a sign or `NOT` with its operand. Returns `None` if neither comes next.
 pub(super) fn prefix(parser: &mut Parser<'_>) -> Result<Option<Expr>> {
     // Only casts and subscripts bind tighter than a sign.
     let sign = level(Precedence::AtTz);
@@ -104,7 +104,7 @@ pub(super) fn prefix(parser: &mut Parser<'_>) -> Result<Option<Expr>> {
     }))
 }
 
-/// Rejects the operator after `left`, which has this precedence, if the two do not associate.
+/// Rejects the operator after `left`, which has this precedence, if chaining the two is not allowed.
 pub(super) fn check_chain(parser: &Parser<'_>, left: &Expr, precedence: u8) -> Result<()> {
     if non_associative(left).is_none_or(|own| level(own) > precedence) {
         return Ok(());
@@ -116,7 +116,7 @@ pub(super) fn check_chain(parser: &Parser<'_>, left: &Expr, precedence: u8) -> R
     )))
 }
 
-/// The precedence of an expression whose operator does not associate, as in `a = b = c`.
+/// Returns the precedence of an expression whose operator is non-associative, as in `a = b = c`.
 fn non_associative(expr: &Expr) -> Option<Precedence> {
     use BinaryOperator::{Custom, Eq, Gt, GtEq, Lt, LtEq, NotEq};
 

@@ -7,11 +7,11 @@ use crate::{
 };
 use sqlparser::tokenizer::Token;
 
-/// The first words of statements that other systems have.
+/// The first keywords of unsupported statements that other systems have.
 const LACKING: &str = "CALL CLOSE COMMENT DECLARE DO EXECUTE FETCH GRANT KILL LISTEN LOCK MERGE NOTIFY PREPARE REFRESH REINDEX REPLACE REVOKE SYSTEM UPSERT";
 
 impl Reader<'_> {
-    /// Reads the rest of a statement that begins with this word.
+    /// Parses the rest of a statement that begins with this keyword.
     pub(super) fn about_the_session(&mut self, first: &str) -> Result<Statement> {
         if matches!(first, "DESCRIBE" | "DESC" | "EXISTS" | "OPTIMIZE") {
             self.takes("TABLE");
@@ -122,7 +122,7 @@ impl Reader<'_> {
         Ok(Control::Set(name, value))
     }
 
-    /// Records a change of a setting that is not `LOCAL`.
+    /// Records a non-`LOCAL` assignment to a setting.
     fn assign(&mut self, name: &str, value: Option<&str>) -> Control {
         let name = name.to_owned();
         let value = value.map(str::to_owned);
@@ -152,7 +152,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads transaction modes, and records each as the setting whose name has this prefix.
+    /// Parses transaction modes, and records each as a setting whose name has this prefix.
     fn modes(&mut self, prefix: &str) -> Result<Modes> {
         let mut modes = Modes::default();
         while !self.is_at_end() {

@@ -1,4 +1,4 @@
-//! Splits a text into tokens, and decodes backslash escapes.
+//! Tokenizes SQL text and decodes backslash escapes.
 
 use super::{Dialect, precedence};
 use crate::{Error, ErrorKind, Result, excerpt};
@@ -8,7 +8,7 @@ use sqlparser::{
 };
 
 pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>> {
-    // `sqlparser` has MySQL's escapes, which turn the `\d` of a regular expression into `d`.
+    // `sqlparser` applies MySQL's escapes, which would turn the `\d` of a regular expression into `d`.
     let mut tokens = Tokenizer::new(&dialect, text)
         .with_unescape(dialect == Dialect::Postgres)
         .tokenize_with_location()
@@ -29,7 +29,7 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
         }
     }
 
-    // `sqlparser` would take the second string as an alias.
+    // `sqlparser` would parse the second string as an alias.
     let is_string = |token: &TokenWithSpan| matches!(token.token, Token::SingleQuotedString(_));
     if let Some(pair) = tokens.windows(2).find(|pair| pair.iter().all(is_string)) {
         return Err(Error::from(ParserError::ParserError(format!(
@@ -46,7 +46,7 @@ impl Dialect {
         self.decode(text, None)
     }
 
-    /// Decodes backslash escapes. `quote` is written twice where it is not escaped.
+    /// Decodes backslash escapes. An unescaped `quote` appears doubled.
     fn decode(self, text: &str, quote: Option<u8>) -> Result<String> {
         let mut decoded = Vec::with_capacity(text.len());
         let mut rest = text.as_bytes();
@@ -67,7 +67,8 @@ impl Dialect {
         })
     }
 
-    /// The byte that a backslash before `after` stands for, and the number of bytes of `after` that belong to the escape.
+    /// Decodes the escape at the start of `after`, which follows a backslash. Returns the byte and the number of bytes
+    /// consumed.
     fn escape(self, after: &[u8]) -> (u8, usize) {
         let number = |digits: &[u8], radix: u32, max_digits: usize| {
             let digits = digits

@@ -6,7 +6,7 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan},
 };
 
-/// Rewrites ClickHouse's `DateTime('UTC')`, which the parser does not know, so that it is read as a type with a name of its own.
+/// Rewrites ClickHouse's `DateTime('UTC')`, which the parser does not support, so that it parses as a custom type.
 pub(super) fn respell(tokens: &mut [TokenWithSpan]) {
     for at in 2..tokens.len() {
         if matches!(
@@ -18,7 +18,7 @@ pub(super) fn respell(tokens: &mut [TokenWithSpan]) {
     }
 }
 
-/// Returns a type, and true if it is written as `Nullable(...)`.
+/// Returns the type, and whether it is written as `Nullable(...)`.
 pub(crate) fn type_of(written: &DataType) -> Result<(Type, bool)> {
     match written {
         DataType::Nullable(inner) => return Ok((type_of(inner)?.0, true)),

@@ -1,4 +1,4 @@
-//! Groups rows by their keys, and folds each group.
+//! Hash aggregation: groups rows by key, and folds each group.
 
 use super::{
     Context, Input, KeySet, Reservation, Step, fold::Folder, keys::Keys, memory::check_rows,
@@ -17,7 +17,7 @@ struct Aggregate {
     folders: Vec<Folder>,
     /// The number of rows in each group.
     sizes: Vec<u64>,
-    /// The keys of the groups that are not yet put out. `None` until the input is read.
+    /// The keys of the groups that have not been emitted yet. `None` until the input is consumed.
     groups: Option<VecDeque<Batch>>,
     put_out: usize,
     memory: Reservation,

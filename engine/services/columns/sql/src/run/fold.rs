@@ -10,12 +10,12 @@ use std::{cmp::Ordering, ops::Range};
 pub(super) struct Folder {
     call: Aggregate,
     ty: Type,
-    /// For `DISTINCT`: the pairs of group and value that were seen.
+    /// For `DISTINCT`: the (group, value) pairs seen so far.
     seen: Keys,
-    /// The number of rows that each group has left out. It ends after the last group that has any.
+    /// The number of skipped rows in each group. Trailing groups with none may be absent.
     left_out: Vec<u64>,
     state: State,
-    /// The memory of texts and rows in the state.
+    /// The memory used by strings and rows in the state.
     bytes: usize,
 }
 
@@ -26,11 +26,12 @@ enum State {
     /// The sums of values and of their squares.
     Moments(Vec<[Precise; 2]>),
     Values(Vec<Value>),
-    /// The group, the argument and the keys of each row.
+    /// The group, argument and sort keys of each row.
     Rows(Vec<Batch>),
 }
 
-/// A sum with its rounding error. With these 106 bits, the order of rows hardly ever reaches the 53 bits of the result.
+/// A compensated sum: a value and its rounding error. With 106 bits of precision, row order almost never affects the
+/// 53-bit result.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Precise(f64, f64);
 
@@ -188,7 +189,7 @@ impl Folder {
                 .for_each(|(group, value)| sums[group] = sums[group].wrapping_add((*value).into())),
             (State::Sum(sums), Array::Wide(values)) => {
                 for (group, value) in groups.zip(values.values().iter()) {
-                    // Some range is left, so that narrow values cannot make it wrap around.
+                    // Leave headroom, so that adding 64-bit values cannot overflow the sum.
                     let sum = sums[group]
                         .checked_add(*value)
                         .filter(|sum| sum.unsigned_abs() < i128::MAX as u128 - (1 << 120));
@@ -224,7 +225,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Ends the input, which had so many groups.
+    /// Finishes the input, which had `count` groups.
     pub fn end(&mut self, count: usize) -> Result<()> {
         self.seen = Keys::default();
         if let State::Rows(batches) = &mut self.state {
@@ -259,7 +260,7 @@ impl Folder {
         Ok(())
     }
 
-    /// The results of some groups. `sizes` has the number of rows in each group.
+    /// Returns the results for a range of groups. `sizes` holds the number of rows in each group.
     pub fn results(&mut self, groups: Range<usize>, sizes: &[u64]) -> Result<Array> {
         let mut results = Builder::new(self.ty);
         for group in groups {

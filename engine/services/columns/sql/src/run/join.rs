@@ -1,4 +1,4 @@
-//! Hash joins of all kinds. A join without equal keys has one key, which all rows share.
+//! Hash joins of all kinds. In a join without equality conditions, all rows share one key.
 
 use super::{
     BATCH_ROWS, Context, Input, KeySet, Reservation, Step,
@@ -19,32 +19,32 @@ struct Join {
     right: Input,
     left_keys: Vec<Expr>,
     right_keys: Vec<Expr>,
-    /// The other conditions, and the places of their columns among those of both sides.
+    /// The residual filter, and the indexes of its columns among those of both sides.
     residue: Option<(Expr, Vec<usize>)>,
-    /// The places of the columns that are put out, among those of both sides.
+    /// The indexes of the output columns among those of both sides.
     outputs: Vec<usize>,
     held: Option<Held>,
     probe: Option<Probe>,
-    /// After the left side has ended, the right rows that remain to be put out.
+    /// The right rows that remain to be emitted after the left side is exhausted.
     rest: Option<std::vec::IntoIter<u32>>,
     memory: Reservation,
 }
 
-/// The right side.
+/// The build (right) side.
 struct Held {
     rows: Batch,
     keys: Keys,
     /// The first row with each key.
     first: Vec<u32>,
-    /// For each row, the next one with its key.
+    /// For each row, the next row with the same key.
     next: Vec<u32>,
     has_partner: Vec<bool>,
 }
 
-/// A batch of the left side.
+/// A batch of the probe (left) side.
 struct Probe {
     batch: Batch,
-    /// For each row, the next right row to pair it with.
+    /// For each row, the next candidate row on the right side.
     candidates: Vec<u32>,
     at: usize,
     has_partner: Vec<bool>,
@@ -121,7 +121,7 @@ fn eval_all(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
     exprs.iter().map(|expr| expr.eval(batch)).collect()
 }
 
-/// Pairs rows of two batches, with the columns at these places among those of both.
+/// Combines rows of two batches pairwise, keeping the columns at these indexes among those of both.
 fn paired(left: (&Batch, &[u32]), right: (&Batch, &[u32]), places: &[usize]) -> Batch {
     let column = |place: &usize| match place.checked_sub(left.0.columns.len()) {
         None => left.0.columns[*place].take(left.1),
@@ -134,7 +134,7 @@ fn paired(left: (&Batch, &[u32]), right: (&Batch, &[u32]), places: &[usize]) -> 
 }
 
 impl Join {
-    /// True if a left row without a partner has no effect.
+    /// Returns whether unmatched left rows have no effect on the result.
     fn drops_lone_rows(&self) -> bool {
         use JoinKind::*;
         matches!(self.kind, Inner | Right | Semi | RightSemi | RightAnti)
@@ -178,7 +178,7 @@ impl Join {
         })
     }
 
-    /// Pairs some more rows of a left batch with their partners.
+    /// Produces the next matching pairs for a left batch.
     fn pairs(&self, held: &mut Held, probe: &mut Probe) -> Result<Batch> {
         let (mut lefts, mut rights) = (Vec::new(), Vec::new());
         let needs_one = !self.kind.shows_right() && self.residue.is_none();
@@ -190,7 +190,7 @@ impl Join {
                 continue;
             }
             if marks_only {
-                // The rows of a key are marked together, so a marked one ends the walk.
+                // All rows with the same key are marked together, so stop at the first marked one.
                 let is_marked = std::mem::replace(&mut held.has_partner[*candidate as usize], true);
                 *candidate = if is_marked {
                     ABSENT
@@ -234,7 +234,7 @@ impl Join {
         })
     }
 
-    /// The rows that a left batch gives once all its pairs are known.
+    /// Returns the remaining output for a left batch once all its matches are known.
     fn settle(&self, held: &Held, probe: &Probe) -> Batch {
         let rows = |wanted: bool| -> Vec<u32> {
             (0..)
@@ -340,7 +340,8 @@ impl Step for Join {
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
-        // A row that loses its partner gets nulls, which are no keys either. Only `Single` must see all partners.
+        // A row whose match is filtered out is padded with nulls, which are not in the key set either. Only `Single`
+        // must see all matches.
         match self
             .outputs
             .get(column)

@@ -1,21 +1,22 @@
 use crate::{Array, Bitmap, Value, Zone, bits};
 
-/// The most bits of a set.
+/// The maximum size of a set, in bits.
 const MAX_BITS: u64 = 1 << 25;
 
-/// The keys of one side of a join, by which the scans of the other side drop rows early. It may take a value for a key that is none.
+/// A filter over the keys of one side of a join, which lets scans on the other side drop rows early. It can have false
+/// positives.
 #[derive(Debug, PartialEq)]
 pub(crate) struct KeySet {
     least: i64,
-    /// The distance from the least key to the largest.
+    /// The difference between the largest and the smallest key.
     span: u64,
     count: usize,
-    /// A bit for each value in the span, or else for hashes.
+    /// A bitmap with one bit per value in the span, or indexed by hash if the span is too large.
     words: Vec<u64>,
 }
 
 impl KeySet {
-    /// Returns the set, if the keys are whole numbers.
+    /// Builds the set. Returns `None` unless the keys are integers.
     pub fn of(array: &Array) -> Option<KeySet> {
         let Array::Int(keys) = array else {
             return None;
@@ -56,7 +57,7 @@ impl KeySet {
         }
     }
 
-    /// True if it is likely to drop more rows than other conditions do.
+    /// Returns whether the set is likely to be more selective than other conditions.
     pub fn is_sparse(&self) -> bool {
         self.count < 1000 && self.span > 100 || (self.count as u64) < self.span / 100
     }
@@ -72,7 +73,7 @@ impl KeySet {
         })
     }
 
-    /// False if no key lies within the zone.
+    /// Returns whether any key may lie within the zone.
     pub fn overlaps(&self, zone: &Zone) -> bool {
         let distance = |value: &Value| value.int() - i128::from(self.least);
         let (first, last) = (

@@ -1,35 +1,37 @@
-//! Numbers the distinct keys of groups and joins, in the order in which they first appear. So no hash reaches an answer.
+//! Assigns dense ids to the distinct keys of groups and joins in order of first appearance, so that results never
+//! depend on hash values.
 
 use crate::Array;
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The number of a key that is not there.
+/// The id returned for a key that is not present.
 pub(super) const ABSENT: u32 = u32::MAX;
-/// The longest text that is its own word.
+/// The maximum length of a string that is stored inline in a word.
 const SHORT: u32 = 7;
 
-/// A key is a row of words. Long texts are numbered first. Once a null has come, further words mark the nulls.
+/// A set of keys, each encoded as a fixed number of 64-bit words. Long strings are interned. After the first null,
+/// extra words hold a null mask.
 #[derive(Default)]
 pub(super) struct Keys {
     /// The words of all keys.
     words: Vec<u64>,
     count: usize,
     marks_nulls: bool,
-    /// The numbers of keys by their hashes, with linear probing. Empty as long as single words have come in ascending order.
+    /// A hash table of key ids, with linear probing. It stays empty while single-word keys arrive in ascending order.
     slots: Vec<u32>,
     texts: Texts,
 }
 
 #[derive(Default)]
 struct Texts {
-    /// The start and the end in `bytes`.
+    /// The start and end offsets of each string in `bytes`.
     places: HashTable<(usize, usize)>,
     bytes: Vec<u8>,
 }
 
 impl Texts {
-    /// The word of a long text. No short one ends in its last byte.
+    /// Returns the word for a long string. Its low byte is 0xff, which never occurs for a short string.
     fn word(&mut self, text: &[u8], mode: Mode) -> u64 {
         let (hash, bytes) = (xxh3_64(text), &mut self.bytes);
         let start = match self
@@ -73,7 +75,7 @@ impl Keys {
         self.count
     }
 
-    /// The memory that it takes, and that it needs to grow.
+    /// Returns the memory used, including what is needed for growth.
     pub fn size(&self) -> usize {
         self.words.len() * 8
             + self.slots.len().max(2 * self.count) * 4
@@ -81,7 +83,7 @@ impl Keys {
             + self.texts.places.capacity() * 17
     }
 
-    /// Returns the number of each row's key, and the rows whose keys are new. Nulls are equal to each other.
+    /// Inserts keys. Returns the key id of each row, and the rows whose keys are new. Nulls compare equal.
     pub fn insert(&mut self, columns: &[Array], rows: usize) -> (Vec<u32>, Vec<u32>) {
         if columns.is_empty() {
             let is_new = rows > 0 && std::mem::replace(&mut self.count, 1) == 0;
@@ -104,7 +106,7 @@ impl Keys {
                 width,
             );
         }
-        // With a constant width, the loops over a key's words disappear.
+        // A constant width lets the compiler unroll the loops over a key's words.
         match width {
             1 => self.insert_words(&words, 1),
             2 => self.insert_words(&words, 2),
@@ -113,7 +115,7 @@ impl Keys {
         }
     }
 
-    /// Returns the number of each row's key. One with a null is absent.
+    /// Looks up the key id of each row. A key that contains a null never matches.
     pub fn find(&mut self, columns: &[Array], rows: usize) -> Vec<u32> {
         if columns.is_empty() || self.count == 0 {
             return vec![if self.count == 0 { ABSENT } else { 0 }; rows];
@@ -135,7 +137,7 @@ impl Keys {
         numbers
     }
 
-    /// The slot that has a key, or the empty one where it belongs.
+    /// Returns the slot that holds a key, or the empty slot where it would be inserted.
     #[inline(always)]
     fn slot(&self, key: &[u64], width: usize) -> usize {
         let mut slot = hash(&key[..width]) as usize;
@@ -178,7 +180,7 @@ impl Keys {
         (numbers, new)
     }
 
-    /// A key is new here if it is not the last one.
+    /// Inserts sorted keys, where a key is new if it differs from the previous one.
     fn insert_ascending(&mut self, words: &[u64]) -> (Vec<u32>, Vec<u32>) {
         let (mut numbers, mut new) = (vec![0; words.len()], vec![0; words.len()]);
         let (mut last, mut added) = (self.words.last().copied(), 0);
@@ -206,7 +208,7 @@ impl Keys {
         }
     }
 
-    /// Returns the words of all rows, and the number of words in a row.
+    /// Returns the encoded keys of all rows, and the number of words per row.
     fn encode(&mut self, columns: &[Array], rows: usize, mode: Mode) -> (Vec<u64>, usize) {
         let (values, marks): (usize, usize) = (
             columns.iter().map(words_of).sum(),
@@ -248,7 +250,7 @@ impl Keys {
                 Array::Text(array) => {
                     for (row, (key, view)) in keys.zip(array.views().iter()).enumerate() {
                         key[at] = match view.length {
-                            // A view has a short text in itself, with zeros behind it.
+                            // A view stores a short string inline, padded with zeros.
                             length @ ..=SHORT => {
                                 ((view.as_u128() >> 32) as u64) << 8 | u64::from(length)
                             }

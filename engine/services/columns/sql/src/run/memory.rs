@@ -4,7 +4,7 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-/// The memory that queries may hold together. Clones share it.
+/// The memory budget of all running queries. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Budget {
     most: usize,
@@ -12,7 +12,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Makes a budget of so many bytes.
+    /// Creates a budget of `most` bytes.
     pub fn new(most: usize) -> Budget {
         Budget {
             most,
@@ -20,18 +20,18 @@ impl Budget {
         }
     }
 
-    /// The bytes that there are.
+    /// Returns the limit in bytes.
     pub fn most(&self) -> usize {
         self.most
     }
 
-    /// The bytes that are held now.
+    /// Returns the number of bytes currently reserved.
     pub fn used(&self) -> usize {
         self.used.load(Ordering::Relaxed)
     }
 }
 
-/// A part of a [`Budget`], which is given back when this is dropped.
+/// A reservation from a [`Budget`], released on drop.
 #[derive(Debug)]
 pub struct Reservation {
     purpose: &'static str,
@@ -40,7 +40,7 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Starts with no memory reserved. An error names the purpose, such as "sorting".
+    /// Creates an empty reservation. Errors mention its purpose, such as "sorting".
     pub fn new(purpose: &'static str) -> Reservation {
         Reservation {
             purpose,
@@ -49,12 +49,12 @@ impl Reservation {
         }
     }
 
-    /// Holds so many bytes more.
+    /// Reserves `bytes` more bytes.
     pub fn grow(&mut self, budget: &Budget, bytes: usize) -> Result<()> {
         self.resize(budget, self.bytes.saturating_add(bytes))
     }
 
-    /// Holds so many bytes in all.
+    /// Sets the size of the reservation to `bytes`.
     pub fn resize(&mut self, budget: &Budget, bytes: usize) -> Result<()> {
         let used = self.used.get_or_insert_with(|| budget.used.clone());
         let resized = |used: usize| {
@@ -86,7 +86,7 @@ impl Drop for Reservation {
     }
 }
 
-/// Rows in memory are numbered with 32 bits.
+/// Checks that a row count fits the 32-bit indexes used for rows in memory.
 pub(super) fn check_rows(rows: usize) -> Result<()> {
     match rows < i32::MAX as usize {
         true => Ok(()),

@@ -1,4 +1,4 @@
-//! Runs plans. Each step pulls batches from those below it, on the caller's thread.
+//! Executes plans. Each operator pulls batches from its inputs, on the caller's thread.
 
 mod aggregate;
 mod fold;
@@ -21,34 +21,34 @@ pub use memory::{Budget, Reservation};
 pub use sort::sorted_order;
 use std::{collections::BTreeSet, sync::Arc};
 
-/// The usual number of rows in a batch. Its columns then stay in the processor's cache.
+/// The target number of rows in a batch, chosen so that its columns stay in the CPU cache.
 const BATCH_ROWS: usize = 8192;
 
-/// The things that a query needs while it computes a batch.
+/// The execution context of a query.
 pub struct Context<'a> {
-    /// The files of its tables.
+    /// The reader for table files.
     pub files: &'a mut dyn Files,
-    /// The memory that it may hold.
+    /// The memory budget.
     pub budget: &'a Budget,
-    /// Asked between batches. The query ends when it says no.
+    /// Polled between batches. The query is cancelled when it returns false.
     pub is_wanted: &'a dyn Fn() -> bool,
-    /// Counts what it reads.
+    /// The scan statistics.
     pub scanned: Scanned,
 }
 
-/// The work of reading tables.
+/// Statistics of table scans.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scanned {
-    /// The pieces that were read.
+    /// The number of row groups read.
     pub pieces: u64,
-    /// The pieces that zone maps have ruled out.
+    /// The number of row groups pruned by zone maps.
     pub skipped: u64,
-    /// The rows in the pieces that were read.
+    /// The number of rows in the row groups that were read.
     pub rows: u64,
 }
 
 impl Context<'_> {
-    /// Fails if nobody wants the result any more.
+    /// Returns an error if the query has been cancelled.
     pub fn check(&self) -> Result<()> {
         match (self.is_wanted)() {
             true => Ok(()),
@@ -61,18 +61,19 @@ trait Step: Send {
     /// Returns the next rows. A batch may be empty.
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>>;
 
-    /// Says that rows whose value in a column is not among these keys will be dropped, so that the step need not put them out.
+    /// Hints that rows whose value in a column is not among these keys will be dropped later, so the operator may omit
+    /// them.
     fn restrict(&mut self, _column: usize, _keys: &Arc<KeySet>) {}
 }
 
-/// A step with the columns of its batches.
+/// An operator and its output columns.
 struct Input {
     step: Box<dyn Step>,
     columns: Vec<Var>,
 }
 
 impl Input {
-    /// Returns the next batch that has rows.
+    /// Returns the next non-empty batch.
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         loop {
             context.check()?;
@@ -105,7 +106,7 @@ impl Input {
     }
 }
 
-/// Replaces the columns of an expression by their places.
+/// Replaces the column ids in an expression with column indexes.
 fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
     expr.replace(&mut |part| {
         Some(Expr {
@@ -132,7 +133,7 @@ fn placed_keys(keys: Vec<SortKey>, columns: &[Var]) -> Vec<SortKey> {
         .collect()
 }
 
-/// Makes the steps of a plan. They put out the `needed` columns, and few others.
+/// Builds the operators for a plan. They output the `needed` columns, and few others.
 fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
     match &mut plan {
         Plan::Project(_, columns) => columns.retain(|(var, _)| needed.contains(&var.id)),
@@ -168,7 +169,7 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
     }
 }
 
-/// A query that runs.
+/// A running query.
 pub struct Cursor(Input);
 
 impl Cursor {
@@ -183,13 +184,13 @@ impl Cursor {
         ))
     }
 
-    /// Returns the next rows, until there are no more. After an error it must not be asked again.
+    /// Returns the next batch, or `None` at the end. Must not be called again after an error.
     pub fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         self.0.next(context)
     }
 }
 
-/// Rows that are put out in batches.
+/// An iterator that splits rows into batches.
 #[derive(Default)]
 struct Slices {
     all: Batch,

@@ -1,4 +1,4 @@
-//! Reads a table. Zone maps rule out pieces, and each condition narrows the rows for which further columns are decoded.
+//! Table scans. Zone maps prune row groups, and each condition reduces the rows for which further columns are decoded.
 
 use super::{Context, Input, KeySet, Slices, Step, placed};
 use crate::{
@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 struct Scan {
     table: Arc<Table>,
     conditions: Vec<Expr>,
-    /// The places in the table of the columns that are put out.
+    /// The indexes of the output columns in the table.
     outputs: Vec<usize>,
     next_piece: usize,
     ready: Slices,
@@ -26,7 +26,8 @@ pub(super) fn build(
         .into_iter()
         .map(|condition| placed(condition, columns))
         .collect();
-    // Numbers are cheaper to read than texts, and what can fail waits for the conditions that may guard it.
+    // Test numbers first, since they are cheaper to read than strings. Fallible conditions go last, after those that
+    // may guard them.
     let reads_text = |condition: &Expr| condition.any(&mut |part| part.ty.is_string());
     conditions.sort_by_key(|condition| match condition.may_fail() {
         true => 3,
@@ -51,7 +52,7 @@ pub(super) fn build(
     }
 }
 
-/// False if no row within these zones can meet the condition.
+/// Returns whether any row within these zones may satisfy the condition.
 fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
     let within = |column: Option<usize>, test: &dyn Fn(Zone) -> bool| {
         column
@@ -59,7 +60,7 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
             .is_none_or(|zone| !zone.least.is_null() && test(zone))
     };
     if let Some((column, comparison, value)) = condition.bound() {
-        // An unknown upper bound is null, which is larger than all values.
+        // An unknown upper bound is null, which sorts above all values.
         return !value.is_null()
             && within(Some(column), &|Zone { least, most, .. }| match comparison {
                 Comparison::Equal => least <= *value && *value <= most,
@@ -88,7 +89,7 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
     }
 }
 
-/// Returns the rows of a mask that stay. `stays` has a bit for each of them.
+/// Narrows a mask. `stays` has one bit for each set bit of `mask`, which indicates whether that row is kept.
 fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
     let words = |bitmap: &Bitmap| {
         let chunks = bitmap.chunks::<u64>();
@@ -110,16 +111,16 @@ fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
     Bitmap::from_u8_vec(kept.into_flattened(), mask.len())
 }
 
-/// A piece while it is read.
+/// A row group that is being read.
 struct Piece<'a> {
     table: &'a Table,
     number: usize,
-    /// The rows that are left, unless all are.
+    /// The remaining rows, or `None` for all rows.
     mask: Option<Bitmap>,
-    /// These rows, with a place for each column of the table.
+    /// The values of the remaining rows, with one slot per table column.
     batch: Batch,
     is_read: Vec<bool>,
-    /// The rows of the batch that have met the conditions since it was last narrowed.
+    /// The rows of the batch that have satisfied all conditions since it was last filtered.
     passed: Option<Bitmap>,
 }
 

@@ -1,4 +1,4 @@
-//! Sorts in memory. Rows with equal keys keep their order.
+//! Stable in-memory sorting.
 
 use super::{BATCH_ROWS, Context, Input, Reservation, Step, memory::check_rows, placed_keys};
 use crate::{Array, Batch, Result, plan::SortKey};
@@ -10,11 +10,11 @@ pub(super) struct Key {
     nulls_first: bool,
 }
 
-/// The keys of some rows.
+/// The sort keys of a set of rows.
 pub(super) struct Order(pub Vec<Key>);
 
 impl Order {
-    /// The memory that sorting takes.
+    /// The memory overhead of sorting, per row.
     pub const BYTES_PER_ROW: usize = 20;
 
     pub fn key(array: Array, key: &SortKey) -> Key {
@@ -57,7 +57,8 @@ impl Order {
             .unwrap_or(Ordering::Equal)
     }
 
-    /// A number for a row that never contradicts the order, and mostly decides it.
+    /// Returns an abbreviated key for a row: an integer that is consistent with the sort order and decides most
+    /// comparisons.
     fn prefix(&self, row: usize) -> u64 {
         let Some(Key {
             array,
@@ -89,7 +90,7 @@ impl Order {
         if *descending { !prefix } else { prefix }
     }
 
-    /// Returns the first rows in their order.
+    /// Returns the indexes of the first `most` rows in sort order.
     fn first(&self, rows: usize, most: usize) -> Vec<u32> {
         let mut entries: Vec<(u64, u32)> = (0..rows)
             .map(|row| (self.prefix(row), row as u32))
@@ -107,13 +108,13 @@ impl Order {
         entries.iter().map(|(_, row)| *row).collect()
     }
 
-    /// Returns all rows in their order.
+    /// Returns the indexes of all rows in sort order.
     pub fn sort(&self, rows: usize) -> Vec<u32> {
         self.first(rows, rows)
     }
 }
 
-/// Returns the rows in the rising order of these columns, with nulls last.
+/// Returns the row indexes in ascending order of these columns, with nulls last.
 pub fn sorted_order(keys: Vec<Array>, rows: usize) -> Vec<u32> {
     Order(keys.into_iter().map(Order::ascending).collect()).sort(rows)
 }

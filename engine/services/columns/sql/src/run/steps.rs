@@ -1,4 +1,4 @@
-//! The steps that look at one batch at a time.
+//! Streaming operators, which process one batch at a time.
 
 use super::{Context, Cursor, Input, KeySet, Reservation, Step, build, place, placed};
 use crate::{
@@ -147,7 +147,7 @@ struct Apply {
     input: Input,
     result: Var,
     subquery: Plan,
-    /// The places of the columns that the subquery uses.
+    /// The indexes of the input columns that the subquery references.
     outer: Vec<usize>,
     known: BTreeMap<Vec<Value>, Value>,
     memory: Reservation,

@@ -96,16 +96,16 @@ fn compute(window: &Window, ty: Type, all: &Batch, context: &Context<'_>) -> Res
     Ok(Array::of(ty, &results))
 }
 
-/// A walk through one partition.
+/// The state of a pass over one partition.
 struct Walk<'a> {
     window: &'a Window,
     rows: &'a [u32],
     arguments: &'a [Array],
-    /// The first key of the order.
+    /// The first sort key.
     key: Option<&'a Array>,
-    /// The rows that are equal to the current one in their order.
+    /// The current row's peers, which are the rows with equal sort keys.
     peers: Range<usize>,
-    /// The number of different keys so far.
+    /// The number of distinct sort keys so far.
     rank: i64,
     sliding: Sliding,
 }
@@ -115,7 +115,7 @@ impl Walk<'_> {
         self.arguments[argument].get(self.rows[at] as usize)
     }
 
-    /// The first row of the frame (`side` 0), or the first one after it (`side` 1).
+    /// Returns the inclusive start (`side` 0) or the exclusive end (`side` 1) of the frame.
     fn edge(&self, side: usize, at: usize) -> usize {
         let peers = [self.peers.start, self.peers.end][side];
         match (self.window.frame[side], self.key) {
@@ -186,7 +186,7 @@ impl Walk<'_> {
     }
 }
 
-/// The fold of some rows.
+/// A partial aggregate over a range of rows.
 #[derive(Clone, Default)]
 struct Partial {
     value: Value,
@@ -220,11 +220,11 @@ impl Partial {
     }
 }
 
-/// Folds a frame whose edges only move forward, in constant time for each row: a queue of two stacks.
+/// Folds a frame whose edges only move forward, in amortized constant time per row, using a two-stack queue.
 #[derive(Default)]
 struct Sliding {
     frame: Range<usize>,
-    /// For each of the older rows, the fold from it to the last of them. The oldest is on top.
+    /// For each older row, the fold from that row to the last older row. The oldest is on top.
     older: Vec<Partial>,
     newer: Partial,
 }
