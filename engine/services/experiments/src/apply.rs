@@ -1,4 +1,5 @@
-//! The commands, and their effect on the tables. A command brings its rules ready-made, so that all versions apply it alike.
+//! The commands and their effect on the tables. A command carries precomputed rules, so that all versions apply it
+//! identically.
 
 use crate::record::{Place, Record, unknown, unstarted};
 use holdfast_api::{Problem, ProblemKind as P};
@@ -7,26 +8,26 @@ use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// The most experiments that run at once.
+/// The maximum number of concurrently running experiments.
 const MAX_RUNNING: usize = 200;
 
-/// A rule to put in front of a flag's own.
+/// A rule that takes precedence over a flag's own rules.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FlagRule {
     /// The flag.
     pub flag: String,
-    /// The variants that it must have.
+    /// The variants that the flag must have.
     pub variants: Vec<String>,
-    /// The condition under which the rule decides, as JSON.
+    /// The condition under which the rule applies, as JSON.
     pub condition: String,
     /// The rule, as JSON.
     pub choice: String,
 }
 
-/// A change of an experiment's flags.
+/// A change to an experiment's flags.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FlagChange {
-    /// The set.
+    /// The flag set.
     pub set: String,
     /// The experiment.
     pub holder: String,
@@ -34,24 +35,25 @@ pub struct FlagChange {
     pub author: String,
     /// The note, for the set's history.
     pub note: String,
-    /// True if it may change a protected set.
+    /// Whether the change may modify a protected set.
     pub is_approved: bool,
     /// The rules.
     pub rules: Vec<FlagRule>,
 }
 
-/// The tables of the flags. An error is a message.
+/// The interface to the flag tables. Errors are message strings.
 pub trait FlagTables: Send + Sync + 'static {
-    /// Puts the rules into force, and keeps them there. Each evaluation is told to [`ExperimentsHandle::witness`](crate::ExperimentsHandle::witness) with `terms`.
+    /// Installs the rules and locks them against changes. Each evaluation is reported to
+    /// [`ExperimentsHandle::witness`](crate::ExperimentsHandle::witness) with `terms`.
     fn hold(
         &self,
         change: &mut Change<'_>,
         flags: &FlagChange,
         terms: &str,
     ) -> Result<(), Fault<String>>;
-    /// Takes the experiment's rules out, and puts these in, for anybody to change.
+    /// Removes the experiment's rules, and installs these rules without locking them.
     fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>>;
-    /// Returns true if a flag of a set is switched off.
+    /// Returns whether a flag in a set is disabled.
     fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError>;
 }
 
@@ -77,13 +79,13 @@ pub enum Order {
         author: String,
     },
     Delete,
-    /// Starts it, if it still has this plan.
+    /// Starts the experiment, if its plan is unchanged.
     Start {
         plan: String,
         place: Place,
         flags: Option<FlagChange>,
     },
-    /// Stops it. Only a variant that a person ships changes one that is stopped already.
+    /// Stops the experiment. One that is already stopped changes only if a user ships a variant.
     Stop {
         reason: String,
         shipped: Option<String>,
@@ -208,7 +210,7 @@ impl Experiments {
             )));
         }
         if let Some(flags) = flags {
-            // A whole second, since many programs give times without fractions.
+            // Truncate to a whole second, because many clients send timestamps without a fraction.
             let terms = format!(
                 "{} {} {}",
                 now(change) / 1_000_000 * 1_000_000,
@@ -229,7 +231,7 @@ impl Experiments {
 
 impl Service for Experiments {
     type Command = Command;
-    /// The experiment afterwards, or before it was deleted.
+    /// The experiment after the command, or before its deletion.
     type Outcome = Record;
     type Refusal = ExperimentsError;
 

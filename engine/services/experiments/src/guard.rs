@@ -1,4 +1,4 @@
-//! Watches guardrails on the leader, and stops an experiment when one breaks.
+//! Monitors guardrails on the leader, and stops an experiment when one is violated.
 
 use crate::{
     Experiments, ExperimentsHandle, FlagChange, FlagRule,
@@ -13,15 +13,15 @@ use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use holdfast_tables::Caller;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The time between two looks at the list of experiments.
+/// The interval at which the list of experiments is polled.
 const PAUSE: Duration = Duration::from_secs(2);
-/// The time after which a failed analysis is tried again, and the longest between two analyses, which finds late events.
+/// The retry delay after a failed analysis, and the maximum interval between analyses, which picks up late events.
 const RETRY: Duration = Duration::from_secs(20);
 const LONGEST: Duration = Duration::from_secs(3_600);
 const WORK: &str = "watching the guardrails of ";
 const ACTOR: &str = "guardrail";
 
-/// The task that watches guardrails. It ends when this is dropped.
+/// The task that monitors guardrails. It is aborted on drop.
 pub struct Guard(TaskHandle);
 
 impl Drop for Guard {
@@ -31,7 +31,7 @@ impl Drop for Guard {
 }
 
 impl Guard {
-    /// Starts it, unless the configuration says not to.
+    /// Starts the task, unless it is disabled in the configuration.
     pub fn start(handle: &ExperimentsHandle) -> Option<Guard> {
         handle.section.enabled.then(|| {
             let task = Guardrails {
@@ -56,7 +56,7 @@ struct Check {
 }
 
 impl Guardrails {
-    /// Drops the checks and alarms of all experiments but these.
+    /// Drops the checks and alarms of all experiments except these.
     fn retain(&mut self, running: &[Record]) {
         let has_ended = |id: &String, _: &mut Check| !running.iter().any(|record| record.id == *id);
         for (id, _) in self.checks.extract_if(.., has_ended) {
@@ -101,7 +101,7 @@ impl Task for Guardrails {
     }
 }
 
-/// Looks at the guardrails of an experiment. Returns the time until it is worth looking again.
+/// Checks the guardrails of an experiment. Returns the delay until the next check.
 async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, Problem> {
     let design = record.design(handle.mutant)?;
     if !design.plan.metrics.iter().any(|metric| metric.stops) {
@@ -116,7 +116,7 @@ async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, 
     Ok(Duration::from_micros(left.cast_unsigned()).min(LONGEST))
 }
 
-/// Tells of the first guardrail that is broken, and that stops the experiment.
+/// Describes the first violated guardrail that is configured to stop the experiment.
 fn breach(design: &Design, report: &Report) -> Option<String> {
     let stopping = design
         .plan
@@ -133,7 +133,7 @@ fn breach(design: &Design, report: &Report) -> Option<String> {
     ))
 }
 
-/// Stops an experiment, and has its flags give the control to everybody.
+/// Stops an experiment, and makes its flags serve the control to all units.
 async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Result<(), Problem> {
     let control = design.variants().next().expect("there is a control");
     let rules = FlagRule::of_shipping(design, control)?;

@@ -1,4 +1,4 @@
-//! The parts of the service that one node has beside the tables, and the analysis of stored rows.
+//! The node-local state of the service, and the analysis of stored rows.
 
 use crate::{Experiments, FlagTables, record::Record, witness::Pending};
 use holdfast_api::{Backend, Problem, ProblemKind as P, units};
@@ -34,11 +34,11 @@ impl Default for ExperimentsSection {
 /// A table of the column store.
 #[derive(Clone, Copy, Debug)]
 pub struct Table {
-    /// Its name.
+    /// The table name.
     pub name: &'static str,
-    /// Its columns, in the order of the rows that are added.
+    /// The columns, in the order used by appended rows.
     pub columns: &'static [&'static str],
-    /// The statement that makes it.
+    /// The statement that creates the table.
     pub create: &'static str,
 }
 
@@ -57,19 +57,19 @@ impl Table {
     };
 }
 
-/// An analysis that takes the rows of a query.
+/// An analysis that consumes the rows of a query.
 pub enum Reading {
-    /// It takes exposures.
+    /// The analysis is reading exposures.
     Exposures(Exposed),
-    /// It takes events.
+    /// The analysis is reading events.
     Events(Join),
 }
 
 impl Reading {
-    /// Takes a row: its time, and its unit, name, and cluster or id, and its value.
+    /// Adds a row: its time, its unit, name and cluster or ID, and its value.
     ///
     /// # Errors
-    /// If somebody has put an exposure into the table that does not fit the plan.
+    /// Fails if the table contains an exposure that does not match the plan.
     pub fn take(
         &mut self,
         time: i64,
@@ -100,7 +100,7 @@ impl Reading {
         }
     }
 
-    /// Returns the memory that it holds.
+    /// Returns the memory in use.
     pub fn bytes(&self) -> usize {
         match self {
             Reading::Exposures(exposed) => exposed.bytes(),
@@ -109,11 +109,11 @@ impl Reading {
     }
 }
 
-/// The place of exposures and events.
+/// Storage for exposures and events.
 pub trait Store: Send + Sync {
-    /// Adds rows in CSV to a table, in one transaction.
+    /// Appends CSV rows to a table in one transaction.
     fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>>;
-    /// Gives the rows of a query to an analysis. It sees all rows that were acknowledged.
+    /// Feeds the rows of a query to an analysis. The query sees all acknowledged rows.
     fn scan<'a>(
         &'a self,
         query: &'a str,
@@ -121,10 +121,10 @@ pub trait Store: Send + Sync {
     ) -> BoxFuture<'a, Result<Box<Reading>, Problem>>;
 }
 
-/// Has the node's flags take over the newest change.
+/// A callback that makes the node's flags load the latest change.
 pub struct Refresh(pub Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>);
 
-/// The service at one node. Clones are the same.
+/// The handle of the service on one node. Clones share their state.
 #[derive(Clone)]
 pub struct ExperimentsHandle(Arc<Shared>);
 
@@ -138,7 +138,7 @@ pub struct Shared {
     /// Held while exposures from flags are stored.
     pub(crate) flushing: tokio::sync::Mutex<()>,
     store: Option<Box<dyn Store>>,
-    /// Held during an analysis, so that their memory does not add up.
+    /// Serializes analyses, to bound their memory use.
     analysing: tokio::sync::Mutex<()>,
     warnings: Mutex<BTreeMap<String, String>>,
 }
@@ -152,7 +152,7 @@ impl Deref for ExperimentsHandle {
 }
 
 impl ExperimentsHandle {
-    /// Makes the service of a node. Without a store, it only keeps plans.
+    /// Creates the service for a node. Without a store, it only keeps plans.
     pub fn new(
         backend: Arc<Backend>,
         section: ExperimentsSection,
@@ -187,7 +187,7 @@ impl ExperimentsHandle {
         (self.backend.host.unix_time().as_nanos() / 1_000).cast_signed()
     }
 
-    /// Notes that some work fails, or does not any more.
+    /// Records that a background task is failing, or has recovered.
     pub(crate) fn note(&self, work: &str, failure: Option<String>) {
         let mut warnings = self.warnings.lock().expect("no panic under this lock");
         match failure {
@@ -196,7 +196,7 @@ impl ExperimentsHandle {
         }
     }
 
-    /// Returns a sentence for each work that fails at this node.
+    /// Returns a message for each background task that is failing on this node.
     pub fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock().expect("no panic under this lock");
         warnings
@@ -205,7 +205,7 @@ impl ExperimentsHandle {
             .collect()
     }
 
-    /// Works out the report of an experiment from the rows that are stored now.
+    /// Computes the report of an experiment from the currently stored rows.
     pub(crate) async fn analyse(&self, record: &Record) -> Result<Report, Problem> {
         let (store, host, design) = (
             self.store()?,

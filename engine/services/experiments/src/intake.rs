@@ -1,4 +1,4 @@
-//! Turns a file of exposures or events into rows of the tables. Nothing is stored before the whole file is checked.
+//! Converts a file of exposures or events into table rows. Nothing is stored until the whole file is validated.
 
 use holdfast_experiment::{
     Design, Mutant,
@@ -13,9 +13,9 @@ use std::{
 };
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
-/// The bytes of one transaction.
+/// The size of one transaction, in bytes.
 const PIECE_BYTES: usize = 16 << 20;
-/// The most experiments that one file names.
+/// The maximum number of experiments that one file may refer to.
 const MAX_EXPERIMENTS: usize = 200;
 
 /// The options of an upload.
@@ -36,12 +36,12 @@ impl FileOptions {
     }
 }
 
-/// Rows in CSV, in pieces that are stored one by one.
+/// CSV rows, in chunks that are stored one at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Rows(pub Vec<Vec<u8>>);
 
 impl Rows {
-    /// Adds a row of either table: a text, the time, and three more cells.
+    /// Adds a row of either table: a text cell, the time, and three more cells.
     pub fn push(&mut self, first: &str, time: i64, rest: [Option<&str>; 3]) {
         if self.0.last().is_none_or(|piece| piece.len() > PIECE_BYTES) {
             self.0.push(Vec::new());
@@ -60,8 +60,8 @@ impl Rows {
     }
 }
 
-/// Reads events. One without an id gets one from its content and the number of its equals before it in the file. So it counts once if
-/// the file comes again, or within a longer export.
+/// Reads events. A missing ID is derived from the event's content and the number of identical events before it in the
+/// file. The event therefore counts once if it is uploaded again, even within a longer export.
 pub(crate) fn of_events(
     file: &[u8],
     options: &FileOptions,
@@ -101,7 +101,7 @@ fn experiment_of<'r>(row: &Row<'r>) -> Result<&'r str, String> {
     row.experiment.ok_or_else(|| "the experiment is missing: add an `experiment` column, or specify one experiment for the whole file".to_owned())
 }
 
-/// Returns the experiments that a file of exposures names.
+/// Returns the experiments that a file of exposures refers to.
 pub(crate) fn experiments(file: &[u8], options: &FileOptions) -> Result<BTreeSet<String>, Fault> {
     let mut names = BTreeSet::new();
     options.read(Kind::Exposures, file, &mut |row| {
@@ -120,7 +120,8 @@ pub(crate) fn experiments(file: &[u8], options: &FileOptions) -> Result<BTreeSet
     Ok(names)
 }
 
-/// Reads exposures. `only` is the experiment of the whole file. An experiment without a design has the reason for that.
+/// Reads exposures. `only` is the experiment of the whole file. `designs` maps each experiment to its design, or to the
+/// reason why it has none.
 pub(crate) fn of_exposures(
     file: &[u8],
     options: &FileOptions,

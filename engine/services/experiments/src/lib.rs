@@ -1,12 +1,12 @@
 //! Experiments on a cluster.
 //!
-//! [`Experiments`] is a service of tables that keeps the plans. Exposures and events are rows of a [`Store`], and each report is worked
-//! out anew from these by the crate `holdfast-experiment`. [`ExperimentsHandle`] has the things that one node does beside the tables.
+//! [`Experiments`] is a table service that stores the plans. Exposures and events are rows in a [`Store`], from which
+//! the crate `holdfast-experiment` recomputes each report. [`ExperimentsHandle`] holds the node-local state.
 //!
-//! These hold after every command:
-//! - The plan of an experiment that was started never changes.
-//! - Running experiments of one layer have no slot in common.
-//! - An experiment's flags have its rules exactly while it runs.
+//! Invariants after every command:
+//! - The plan of a started experiment never changes.
+//! - Running experiments in the same layer share no slot.
+//! - An experiment's rules are installed in its flags if and only if it is running.
 
 pub mod api;
 mod apply;

@@ -1,4 +1,4 @@
-//! An experiment as the tables have it, and as clients see it.
+//! The stored form and the API form of an experiment.
 
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 use holdfast_experiment::{Design, Mutant, Plan, SLOTS, Sizing, events::format_time};
@@ -55,7 +55,7 @@ pub struct Record {
     pub shipped: Option<String>,
 }
 
-/// The things that a running experiment shares with others.
+/// A running experiment's allocation of the layer and holdout that it shares with others.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Place {
     pub layer: Option<String>,
@@ -115,7 +115,7 @@ impl Record {
         )
     }
 
-    /// Reads an experiment with every change that was acknowledged.
+    /// Reads an experiment linearizably.
     pub async fn get(backend: &Backend, id: &str) -> Result<Record, Problem> {
         let own = id.to_owned();
         let found = backend.read_tables(Consistency::Linearizable, move |tables| {
@@ -126,7 +126,7 @@ impl Record {
             .ok_or_else(|| Problem::new(P::NotFound, unknown(id)))
     }
 
-    /// The same for one that was started.
+    /// Reads an experiment linearizably, and fails unless it has been started.
     pub async fn get_started(backend: &Backend, id: &str) -> Result<Record, Problem> {
         let record = Record::get(backend, id).await?;
         record
@@ -135,7 +135,8 @@ impl Record {
             .ok_or_else(|| Problem::new(P::WrongStatus, unstarted(id)))
     }
 
-    /// Returns its design. With flags, exposures count from the start; without them, the experiment may have begun elsewhere.
+    /// Returns the design. With flags, exposures count from the start time; without them, the experiment may have begun
+    /// in another system.
     pub fn design(&self, mutant: Option<Mutant>) -> Result<Design, Problem> {
         let unread = |why| {
             Problem::new(
@@ -183,7 +184,8 @@ pub(crate) fn unstarted(id: &str) -> String {
 }
 
 impl Place {
-    /// Finds the first free slots for a design among the running experiments. If there are none, [`Place::clash`] says so.
+    /// Finds the first free slots for a design among the running experiments. If there are none, the result overlaps
+    /// another experiment.
     pub fn among(design: &Design, running: &[Record]) -> Place {
         let mut place = Place {
             layer: design.plan.layer.clone(),
@@ -216,7 +218,7 @@ impl Place {
             && other.first_slot < self.first_slot + self.slots
     }
 
-    /// Says why an experiment with this place cannot run beside another, whatever its slots.
+    /// Returns why an experiment with this allocation cannot run alongside another, regardless of its slots.
     pub fn clash(&self, other: &Record) -> Option<String> {
         let (id, theirs) = (&other.id, &other.place);
         let same_holdout = self

@@ -1,4 +1,5 @@
-//! Exposures from the evaluation of flags. They wait in memory for a moment, so that no evaluation waits for a disk.
+//! Records exposures from flag evaluations. They are briefly buffered in memory, so that no evaluation waits for disk
+//! I/O.
 
 use crate::{ExperimentsHandle, Table, intake::Rows};
 use holdfast_experiment::{Assigner, Assignment, Design, Mutant};
@@ -11,19 +12,20 @@ use std::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The time that exposures wait for others.
+/// The interval over which exposures are batched.
 const GATHERING: Duration = Duration::from_secs(1);
-/// The most exposures that wait. Further ones are not noted, until their units are evaluated again.
+/// The maximum number of buffered exposures. Further ones are dropped until their units are evaluated again.
 const MAX_WAITING: usize = 200_000;
-/// The most units of which a node remembers that it has noted them.
+/// The maximum number of already recorded units that a node remembers.
 const MAX_SEEN: usize = 1 << 20;
 const MAX_COMPILED: usize = 1_000;
 const MAX_NAME_BYTES: usize = 512;
-/// The failures in a row after which they are told.
+/// The number of consecutive failures after which a warning is raised.
 const TOLD_AT: u32 = 3;
 const WORK: &str = "storing exposures from flags";
 
-/// The rules of a running experiment, compiled from the terms of its hold: its start, its first slot and its plan.
+/// The rules of a running experiment, compiled from the `terms` stored with its flags: its start time, first slot and
+/// plan.
 struct Compiled {
     started: i64,
     design: Design,
@@ -36,14 +38,14 @@ pub(crate) struct Pending {
     seen: BTreeSet<u64>,
     rows: Rows,
     waiting: usize,
-    /// The exposures that had no room since all were last stored.
+    /// The number of exposures dropped since the last successful flush because the buffer was full.
     dropped: u64,
     has_flusher: bool,
-    /// True once the node stops.
+    /// Whether the node is shutting down.
     is_over: bool,
 }
 
-/// Returns an attribute of a context as the flags' rules read it.
+/// Returns a context attribute as the flag rules read it.
 fn named(context: &Value, attribute: &str) -> Option<String> {
     let name = match attribute
         .split('.')
@@ -97,7 +99,7 @@ impl ExperimentsHandle {
         compiled
     }
 
-    /// Notes that a flag of an experiment was evaluated for a context. That is an exposure if the unit takes part.
+    /// Records that a flag of an experiment was evaluated for a context. This is an exposure if the unit is enrolled.
     pub fn witness(&self, id: &str, terms: &str, context: &Value) {
         let Some(own) = self.compiled(id, terms) else {
             return;
@@ -133,7 +135,8 @@ impl ExperimentsHandle {
         }
         pending.seen.insert(hash);
         pending.waiting += 1;
-        // A whole second, so that an event of the same second without a fraction is not before it. This clock may be behind the leader's.
+        // Truncate to a whole second, so that an event in the same second without a fraction does not precede the
+        // exposure. This node's clock may lag the leader's.
         let time = (self.now() / 1_000_000 * 1_000_000).max(own.started);
         pending.rows.push(
             id,
@@ -168,10 +171,11 @@ impl ExperimentsHandle {
         }
     }
 
-    /// Stores the exposures that wait. They are kept until the cluster has confirmed them; storing them twice does no harm.
+    /// Stores the buffered exposures. They are kept until the cluster acknowledges them; storing them twice is
+    /// harmless.
     ///
     /// # Errors
-    /// The reason why the cluster has not confirmed them.
+    /// Returns the reason why the cluster did not acknowledge them.
     pub async fn flush(&self) -> Result<(), String> {
         let _alone = self.flushing.lock().await;
         let (pieces, count) = {
@@ -205,7 +209,7 @@ impl ExperimentsHandle {
         stored.map_err(|problem| problem.detail)
     }
 
-    /// Stores the exposures that wait, before the node stops.
+    /// Stores the buffered exposures before the node stops.
     pub async fn finish(&self, timeout: Duration) {
         let waiting = self.pending().waiting;
         if waiting > 0

@@ -1,4 +1,4 @@
-//! Creates indexes and changes their definitions. What would be ignored is rejected before it enters the log.
+//! Creates indexes and changes their definitions. Options that would be ignored are rejected before they enter the log.
 
 use crate::handle::{Reach, SearchError};
 use holdfast_api::{Problem, ProblemKind};
@@ -6,7 +6,7 @@ use holdfast_fulltext::{Absent, Command, Definition, ExtendedCommand, options::O
 use serde_json::Value;
 
 impl Reach<'_> {
-    /// `definition` has `settings`, `mappings` and `aliases`.
+    /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let text = definition.to_string();
         let is_extended = Options::of("index definition", &definition).and_then(|options| {
@@ -23,7 +23,7 @@ impl Reach<'_> {
         }
     }
 
-    /// `change` has `settings` and `mappings`.
+    /// Updates the definitions of indexes. `change` has `settings` and `mappings`.
     pub async fn define(self, names: &str, change: Value) -> Result<(), SearchError> {
         let text = change.to_string();
         let indexes = self.describe(names, Absent::Refused).await?;

@@ -1,4 +1,4 @@
-//! The way from a request to the indexes of its node.
+//! Gives requests access to the node's indexes.
 
 use crate::{
     elastic::Parameters,
@@ -17,40 +17,40 @@ use holdfast_planted::planted;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Mutex, Semaphore};
 
-/// The bytes of documents that go into one command, unless a single one has more.
+/// The maximum size of the documents in one command, unless a single document is larger.
 const BATCH_BYTES: usize = 1 << 20;
-/// More than a command takes for a write beside its texts.
+/// An upper bound on the encoded size of a write, excluding its strings.
 const WRITE_OVERHEAD: usize = 64;
-/// The most searches that run at once. Others wait.
+/// The maximum number of concurrent searches. Others wait.
 const SEARCHES: usize = 16;
 /// The time after which a cluster that was not fully upgraded is checked again.
 const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 type UpgradeCheck = Arc<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
 
-/// Bounds on requests.
+/// Request limits.
 #[derive(Clone, Copy, Debug)]
 pub struct SearchLimits {
-    /// The largest command, and so the largest document.
+    /// The maximum size of a command, and therefore of a document.
     pub command_bytes: usize,
-    /// The largest body of a bulk request.
+    /// The maximum body size of a bulk request.
     pub bulk_bytes: usize,
 }
 
-/// Reaches the indexes of a node.
+/// A handle to the indexes of a node.
 #[derive(Clone)]
 pub struct SearchHandle {
     group: LateGroup,
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
     upgrade_check: Option<UpgradeCheck>,
-    /// The last result of that check, and its time.
+    /// The result and time of the last upgrade check.
     upgraded: Arc<Mutex<Option<(bool, Moment)>>>,
     mutant: Option<Mutant>,
 }
 
 impl SearchHandle {
-    /// Makes a handle to a group that starts when it is founded.
+    /// Creates a handle to a Raft group that starts once it is bootstrapped.
     pub fn new(
         group: DiskGroup,
         creator: Arc<dyn GroupCreator>,
@@ -70,7 +70,7 @@ impl SearchHandle {
         }
     }
 
-    /// Sets the check that all members know [`ExtendedCommand`]s. Without one, none is proposed.
+    /// Sets the check that all members support [`ExtendedCommand`]s. Without one, none is proposed.
     #[must_use]
     pub fn with_upgrade_check(
         self,
@@ -82,7 +82,7 @@ impl SearchHandle {
         }
     }
 
-    /// Puts documents in JSON into an index by their ids; `None` deletes one. Fails at the first that is refused.
+    /// Writes JSON documents to an index by id; `None` deletes a document. Returns the first error.
     pub async fn write(
         &self,
         backend: &Backend,
@@ -113,7 +113,7 @@ impl SearchHandle {
     }
 }
 
-/// The reason why a request was not carried out.
+/// The reason why a request failed.
 #[derive(Clone, Debug)]
 pub(crate) enum SearchError {
     Index(Error),
@@ -155,13 +155,13 @@ impl From<SearchError> for Problem {
     }
 }
 
-/// The indexes, as one request reaches them.
+/// One request's access to the indexes.
 #[derive(Clone, Copy)]
 pub(crate) struct Reach<'a> {
     pub handle: &'a SearchHandle,
     pub backend: &'a Backend,
     pub consistency: Consistency,
-    /// Those of a request of Elasticsearch's API. Nothing is proposed until the handler has consumed all of them.
+    /// The parameters of an Elasticsearch API request. Nothing is proposed until the handler has consumed all of them.
     pub parameters: Option<&'a Parameters>,
 }
 
@@ -187,7 +187,7 @@ impl<'a> Reach<'a> {
         crate::maintenance::now(&self.backend.host)
     }
 
-    /// Looks at the store, which holds up commands. `None`: the cluster has never had an index.
+    /// Runs a function on the store, blocking commands meanwhile. Returns `None` if the cluster has never had an index.
     pub async fn look<T: Send + 'static>(
         self,
         look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
@@ -230,12 +230,13 @@ impl<'a> Reach<'a> {
             .ok_or_else(|| Error::no_index(name))?)
     }
 
-    /// Reads views, beside commands and other searches.
+    /// Runs a search over views, concurrently with commands and other searches.
     pub async fn search<T: Send + 'static>(
         self,
         search: impl FnOnce() -> Result<T, Error> + Send + 'static,
     ) -> Result<T, SearchError> {
-        // When the client has gone, this future is dropped. The job keeps its turn until it has noticed.
+        // This future is dropped when the client disconnects. The job holds its permit until it detects the
+        // cancellation.
         let waiting = Arc::new(());
         let wanted = Arc::downgrade(&waiting);
         let turn = self.handle.searches.clone().acquire_owned().await;
@@ -250,13 +251,13 @@ impl<'a> Reach<'a> {
             .filter(|error| error.kind == ErrorKind::Storage)
             .cloned()
         {
-            // The machine notes the damage.
+            // Let the state machine record the corruption.
             let _ = self.look(|_, _| Err::<(), _>(error)).await;
         }
         Ok(found?)
     }
 
-    /// True if all members know [`ExtendedCommand`]s.
+    /// Returns whether all members support [`ExtendedCommand`]s.
     pub async fn is_upgraded(self) -> bool {
         let host = &self.backend.host;
         let mut last = self.handle.upgraded.lock().await;
@@ -280,7 +281,7 @@ impl<'a> Reach<'a> {
         self.propose_encoded(encode(&command)).await
     }
 
-    /// The cluster must be [upgraded](Self::is_upgraded).
+    /// Proposes an extended command. The cluster must be [upgraded](Self::is_upgraded).
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.propose_encoded(encode_extended(&command)).await
     }
@@ -293,7 +294,8 @@ impl<'a> Reach<'a> {
             .expect("this node has encoded it")?)
     }
 
-    /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.
+    /// Applies writes in order, split into as many commands as needed. If a command fails, the remaining writes are not
+    /// attempted.
     pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, SearchError>> {
         let writes = writes
             .into_iter()

@@ -1,8 +1,9 @@
-//! Replicated full-text search that Elasticsearch's clients use.
+//! Replicated full-text search, compatible with Elasticsearch clients.
 //!
-//! - [`Indexes`] is the disk machine of a Raft group of its own. The log has documents, and each replica indexes and merges by itself.
-//! - [`api`] has the REST operations and Elasticsearch's, which reach the indexes by a [`SearchHandle`].
-//! - [`import`] reads documents from files as people save them.
+//! - [`Indexes`] is the on-disk state machine of a dedicated Raft group. The log contains documents, and each replica
+//!   indexes and merges independently.
+//! - [`api`] has the native and Elasticsearch REST operations, which access the indexes through a [`SearchHandle`].
+//! - [`import`] reads documents from user files.
 //!
 //! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
 

@@ -1,4 +1,4 @@
-//! The indexes as the disk machine of a Raft group.
+//! The indexes as the on-disk state machine of a Raft group.
 
 use crate::Due;
 use bytes::Bytes;
@@ -15,17 +15,18 @@ use tokio::sync::watch;
 /// The settings of [`Indexes`].
 #[derive(Clone, Debug)]
 pub struct IndexesOptions {
-    /// Those of the store.
+    /// The store's settings.
     pub store: StoreOptions,
-    /// True if a damaged file ends the machine, so that the next start asks other members for it.
+    /// Whether a corrupt file stops the state machine, so that the next start fetches the file from other members.
     pub mends: bool,
 }
 
-/// All indexes of a node. The log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
+/// All indexes of a node. The log retains the commands after the last
+/// [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Indexes {
     store: Store,
     files: SegmentFiles,
-    /// The version that another replica is being sent.
+    /// The version that is being sent to another replica.
     held: Option<Version>,
     due: watch::Sender<Due>,
 }
@@ -36,7 +37,8 @@ pub(crate) fn encode(command: &Command) -> Bytes {
         .into()
 }
 
-/// The first byte of an [`ExtendedCommand`]. No [`Command`] has it, so an earlier version stops at the entry and asks for an upgrade.
+/// The first byte of an [`ExtendedCommand`]. No [`Command`] starts with it, so an earlier version stops at the entry
+/// and reports that it needs an upgrade.
 const EXTENDED: u8 = 127;
 
 pub(crate) fn encode_extended(command: &ExtendedCommand) -> Bytes {
@@ -45,7 +47,7 @@ pub(crate) fn encode_extended(command: &ExtendedCommand) -> Bytes {
         .into()
 }
 
-/// Works with the store of a replica, between two commands.
+/// Runs `work` on the store of a replica, between two commands.
 pub(crate) async fn with_store<T: Send + 'static>(
     replica: DiskHandle,
     consistency: Consistency,
@@ -67,10 +69,10 @@ pub(crate) fn in_store<T>(
 }
 
 impl Indexes {
-    /// Opens the indexes as they were persisted last.
+    /// Opens the indexes in their last persisted state.
     ///
     /// # Errors
-    /// If files are damaged, also if that was noted before, or if the disk refuses.
+    /// Fails if files are corrupt, including corruption that was recorded earlier, or on a disk error.
     pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
         let (directory, identity) = (options.store.directory.clone(), options.store.identity);
         let noted = noted_damage(disk, &directory)?.filter(|_| options.mends);
@@ -104,12 +106,12 @@ impl Indexes {
         })
     }
 
-    /// Tells the work that is due, as it changes.
+    /// Subscribes to changes in the pending maintenance work.
     pub fn due(&self) -> watch::Receiver<Due> {
         self.due.subscribe()
     }
 
-    /// Works with the store, and notes damage that the work finds.
+    /// Runs `work` on the store, and records any corruption that it finds.
     pub fn work<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -137,7 +139,7 @@ fn fatal(error: Error) -> DiskMachineError {
 }
 
 fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Result<Bytes, Error> {
-    // To skip it would make this replica differ from the others.
+    // Skipping an unknown command would make this replica diverge.
     let unknown = |_| {
         ErrorKind::Storage.because(format!(
             "entry {} contains a command from a newer version: upgrade this node",

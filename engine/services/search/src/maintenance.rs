@@ -1,4 +1,4 @@
-//! The background work of a replica: merges, and the end of old versions.
+//! The background work of a replica: merges and the expiry of old versions.
 
 use crate::machine::{encode, with_store};
 use holdfast_fulltext::{Command, Store};
@@ -10,16 +10,16 @@ use holdfast_replica::{
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The pause after a merge has failed, and between two looks at the clock.
+/// The retry delay after a failed merge, and the interval between expiry checks.
 const PAUSE: Duration = Duration::from_secs(10);
-/// After a merge, the store is saved if that frees so many bytes.
+/// After a merge, the store is saved if that frees at least this many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
 
-/// The work that indexes ask for.
+/// The pending maintenance work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
     merge: bool,
-    /// The time at which a pin or an old version ends.
+    /// The time at which a pin or an old version expires.
     expiry: Option<i64>,
 }
 
@@ -32,12 +32,12 @@ impl Due {
     }
 }
 
-/// The wall clock, in milliseconds since 1970.
+/// Returns the wall clock, in milliseconds since 1970.
 pub(crate) fn now(host: &Host) -> i64 {
     (host.unix_time().as_nanos() / 1_000_000) as i64
 }
 
-/// Does the work that is due, until the indexes are closed.
+/// Runs maintenance until the indexes are closed.
 pub fn keep_up(
     host: Host,
     replica: DiskHandle,
@@ -60,7 +60,7 @@ struct Maintenance<'a> {
     host: &'a Host,
     replica: &'a DiskHandle,
     due: watch::Receiver<Due>,
-    /// What was due at the last run.
+    /// The work that was pending at the last run.
     previous: Option<Due>,
 }
 
@@ -77,7 +77,7 @@ impl Task for Maintenance<'_> {
                 return Ok(Next::OnWakeup);
             };
 
-            // Any command lets time pass, so this one is needed only when nobody writes.
+            // Every command advances the time, so a tick is needed only when there are no writes.
             if is_quiet && expiry <= now(self.host) && self.replica.standing().borrow().leads {
                 self.replica.propose(encode(&Command::Tick)).await?;
             }

@@ -28,7 +28,7 @@ use std::{
     time::Duration,
 };
 
-/// The longest time that a node may take for a report.
+/// Timeout for a report request.
 const TIMEOUT: Duration = Duration::from_secs(900);
 const MAX_PLAN_BYTES: u64 = 1 << 20;
 const SAMPLE: &str = r#"A plan, in JSON or YAML:
@@ -118,7 +118,7 @@ impl Choices {
         all.map(|(name, value)| (name, value.as_deref()))
     }
 
-    /// Returns a plan's options with these choices.
+    /// Returns a plan's options, overridden by these command-line options.
     fn over(&self, options: &Options) -> Result<Options, Failure> {
         let mut all = serde_json::to_value(options).expect("options encode");
         for (name, value) in self.words() {
@@ -131,7 +131,7 @@ impl Choices {
 }
 
 impl Form {
-    /// Prints a report. `json` is the report in that form, if it was asked for.
+    /// Prints a report. `json` is the JSON encoding of the report, if requested.
     fn print(&self, report: &Report, json: Option<&[u8]>) -> Result<(), Failure> {
         let mut out = io::stdout();
         match self.html.as_deref() {
@@ -252,7 +252,7 @@ impl Files {
     }
 }
 
-/// Reads a file, which may be packed with gzip. Returns its notes.
+/// Reads a file, which may be gzip-compressed. Returns its warnings.
 fn read(
     file: &Path,
     kind: Kind,

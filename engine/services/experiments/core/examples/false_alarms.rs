@@ -1,6 +1,6 @@
-//! Prints the rate of false alarms of each case, and fails if one is over 1.1 times its promise.
+//! Prints the false positive rate of each case, and fails if one exceeds 1.1 times its nominal rate.
 //!
-//! Usage: `false_alarms [EXPERIMENTS] [CASE]`. It takes 20,000 experiments and all cases unless told otherwise.
+//! Usage: `false_alarms [EXPERIMENTS] [CASE]`. The defaults are 20,000 experiments and all cases.
 
 use holdfast_experiment::calibration::CASES;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! Decides who gets which variant. There is only one way: a rule in the flags' language, which the flags' evaluator runs.
+//! Assigns variants to units. Assignment is always a feature flag rule, run by the flag evaluator.
 
 use crate::{
     Design, Mutant,
@@ -11,30 +11,30 @@ use holdfast_flags::{
 use holdfast_planted::planted;
 use serde_json::{Value, json};
 
-/// The number of slots of a layer.
+/// The number of slots in a layer.
 pub const SLOTS: u32 = 10_000;
 
-/// A design with its place in its layer.
+/// A design with its position in its layer.
 #[derive(Clone, Copy, Debug)]
 pub struct Assignment<'a> {
     /// The design.
     pub design: &'a Design,
-    /// The first of the slots that it has.
+    /// The first slot allocated to the experiment.
     pub first_slot: u32,
 }
 
 impl Design {
-    /// Returns the number of slots that it needs in its layer.
+    /// Returns the number of slots that the experiment needs in its layer.
     pub fn slots(&self) -> u32 {
         (self.plan.traffic.0 * f64::from(SLOTS)).round() as u32
     }
 
-    /// Returns the attribute of a context that names a unit.
+    /// Returns the context attribute that identifies a unit.
     pub fn unit(&self) -> &str {
         self.plan.unit.as_deref().unwrap_or("targetingKey")
     }
 
-    /// Returns the attribute by which variants are drawn.
+    /// Returns the attribute used for randomization.
     pub fn drawn_by(&self) -> &str {
         self.plan.cluster.as_deref().unwrap_or(self.unit())
     }
@@ -55,7 +55,7 @@ impl Design {
         }
     }
 
-    /// Returns a function that tells the arm which the rules draw for a unit, or for its cluster.
+    /// Returns a function that computes the arm that the rules assign to a unit or to its cluster.
     pub(crate) fn drawing(&self) -> impl Fn(&str) -> usize + use<> {
         let factor = |at| {
             (
@@ -85,10 +85,10 @@ impl Assignment<'_> {
         json!({"fractional": operands})
     }
 
-    /// Returns the conditions for taking part, each with the reason of a unit that fails it.
+    /// Returns the eligibility conditions, each with the skip reason for a unit that fails it.
     fn conditions(&self) -> Vec<(Skip, Value)> {
         let (design, plan) = (self.design, &self.design.plan);
-        // The number 0 is a name, too.
+        // The number 0 is also a valid ID.
         let is_named = |attribute| json!({"!=": [{"cat": ["#", {"var": [attribute, ""]}]}, "#"]});
         let is_in = |draw| json!({"==": [draw, "in"]});
         let mut all = vec![(Skip::Unnamed, is_named(design.unit()))];
@@ -133,7 +133,8 @@ impl Assignment<'_> {
         )
     }
 
-    /// Returns each flag with the names of its variants, a condition, and a rule that chooses among them where the condition holds.
+    /// Returns each flag with its variant names, the eligibility condition, and the rule that selects a variant for
+    /// eligible units.
     pub fn rules(&self) -> impl Iterator<Item = (&str, Vec<&str>, Value, Value)> {
         self.design
             .factors
@@ -159,10 +160,11 @@ impl Assignment<'_> {
             })
     }
 
-    /// Returns each flag with a condition, and its variant for all who meet that once `variant` is shipped. The holdout stays out.
+    /// Returns each flag with a condition and the variant served to matching units once `variant` is shipped. The
+    /// holdout stays excluded.
     ///
     /// # Errors
-    /// If there is no such variant.
+    /// Fails if the variant does not exist.
     pub fn shipped(&self, variant: &str) -> Result<Vec<(&str, Value, &str)>, String> {
         let arm = &self.design.arms[self.design.arm(variant)?];
         let lasting = self
@@ -189,7 +191,7 @@ impl Assignment<'_> {
     /// Compiles the rules.
     ///
     /// # Errors
-    /// If the audience is no condition.
+    /// Fails if the audience is not a valid condition.
     pub fn assigner(&self) -> Result<Assigner, String> {
         let (mut flags, mut skips) = (serde_json::Map::new(), Vec::new());
         let mut add = |variants: Value, rule: Value| {
@@ -236,19 +238,19 @@ impl Assignment<'_> {
     }
 }
 
-/// The reason why a unit takes no part.
+/// The reason why a unit is excluded from the experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Skip {
     /// The context lacks an attribute.
     #[error("the context does not identify the unit or its cluster")]
     Unnamed,
-    /// It does not meet the plan's condition.
+    /// The unit does not match the plan's audience.
     #[error("the unit is not in the audience")]
     Audience,
-    /// It is held out.
+    /// The unit is in the holdout.
     #[error("the unit is in the holdout")]
     Holdout,
-    /// Its slot is not the experiment's.
+    /// The unit's slot is not allocated to the experiment.
     #[error("the unit is outside the experiment's traffic allocation")]
     Traffic,
 }
@@ -257,18 +259,18 @@ pub enum Skip {
 #[derive(Debug)]
 pub struct Assigner {
     set: FlagSet,
-    /// The flags of the conditions, and those of the factors.
+    /// The flags that evaluate the conditions and the factors.
     skips: Vec<(String, Skip)>,
     factors: Vec<String>,
 }
 
 impl Assigner {
-    /// Returns the variant for a flag's context.
+    /// Returns the variant for a flag evaluation context.
     ///
-    /// Rules round whole numbers beyond 2⁵³, as JavaScript does, so such ids must be given as texts.
+    /// Like JavaScript, rules round integers above 2⁵³, so such IDs must be passed as strings.
     ///
     /// # Errors
-    /// The reason why the unit takes no part.
+    /// Returns the reason why the unit is excluded.
     pub fn assign(&self, context: &Value) -> Result<String, Skip> {
         let variant = |flag: &String| self.set.evaluate(flag, context, 0).variant;
         if let Some((_, skip)) = self.skips.iter().find(|(flag, _)| variant(flag).is_none()) {

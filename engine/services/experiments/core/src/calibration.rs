@@ -1,7 +1,7 @@
-//! Simulates whole experiments without an effect, looks at them daily, and counts the false alarms.
+//! Simulates complete experiments with no true effect, analyses them daily, and counts false positives.
 //!
-//! Each goes the real way: a [`Design`], its drawing of variants, [`Exposed`], the join, and reports. The last report shows on which
-//! days an alarm is possible at all, and only for these is the day's own report made.
+//! Each one runs the production code: a [`Design`], its variant assignment, [`Exposed`], the join, and reports. The
+//! final report shows on which days a false positive is possible, and a daily report is computed only for those days.
 
 use crate::{
     Design, Exposed, Horizon, Mutant, Report,
@@ -17,46 +17,46 @@ use std::{ops::RangeInclusive, sync::Arc};
 
 const UNITS: usize = 1_008;
 const CLUSTERS: usize = 120;
-/// The days on which units arrive.
+/// The number of days on which units arrive.
 const DAYS: i64 = 14;
-/// The days of the looks. Windows last a day, and the experiment starts at the time 0.
+/// The days of the looks (interim analyses). Windows last one day, and the experiment starts at time 0.
 const LOOKS: RangeInclusive<i64> = 2..=DAYS + 1;
 
-/// A plan, and a world in which its variants make no difference.
+/// A plan, and a data model in which its variants have no effect.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
-    /// Its name.
+    /// The case name.
     pub name: &'static str,
-    /// The promised chance of a false alarm.
+    /// The nominal false positive rate.
     pub promise: f64,
-    /// The members of the plan, without those that all cases share.
+    /// The plan fields, excluding those common to all cases.
     plan: [&'static str; 3],
     world: World,
     alarm: Alarm,
 }
 
-/// The behaviour of units.
+/// The model of unit behaviour.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum World {
-    /// A unit has an event with this chance.
+    /// A unit has an event with this probability.
     Chance(f64),
-    /// The same with 30 %, and a twentieth less outside the control.
+    /// A unit has an event with a probability of 30 % in the control, and 5 % (relative) less in other arms.
     Harmed,
     /// Four in ten units spend a log-normal amount.
     Skewed,
     /// One unit in twenty places an order, of a log-normal value.
     FewOrders,
-    /// A unit spends by its own level, before and after its exposure.
+    /// A unit's spending follows its own baseline, before and after its exposure.
     Habits,
-    /// A unit has several values around its own level.
+    /// A unit has several values around its own baseline.
     Several,
-    /// Clusters of unequal sizes have their own levels, and their units arrive on any day.
+    /// Clusters have unequal sizes and their own baselines, and their units arrive on any day.
     Clustered,
     /// Units have no events.
     Silent,
 }
 
-/// The part of a report that raises an alarm.
+/// The part of a report that is checked for a false positive.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Alarm {
     Status,
@@ -101,7 +101,7 @@ const fn case(name: &'static str, plan: [&'static str; 3], world: World) -> Case
     }
 }
 
-/// All cases. The name of each that uses a confidence sequence for its decision begins with `sequential`.
+/// All cases. The names of those that decide by a confidence sequence begin with `sequential`.
 #[rustfmt::skip]
 pub const CASES: &[Case] = &[
     case("fixed-proportion", [TWO, FIXED, SHARE], COMMON),
@@ -140,7 +140,7 @@ struct Person {
 #[derive(Default)]
 struct Rows {
     people: Vec<Person>,
-    /// The name and the level of each cluster.
+    /// The name and the baseline of each cluster.
     clusters: Vec<(String, f64)>,
     /// The unit, the time and the value of each event.
     events: Vec<(usize, i64, f64)>,
@@ -153,7 +153,7 @@ fn name(rng: &mut ChaCha8Rng) -> String {
         .collect()
 }
 
-/// Draws a positive number whose logarithm is normal with this deviation, by Marsaglia's polar method.
+/// Samples a log-normal value whose logarithm has this standard deviation, using Marsaglia's polar method.
 fn log_normal(rng: &mut ChaCha8Rng, deviation: f64) -> f64 {
     loop {
         let [x, y] = [(); 2].map(|()| 2.0 * rng.random::<f64>() - 1.0);
@@ -241,7 +241,7 @@ impl Rows {
         join.report()
     }
 
-    /// Returns true if the split of two equal variants is odd enough on a day to ask that day's report.
+    /// Returns whether the sample ratio of two equal variants is skewed enough on a day to require that day's report.
     fn is_split_odd(&self, day: i64) -> bool {
         let mut counts = [0; 2];
         for person in &self.people {
@@ -252,9 +252,9 @@ impl Rows {
 }
 
 impl Case {
-    /// Simulates experiments, and returns the number of those with an alarm at any of their 14 daily looks.
+    /// Simulates experiments, and returns how many have a false positive at any of their 14 daily looks.
     ///
-    /// A broken split is an alarm only in the case `split`, since that check has a promise of its own.
+    /// A sample ratio mismatch counts only in the case `split`, because that check has its own false positive rate.
     pub fn false_alarms(&self, seed: u64, experiments: u32, mutant: Option<Mutant>) -> u32 {
         let (design, mut rng) = (self.design(mutant), ChaCha8Rng::seed_from_u64(seed));
         let alarms = (0..experiments)
@@ -293,7 +293,7 @@ impl Case {
         self.alarms(&last)
             || match self.alarm {
                 Alarm::Split => earlier.any(|day| rows.is_split_odd(day) && on(day)),
-                // Its p-value is the lowest of all looks.
+                // The mixture p-value is already the minimum over all looks.
                 Alarm::Mixture => false,
                 Alarm::Status if last.method == Method::Fixed => false,
                 Alarm::Status => earlier.any(|day| is_apart(design, &last, day) && on(day)),
@@ -301,7 +301,8 @@ impl Case {
     }
 }
 
-/// Returns true if an interval of a day leaves out 0, as each alarm needs. A margin can narrow a guardrail's interval by its share.
+/// Returns whether any interval of a day excludes 0, which every false positive requires. A margin can narrow a
+/// guardrail's interval proportionally.
 fn is_apart(design: &Design, last: &Report, day: i64) -> bool {
     let time = format_time(day * DAY);
     let mut metrics = design.plan.metrics.iter().zip(&last.metrics);

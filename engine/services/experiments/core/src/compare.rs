@@ -1,4 +1,4 @@
-//! Compares the arms of a metric by the plan's method, and corrects for the number of comparisons.
+//! Compares the arms of a metric using the plan's method, and corrects for multiple comparisons.
 
 use crate::{
     Design, Join, Mutant, Sizing,
@@ -15,14 +15,14 @@ use holdfast_statistics::{
     running_minimum, spending,
 };
 
-/// The fewest units or clusters of an arm with which a look counts. The tests rest on a normal approximation.
+/// The minimum number of units or clusters per arm for a look to count. The tests rely on a normal approximation.
 pub(crate) const LEAST_UNITS: u64 = 20;
-/// The number of units at which a confidence sequence is tightest, if the plan has no size.
+/// The number of units at which a confidence sequence is tightest, if the plan has no sample size.
 const TUNING: f64 = 10_000.0;
-/// The ratio of two planned shares above which they are uneven.
+/// The ratio of two planned shares above which the allocation is considered unequal.
 const UNEVEN: f64 = 1.1;
 
-/// A weighted sum of arms. Those with a negative weight are the base, unless it is an interaction.
+/// A weighted sum of arms. Except in an interaction, the arms with a negative weight are the baseline.
 pub(crate) struct Contrast {
     pub name: String,
     pub terms: Vec<(f64, usize)>,
@@ -31,7 +31,8 @@ pub(crate) struct Contrast {
     pub is_interaction: bool,
 }
 
-/// Returns the comparisons for the metrics of a role. Guardrails watch each combination, since an average can hide a bad one.
+/// Returns the comparisons for the metrics of a role. Guardrails check each combination, because an average can hide a
+/// bad one.
 pub(crate) fn contrasts(design: &Design, role: Role) -> Vec<Contrast> {
     if design.factors.len() == 1 || role == Role::Guardrail {
         let versus = |arm: usize| Contrast {
@@ -101,7 +102,8 @@ pub(crate) fn family(design: &Design, role: Role) -> usize {
 }
 
 impl Contrast {
-    /// Returns the arms with their weights. If each is constant, such as 0 % against 100 %, all get the variance between them.
+    /// Returns the arm estimates with their weights. If every arm is constant, such as 0 % against 100 %, all use the
+    /// between-arm variance.
     fn estimates(&self, look: &Look) -> Option<Vec<(f64, Estimate)>> {
         self.estimates_by(look, |cell| cell.estimate)
     }
@@ -120,7 +122,7 @@ impl Contrast {
             let values = || all.iter().map(|(_, arm)| arm.value);
             let half =
                 (values().fold(f64::MIN, f64::max) - values().fold(f64::MAX, f64::min)) / 2.0;
-            // Less than this is the rounding of equal values.
+            // A smaller difference is only rounding error.
             if half > 1e-9 * all[0].1.value.abs() {
                 all.iter_mut()
                     .for_each(|(_, arm)| arm.variance = half * half / arm.count.max(1) as f64);
@@ -129,7 +131,7 @@ impl Contrast {
         Some(all)
     }
 
-    /// Returns the averages of the base and of the other side.
+    /// Returns the weighted means of the baseline side and of the treatment side.
     fn sides(&self, look: &Look) -> Option<[Estimate; 2]> {
         let terms = self.estimates(look).filter(|_| !self.is_interaction)?;
         Some([-1.0, 1.0].map(|sign: f64| {
@@ -158,9 +160,11 @@ impl Contrast {
         Difference::contrast(&self.estimates(look)?)
     }
 
-    /// Returns the difference that decides, by the effective sample sizes. With uneven shares, its variance is at least the pooled one.
+    /// Returns the difference used for the decision, based on effective sample sizes. With unequal allocation, its
+    /// variance is at least the pooled variance.
     ///
-    /// A small arm often lacks the rare or large values. It then seems both low and certain, and Welch's test alarms far too often.
+    /// A small arm often lacks the rare or large values. Both its mean and its variance are then underestimated, and
+    /// Welch's test gives far too many false positives.
     fn cautious(&self, design: &Design, look: &Look) -> Option<Difference> {
         let arms = self.estimates_by(look, Cell::effective)?;
         let mut difference = Difference::contrast(&arms)?;
@@ -190,7 +194,7 @@ impl Contrast {
     }
 }
 
-/// The things that the comparisons of a metric share.
+/// Parameters shared by the comparisons of a metric.
 struct Judge<'a> {
     design: &'a Design,
     metric: &'a Metric,
@@ -198,7 +202,7 @@ struct Judge<'a> {
     looks: &'a [Look],
     is_final: bool,
     planned: Option<u64>,
-    /// The chance of a false alarm for one comparison, where the correction is Bonferroni's.
+    /// The significance level of one comparison under the Bonferroni correction.
     divided: f64,
 }
 
@@ -207,7 +211,8 @@ impl Judge<'_> {
         self.planned.map_or(TUNING, |units| units as f64)
     }
 
-    /// Evaluates the confidence sequence. Sizes count the units of all arms, while a difference counts its own units or clusters.
+    /// Evaluates the confidence sequence. Planned sizes count the units of all arms, whereas a difference counts only
+    /// its own units or clusters.
     fn sequence(&self, look: &Look, difference: &Difference, alpha: f64) -> Test {
         let part = match self.planned.is_some() || self.design.plan.cluster.is_some() {
             true => difference.count as f64 / look.units() as f64,
@@ -216,7 +221,7 @@ impl Judge<'_> {
         difference.sequence(alpha, self.tuning() * part)
     }
 
-    /// Returns the bound of each look for a group-sequential test. It spends by the share of the planned units.
+    /// Returns the group-sequential boundary of each look. Alpha is spent by the fraction of the planned units.
     fn bounds(&self, steps: &[(&Look, Difference)]) -> Vec<f64> {
         let information: Vec<f64> = steps.iter().map(|(look, _)| look.units() as f64).collect();
         let mut spent: Vec<f64> = information
@@ -229,12 +234,12 @@ impl Judge<'_> {
         group_sequential_bounds(&information, &spent)
     }
 
-    /// Judges a guardrail by the confidence sequence of its gain, with the margin added.
+    /// Evaluates a guardrail using the confidence sequence of its gain plus the margin.
     fn guard(&self, contrast: &Contrast, look: &Look) -> Option<Status> {
         let ([base, _], mut gain) = (contrast.sides(look)?, contrast.cautious(self.design, look)?);
         gain.effect = self.metric.sign() * gain.effect
             + self.metric.margin.unwrap_or_default().0 * base.level.abs();
-        // The margin is a share of the control's value, so it carries a share of its noise.
+        // The margin is a fraction of the control's value, so it contributes to the variance.
         let share = 1.0
             - self.metric.sign() * base.level.signum() * self.metric.margin.unwrap_or_default().0;
         gain.variance += (share * share - 1.0) * base.variance;
@@ -245,7 +250,8 @@ impl Judge<'_> {
         })
     }
 
-    /// Compares without the correction of p-values: `adjusted_p` is the plain one, and a reading that rests on it is `Unclear`.
+    /// Compares arms without correcting p-values: `adjusted_p` is unadjusted, and a status that depends on it is
+    /// `Unclear`.
     fn compare(&self, contrast: &Contrast) -> Comparison {
         let (plan, last) = (&self.design.plan, self.looks.last());
         let (alpha, is_guardrail) = (plan.alpha.0, self.metric.role == Role::Guardrail);
@@ -308,7 +314,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns a comparison with only the figures that decide nothing.
+    /// Returns a comparison with only the informational statistics, which do not affect the decision.
     fn views(&self, contrast: &Contrast, steps: &[(&Look, Difference)]) -> Comparison {
         let (plan, last) = (&self.design.plan, self.looks.last());
         let alpha = plan.alpha.0;
@@ -367,7 +373,7 @@ fn moved(metric: &Metric, contrast: &Contrast, effect: f64) -> Status {
     }
 }
 
-/// Returns the share of the variance that CUPED has removed.
+/// Returns the fraction of the variance that CUPED removed.
 fn reduction(look: &Look) -> Option<f64> {
     let plain: f64 = look.cells.iter().map(|cell| cell.plain_variance).sum();
     let estimates = look.cells.iter().flat_map(|cell| cell.estimate);
@@ -379,7 +385,8 @@ fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
     let (design, series) = (&*join.design, Series::of(join, place));
     let (plan, metric) = (&design.plan, &design.plan.metrics[place]);
     let method = metric.method(plan);
-    // A test with an end ends at the first look that has the planned units. One with one look prefers a planned time, or the whole files.
+    // A test with a planned end stops at the first look that has the planned units. A single-look test prefers the
+    // planned duration, or the complete files.
     let goal = sizing.units.filter(|_| match method {
         Method::Sequential => false,
         Method::GroupSequential => true,
@@ -440,7 +447,7 @@ fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
     }
 }
 
-/// Corrects the p-values of the metrics of one role. A comparison without a p-value counts as one that found nothing.
+/// Corrects the p-values of the metrics of one role. A comparison without a p-value counts as not significant.
 fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
     let (plan, contrasts) = (&design.plan, contrasts(design, role));
     let metrics = plan
@@ -480,7 +487,7 @@ fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
     }
 }
 
-/// Works out all metrics.
+/// Computes the results of all metrics.
 pub(crate) fn results(join: &Join, sizing: &Sizing) -> Vec<MetricResult> {
     let design = &join.design;
     let mut results: Vec<_> = (0..design.plan.metrics.len())

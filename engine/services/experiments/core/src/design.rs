@@ -1,4 +1,4 @@
-//! Checks a plan, and works out its arms and the things to measure for each unit.
+//! Validates a plan, and derives its arms and the per-unit measures.
 
 use crate::{
     Assignment, Mutant, Plan, Sizing,
@@ -7,29 +7,29 @@ use crate::{
 };
 use std::collections::BTreeSet;
 
-/// The most bytes of a plan.
+/// The maximum size of a plan, in bytes.
 const MAX_BYTES: usize = 64 << 10;
-/// The most variants, or combinations of levels.
+/// The maximum number of variants or level combinations.
 const MAX_ARMS: usize = 32;
 const MAX_METRICS: usize = 50;
-/// The number of buckets among which variants are drawn.
+/// The number of hash buckets for variant assignment.
 pub(crate) const BUCKETS: u32 = 1_000_000;
 
-/// A plan that was checked.
+/// A validated plan.
 #[derive(Clone, Debug)]
 pub struct Design {
     /// The plan.
     pub plan: Plan,
-    /// The time from which exposures count, in microseconds since 1970. Without it, all do.
+    /// The time from which exposures count, in microseconds since the Unix epoch. If `None`, all exposures count.
     pub start: Option<i64>,
     /// A planted bug.
     pub mutant: Option<Mutant>,
-    /// A plan with `variants` has one factor, without a name.
+    /// A plan with `variants` has one unnamed factor.
     pub(crate) factors: Vec<Factor>,
     pub(crate) arms: Vec<Arm>,
     pub(crate) events: Vec<String>,
     pub(crate) measures: Vec<Measure>,
-    /// For each metric, the measure of its value, and that of its denominator or of the time before.
+    /// For each metric, the measure of its value, and that of its denominator or pre-exposure period.
     pub(crate) inputs: Vec<(usize, Option<usize>)>,
 }
 
@@ -38,11 +38,11 @@ pub struct Design {
 pub(crate) struct Arm {
     pub name: String,
     pub share: f64,
-    /// Its level of each factor.
+    /// The arm's level for each factor.
     pub levels: Vec<usize>,
 }
 
-/// A thing to collect for each unit from its events between two times, which count from its first exposure.
+/// A per-unit aggregate of the events between two times, both relative to the unit's first exposure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Measure {
     pub event: usize,
@@ -301,7 +301,7 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
         .try_for_each(|metric| check_metric(plan, metric))
 }
 
-/// Returns the place of an item in a list, to which it is added if it is new.
+/// Returns the index of an item in a list, appending the item if it is absent.
 fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
     list.iter()
         .position(|known| *known == item)
@@ -312,10 +312,10 @@ fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
 }
 
 impl Design {
-    /// Reads a plan in JSON or YAML.
+    /// Parses a plan from JSON or YAML.
     ///
     /// # Errors
-    /// The field that is wrong, and the reason.
+    /// Returns the invalid field and the reason.
     pub fn read(text: &str) -> Result<Design, String> {
         require(
             text.len() <= MAX_BYTES,
@@ -330,10 +330,10 @@ impl Design {
         Design::new(plan)
     }
 
-    /// Checks a plan.
+    /// Validates a plan.
     ///
     /// # Errors
-    /// The field that is wrong, and the reason.
+    /// Returns the invalid field and the reason.
     pub fn new(plan: Plan) -> Result<Design, String> {
         check_settings(&plan)?;
         let factors = factors(&plan)?;
@@ -414,7 +414,7 @@ impl Design {
         metric.window.unwrap_or(self.plan.window).0
     }
 
-    /// Returns the microseconds between two looks.
+    /// Returns the interval between looks, in microseconds.
     pub fn look_every(&self) -> i64 {
         let windows = self.plan.metrics.iter().map(|metric| self.window(metric));
         self.plan
@@ -422,10 +422,10 @@ impl Design {
             .map_or(windows.fold(DAY, i64::min), |every| every.0)
     }
 
-    /// Returns the place of a variant. Upper and lower case do not matter.
+    /// Returns the index of a variant. The match is case-insensitive.
     ///
     /// # Errors
-    /// A sentence that names the variants.
+    /// Returns a message that lists the available variants.
     pub(crate) fn arm(&self, variant: &str) -> Result<usize, String> {
         let names = || self.arms.iter().map(|arm| arm.name.as_str());
         let exact = names().position(|name| name == variant);
@@ -440,10 +440,10 @@ impl Design {
         })
     }
 
-    /// Checks an exposure, and returns the plan's spelling of its variant.
+    /// Validates an exposure, and returns the plan's spelling of its variant.
     ///
     /// # Errors
-    /// The reason why it cannot count.
+    /// Returns the reason why the exposure is invalid.
     pub fn variant_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<&str, String> {
         self.arm_of(exposure)
             .map(|arm| self.arms[arm].name.as_str())
@@ -464,19 +464,19 @@ impl Design {
         self.arms.iter().map(|arm| arm.name.as_str())
     }
 
-    /// Returns true if flags give the variants out.
+    /// Returns whether the variants are served through flags.
     pub fn has_flags(&self) -> bool {
         self.flags().next().is_some()
     }
 
-    /// Returns the names of its flags.
+    /// Returns the names of the experiment's flags.
     pub fn flags(&self) -> impl Iterator<Item = &str> {
         self.factors
             .iter()
             .filter_map(|factor| factor.flag.as_deref())
     }
 
-    /// Returns the set of its flags.
+    /// Returns the name of the flag set that contains the experiment's flags.
     pub fn set(&self) -> &str {
         self.plan.set.as_deref().unwrap_or("default")
     }

@@ -1,7 +1,8 @@
-//! Joins events to the units' first exposures, as they stream by.
+//! Streaming join of events to each unit's first exposure.
 //!
-//! Memory follows the units: 24 bytes for each, 4 for each count and 16 for each sum. Sums are whole billionths, so that the order of
-//! the events cannot change them. Units are known by 80 bits of a hash, and are always visited in the order of that.
+//! Memory is proportional to the number of units: 24 bytes per unit, plus 4 per count and 16 per sum. Sums are
+//! fixed-point integers in billionths, so they do not depend on event order. Units are identified by an 80-bit hash and
+//! always visited in hash order.
 
 use crate::{
     Design, Mutant,
@@ -13,23 +14,23 @@ use holdfast_planted::planted;
 use std::{collections::BTreeMap, sync::Arc};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// The arm of a unit that was seen in several.
+/// The arm value of a unit that was exposed to several arms.
 const MIXED: u16 = u16::MAX;
-/// The parts of 1 in which sums are kept.
+/// The fixed-point scale of sums.
 const SCALE: f64 = 1e9;
-/// The number of events whose units are looked up together, so that the waits for memory overlap.
+/// The number of events whose units are looked up together, so that cache misses overlap.
 const BATCH: usize = 512;
-/// The memory for events with ids. If there are more, they take further passes.
+/// The memory limit for events with IDs. Events beyond it require further passes.
 const HELD_BYTES: usize = 256 << 20;
 
-/// Says how far the rows are complete.
+/// The time up to which the rows are complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Horizon {
-    /// The rows are all that there will ever be.
+    /// The rows are complete; no more will arrive.
     Whole,
-    /// The experiment runs, and its rows are known until this time, in microseconds since 1970.
+    /// The experiment is running, and its rows are complete up to this time, in microseconds since the Unix epoch.
     Running(i64),
-    /// It was stopped at this time. Later rows do not count.
+    /// The experiment was stopped at this time. Later rows are ignored.
     Stopped(i64),
 }
 
@@ -48,7 +49,7 @@ pub(crate) struct Unit {
     check: u16,
     pub arm: u16,
     pub cluster: u32,
-    /// The time of its first exposure.
+    /// The time of the unit's first exposure.
     pub time: i64,
 }
 
@@ -57,40 +58,42 @@ fn key(unit: &str) -> (u64, u16) {
     (hash as u64, (hash >> 64) as u16)
 }
 
-/// Counts of rows that did not simply count.
+/// Counts of input rows, including excluded and anomalous ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     pub exposure_rows: u64,
     pub event_rows: u64,
-    /// Exposures before the start, after the planned end, of other experiments, and in another variant than the rules draw.
+    /// Exposures before the start, after the planned end, of other experiments, and in a different variant than the
+    /// rules assign.
     pub early: u64,
     pub late: u64,
     pub foreign: u64,
     pub misassigned: u64,
-    /// The first of the other experiments in the alphabet.
+    /// The alphabetically first of the other experiments.
     pub other: Option<String>,
     pub mixed_units: u64,
     pub repeated_events: u64,
-    /// For each event of the plan: its rows, those of known units, and those that count and lack a value.
+    /// For each event of the plan, the number of rows: in total, of known units, and counted but without a value.
     pub events: Vec<[u64; 3]>,
-    /// For each event of the plan: those of known units in the day before their exposure, and in the day after it.
+    /// For each event of the plan, the number of rows of known units in the day before and the day after their
+    /// exposure.
     pub around: Vec<[u64; 2]>,
-    /// The first name, by the alphabet, that differs from an event of the plan only in upper and lower case.
+    /// The alphabetically first name that differs from an event of the plan only in case.
     pub miscased: Option<String>,
     pub last_event: Option<i64>,
 }
 
-/// A function that tells the arm which the rules draw for a name.
+/// A function that returns the arm that the rules assign to an ID.
 type Drawing = Box<dyn Fn(&str) -> usize + Send + Sync>;
 
-/// The first step of an analysis. It takes the exposures.
+/// The first step of an analysis, which collects the exposures.
 pub struct Exposed {
     design: Arc<Design>,
     horizon: Horizon,
     units: Vec<Unit>,
-    /// The length at which repeated exposures are dropped again.
+    /// The length at which exposures are next deduplicated.
     tidy_at: usize,
-    /// The place of each cluster by its hash, and the arm of each.
+    /// The index of each cluster, keyed by hash, and the arm of each cluster.
     clusters: BTreeMap<u128, u32>,
     cluster_arms: Vec<u16>,
     drawing: Option<Drawing>,
@@ -116,10 +119,10 @@ impl Exposed {
         }
     }
 
-    /// Takes an exposure.
+    /// Adds an exposure.
     ///
     /// # Errors
-    /// If the plan has no such variant, or needs a cluster.
+    /// Fails if the plan has no such variant, or if a required cluster is missing.
     pub fn take(&mut self, row: &Row<'_>) -> Result<(), String> {
         let (design, tally) = (&self.design, &mut self.tally);
         tally.exposure_rows += 1;
@@ -199,13 +202,13 @@ impl Exposed {
         });
     }
 
-    /// Returns the memory that it holds, and that the next step will add for its units.
+    /// Returns the memory in use, plus the memory that the next step will allocate for the units.
     pub fn bytes(&self) -> usize {
         self.units.len() * (size_of::<Unit>() + 4 + 4 * offsets(&self.design.measures).1)
             + self.cluster_arms.len() * 48
     }
 
-    /// Ends the exposures.
+    /// Finishes collecting exposures and starts the join.
     pub fn join(mut self) -> Join {
         self.tidy();
         let (design, mut units, mut tally) = (self.design, self.units, self.tally);
@@ -260,7 +263,7 @@ impl Exposed {
     }
 }
 
-/// Returns the place of each measure among the words of a unit, and the number of these.
+/// Returns the offset of each measure in a unit's words, and the number of words per unit.
 fn offsets(measures: &[Measure]) -> (Vec<usize>, usize) {
     let mut width = 0;
     let offsets = measures.iter().map(|measure| {
@@ -282,7 +285,7 @@ fn sum_in(words: &[u32]) -> i128 {
         .fold(0, |sum, word| sum << 32 | i128::from(*word))
 }
 
-/// An event on its way to its unit. A value that is missing is NaN, and an id that is missing is 0.
+/// A buffered event. A missing value is NaN, and a missing ID is 0.
 #[derive(Clone, Copy, Debug)]
 struct Held {
     unit: u32,
@@ -292,7 +295,7 @@ struct Held {
     value: f64,
 }
 
-/// The second step of an analysis. It takes the events, in one or more passes.
+/// The second step of an analysis, which reads the events in one or more passes.
 pub struct Join {
     pub(crate) design: Arc<Design>,
     pub(crate) horizon: Horizon,
@@ -300,17 +303,17 @@ pub struct Join {
     pub(crate) origin: i64,
     pub(crate) units: Vec<Unit>,
     pub(crate) clusters: usize,
-    /// For each measure of a quantile, the values with their units.
+    /// For each quantile measure, the values with their units.
     pub(crate) values: Vec<Vec<(f64, u32)>>,
     pub(crate) tally: Tally,
-    /// The first unit for each beginning of a key.
+    /// The index of the first unit for each key prefix.
     directory: Vec<u32>,
     shift: u32,
     cells: Vec<u32>,
     offsets: Vec<usize>,
     width: usize,
     waiting: Vec<((u64, u16), Held)>,
-    /// The events with ids of the units of this pass.
+    /// The buffered events that have an ID and belong to the units of this pass.
     held: Vec<Held>,
     most_held: usize,
     pass: std::ops::Range<u32>,
@@ -318,12 +321,12 @@ pub struct Join {
 }
 
 impl Join {
-    /// Sets the memory for events with ids.
+    /// Sets the memory limit for events with IDs.
     pub fn hold_at_most(&mut self, bytes: usize) {
         self.most_held = (bytes / size_of::<Held>()).max(4);
     }
 
-    /// Takes an event.
+    /// Adds an event.
     pub fn take(&mut self, row: &Row<'_>) {
         let event = self.design.events.iter().position(|name| name == row.name);
         if self.is_first_pass {
@@ -359,7 +362,7 @@ impl Join {
             event: event as u16,
             id: id.map_or(0, |id| xxh3_64(id.as_bytes()).max(1)),
             time: row.time,
-            // Adding 0 makes -0 and 0 the same.
+            // Adding 0 normalizes -0 to 0.
             value: row
                 .value
                 .filter(|value| value.abs() <= MAX_VALUE)
@@ -376,7 +379,7 @@ impl Join {
         for ((key, _), held) in &mut waiting {
             held.unit = self.directory[(*key >> self.shift) as usize];
         }
-        // A step without a branch, which brings the units into the cache side by side.
+        // A branch-free step that loads the units into the CPU cache in parallel.
         for ((key, _), held) in &mut waiting {
             held.unit += u32::from(
                 self.units
@@ -431,7 +434,7 @@ impl Join {
         }
         self.held.push(held);
         if self.held.len() >= self.most_held {
-            // The last quarter of the units waits for the next pass. The events of one unit must fit.
+            // Defer the last quarter of the units to the next pass. All events of one unit must fit.
             let cut = self.held.len() / 4 * 3;
             let end = self
                 .held
@@ -467,7 +470,7 @@ impl Join {
         self.tally.events[usize::from(held.event)][2] += u64::from(lacks_value);
     }
 
-    /// Ends a pass over all events. Returns true if they have to be given once more.
+    /// Ends a pass over all events. Returns whether another pass is needed.
     pub fn end_pass(&mut self) -> bool {
         self.place_waiting();
         let mut held = std::mem::take(&mut self.held);
@@ -491,7 +494,7 @@ impl Join {
         !self.pass.is_empty()
     }
 
-    /// Returns the memory that it holds.
+    /// Returns the memory in use.
     pub fn bytes(&self) -> usize {
         let values: usize = self
             .values

@@ -1,13 +1,14 @@
-//! An experiment from its plan to its report, without any I/O.
+//! Experiment logic from plan to report, without I/O.
 //!
-//! A [`Plan`] is what a person writes, and a [`Design`] is a plan that was checked. [`Assignment`] turns it into the rule of a flag.
-//! An analysis has three steps: [`Exposed`] takes exposures, [`Join`] takes events, and [`Join::report`] gives the [`Report`].
+//! A [`Plan`] is written by the user, and a [`Design`] is a validated plan. [`Assignment`] turns it into a flag rule.
+//! An analysis has three steps: [`Exposed`] collects exposures, [`Join`] collects events, and [`Join::report`] returns
+//! the [`Report`].
 //!
-//! These hold:
-//! - A report does not depend on the order of the rows, on repeated exposures, or on repeated events that have an id. It has the same
-//!   bits on every machine.
-//! - A unit counts for a metric only when its window is over. So each look adds new units and changes no earlier ones, as sequential
-//!   tests require.
+//! Invariants:
+//! - A report does not depend on row order, on duplicate exposures, or on duplicate events that have an ID. It is
+//!   bit-identical on every machine.
+//! - A unit counts for a metric only after its window has closed. Each look therefore adds new units and changes no
+//!   earlier ones, as sequential tests require.
 
 mod assignment;
 pub mod calibration;

@@ -1,36 +1,36 @@
 //! Planted bugs, which the simulator must find. They exist only in builds with debug assertions.
 
-/// A planted bug of experiments.
+/// A planted bug in the experiments service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// An event that is sent again counts again.
+    /// A resent event is counted again.
     RepeatsCounted,
-    /// The exposure that is read first begins a unit's window, not the earliest.
+    /// A unit's window starts at the first exposure read, instead of the earliest.
     ArrivalDecides,
-    /// A unit that was seen in two variants stays in one of them.
+    /// A unit that was exposed to two variants stays in one of them.
     MixedKept,
-    /// A unit counts before its window is over.
+    /// A unit counts before its window has closed.
     OpenWindowsCounted,
-    /// An event at the very end of a window counts.
+    /// An event exactly at the end of a window counts.
     WindowEndIncluded,
-    /// A test for one look is used at every look.
+    /// A single-look test is used at every look.
     Peeking,
-    /// The events of a ratio are taken for independent units.
+    /// The events of a ratio metric are treated as independent units.
     EventsAsUnits,
-    /// The place in a layer and the variant are drawn with the same salt.
+    /// The layer slot and the variant are hashed with the same salt.
     SaltShared,
-    /// An experiment takes slots of its layer that another one has.
+    /// An experiment takes layer slots that belong to another experiment.
     SlotsOverlap,
-    /// Exposures from flags are forgotten when the cluster does not take them at once.
+    /// Exposures from flags are dropped if the cluster does not accept them immediately.
     ExposuresDropped,
-    /// Equal events without an id in one file are taken for one.
+    /// Identical events without an ID in one file are merged.
     TwinsMerged,
-    /// A broken guardrail stops the experiment, and leaves its flag as it is.
+    /// A violated guardrail stops the experiment but leaves its flag unchanged.
     FlagLeftOn,
 }
 
 impl Mutant {
-    /// Returns true if this bug is the planted one.
+    /// Returns whether this bug is the planted one.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

@@ -1,4 +1,4 @@
-//! The report as one page of HTML, without scripts and without anything to fetch.
+//! Renders the report as a self-contained HTML page without scripts.
 
 use crate::{
     Report,
@@ -10,7 +10,7 @@ use askama::Template;
 
 const STYLE: &str = include_str!("page.css");
 
-/// The size of a plot, and the room for its labels on the left and below.
+/// The size of a plot, and the left and bottom margins for its labels.
 const WIDTH: f64 = 560.0;
 const HEIGHT: f64 = 170.0;
 const LEFT: f64 = 64.0;
@@ -28,22 +28,22 @@ struct Table {
     rows: Vec<Vec<String>>,
 }
 
-/// The parts of a plot, in its coordinates.
+/// The elements of a plot, in plot coordinates.
 struct Plot {
-    /// The latest interval, in words.
+    /// The latest confidence interval, as text.
     interval: String,
     band: String,
     effect: String,
-    /// The heights of no difference and of the latest effect.
+    /// The y coordinates of zero and of the latest effect.
     zero: f64,
     last: f64,
-    /// The labels of the vertical axis, with their heights.
+    /// The labels of the vertical axis, with their y coordinates.
     ticks: Vec<(f64, String)>,
-    /// The labels at the ends of the axis of time.
+    /// The labels at both ends of the time axis.
     dates: [String; 2],
 }
 
-/// Draws the effect and its interval over time. The first intervals can be very wide, and are cut off.
+/// Plots the effect and its confidence interval over time. Early intervals can be very wide, and are clipped.
 fn plot(metric: &MetricResult, one: &Comparison) -> Option<Plot> {
     let [first, .., last] = &one.looks[..] else {
         return None;
@@ -101,7 +101,7 @@ fn plot(metric: &MetricResult, one: &Comparison) -> Option<Plot> {
     })
 }
 
-/// Lists the numbers for analysts.
+/// Returns the detailed statistics for analysts.
 fn figures(metric: &MetricResult, one: &Comparison) -> Vec<(&'static str, String)> {
     let welch = |test: Test| format!("{}, p = {}", metric.interval(test.ci), number(test.p_value));
     let lift = |test: Test| {
@@ -250,7 +250,7 @@ impl Page<'_> {
 }
 
 impl Report {
-    /// Writes the report as a page. If the split is broken, the results are folded away below that.
+    /// Renders the report as HTML. On a sample ratio mismatch, the results are collapsed below the warning.
     pub fn html(&self) -> String {
         format!("{}\n", Page { report: self })
     }

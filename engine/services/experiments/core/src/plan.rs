@@ -1,4 +1,4 @@
-//! The plan of an experiment, as a person writes it. [`Design`](crate::Design) checks it.
+//! The experiment plan, as written by the user. [`Design`](crate::Design) validates it.
 
 use crate::{Share, Span};
 use schemars::JsonSchema;
@@ -122,7 +122,7 @@ pub struct Variant {
     pub weight: f64,
 }
 
-/// Reads a list of names, a list of objects, or an object of weights. The control comes first.
+/// Deserializes a list of names, a list of objects, or an object of weights. The control is sorted first.
 fn variants<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Variant>, D::Error> {
     const FORM: &str = r#"write ["control", "new"], {"control": 90, "new": 10} or [{"name": "old", "weight": 90}, ...]"#;
     let is_control = |name: &str| name.eq_ignore_ascii_case("control");
@@ -316,7 +316,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Returns true if a unit counts as 0 or 1.
+    /// Returns whether each unit's value is 0 or 1.
     pub(crate) fn is_binary(self) -> bool {
         matches!(self, Kind::Proportion | Kind::Retention)
     }
@@ -374,7 +374,7 @@ pub enum Direction {
 }
 
 impl Metric {
-    /// Returns the test that decides it. A guardrail is watched all the time.
+    /// Returns the test used for this metric. A guardrail is monitored continuously.
     pub(crate) fn method(&self, plan: &Plan) -> Method {
         match self.role {
             Role::Guardrail => Method::Sequential,
@@ -382,7 +382,7 @@ impl Metric {
         }
     }
 
-    /// Returns 1 if more is better, and otherwise -1.
+    /// Returns 1 if higher is better, and -1 otherwise.
     pub(crate) fn sign(&self) -> f64 {
         match self.better.unwrap_or_default() {
             Direction::Higher => 1.0,

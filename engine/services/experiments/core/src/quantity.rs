@@ -1,4 +1,4 @@
-//! Spans of time and shares, as people write them in a plan.
+//! Durations and fractions, as written in a plan.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
@@ -7,7 +7,7 @@ use std::{borrow::Cow, fmt, str::FromStr};
 
 const SECOND: i64 = 1_000_000;
 pub(crate) const DAY: i64 = 86_400 * SECOND;
-/// The units in which a span is written, from the longest: the symbol, the singular and the plural.
+/// The duration units, longest first, each with its symbol, singular and plural.
 const UNITS: [(i64, [&str; 3]); 4] = [
     (DAY, ["d", "day", "days"]),
     (3_600 * SECOND, ["h", "hour", "hours"]),
@@ -15,12 +15,12 @@ const UNITS: [(i64, [&str; 3]); 4] = [
     (SECOND, ["s", "second", "seconds"]),
 ];
 
-/// A span of time in microseconds, written as `7d` or `90 minutes`. It has whole seconds, and at most ten years.
+/// A duration in microseconds, written as `7d` or `90 minutes`. It is a whole number of seconds, and at most ten years.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub i64);
 
 impl Span {
-    /// Returns the number and the words of the longest unit that fits. Weeks are told as days.
+    /// Returns the count and the names of the longest unit that divides the duration. Weeks are expressed as days.
     fn whole(self) -> (i64, [&'static str; 3]) {
         let fits = UNITS.into_iter().find(|(size, _)| self.0 % size == 0);
         let (size, words) = fits.unwrap_or(UNITS[3]);
@@ -78,7 +78,7 @@ impl JsonSchema for Span {
     }
 }
 
-/// A share, written as `0.05` or `"5%"`. A bare number above 1 is refused, since it may mean percent.
+/// A fraction, written as `0.05` or `"5%"`. A bare number above 1 is rejected, because it may be meant as a percentage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd, Serialize)]
 pub struct Share(pub f64);
 

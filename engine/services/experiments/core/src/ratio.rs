@@ -1,11 +1,12 @@
-//! The sums behind a ratio, and whether they are enough for a test.
+//! The sums of a ratio metric, and whether they are sufficient for a test.
 //!
 //! A ratio is a mean weighted by its denominators. Units without one add no information, however many there are.
 
 use crate::compare::LEAST_UNITS;
 use holdfast_statistics::Comoments;
 
-/// The minimum effective sample size. Below it, one unit can hold half of the denominator, and hides its own variance.
+/// The minimum effective sample size. Below it, one unit can account for half of the denominator, which masks its own
+/// variance.
 const MIN_EFFECTIVE_SIZE: u64 = 5;
 
 /// The numerators and denominators of units or clusters.
@@ -36,7 +37,7 @@ impl Sums {
         (sum * sum / squares).round() as u64
     }
 
-    /// Returns true if the number of pairs overstates the evidence so much that no test is valid.
+    /// Returns whether the number of pairs overstates the evidence so much that no test is valid.
     pub fn is_sparse(&self) -> bool {
         let count = self.moments.count();
         self.contributors < count.min(LEAST_UNITS)

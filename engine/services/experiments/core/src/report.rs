@@ -1,4 +1,4 @@
-//! The report of an experiment. [`Report::text`] and [`Report::html`] write it for people.
+//! The experiment report. [`Report::text`] and [`Report::html`] render it in human-readable form.
 
 use crate::{
     Sizing,

@@ -1,4 +1,4 @@
-//! The estimates of a metric in each arm, look after look.
+//! The estimates of a metric for each arm at each look (interim analysis).
 
 use crate::{
     Horizon, Join, Mutant,
@@ -9,9 +9,9 @@ use crate::{
 use holdfast_planted::planted;
 use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
 
-/// The most looks. A longer experiment keeps every second one, or every fourth.
+/// The maximum number of looks. A longer experiment keeps every second or every fourth look.
 const MAX_LOOKS: i64 = 400;
-/// The most steps for the looks of a metric that is worked out anew at each.
+/// The maximum total work for a metric that is recomputed at each look.
 const MAX_WORK: usize = 200_000_000;
 
 /// The times of the looks.
@@ -19,9 +19,9 @@ const MAX_WORK: usize = 200_000_000;
 pub(crate) struct Schedule {
     pub origin: i64,
     pub every: i64,
-    /// The time of the last one.
+    /// The time of the last look.
     pub last: i64,
-    /// True if the last one is the planned end.
+    /// Whether the last look is the planned end.
     pub is_complete: bool,
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct Cell {
     pub plain_variance: f64,
     /// The effective sample size of a ratio, which can be far below the count of its estimate.
     pub effective_size: Option<u64>,
-    /// True if so few units contribute to the estimate that no test may use it.
+    /// Whether too few units contribute to the estimate for any test to use it.
     pub is_sparse: bool,
     /// The exact interval of a quantile of independent values.
     pub exact: Option<[f64; 2]>,
@@ -113,7 +113,7 @@ impl Look {
         self.cells.iter().map(|cell| cell.units).sum()
     }
 
-    /// Returns true if the metric is 0 for every unit, as when its event is never sent.
+    /// Returns whether the metric is 0 for every unit, as when its event is never sent.
     pub fn is_all_zero(&self) -> bool {
         let mut estimates = self.cells.iter().flat_map(|cell| cell.estimate);
         estimates.all(|estimate| estimate.level == 0.0 && estimate.variance == 0.0)
@@ -124,7 +124,7 @@ pub(crate) struct Series {
     pub schedule: Schedule,
     /// The looks that have units.
     pub looks: Vec<Look>,
-    /// The arms with all their units, also those whose window is open.
+    /// The interim values of each arm over all units, including those whose window is open.
     pub so_far: Vec<Cell>,
 }
 
@@ -134,7 +134,7 @@ struct Reading<'a> {
     inputs: (usize, Option<usize>),
     window: i64,
     schedule: Schedule,
-    /// The number of looks. The step after the last has the units whose window is open.
+    /// The number of looks. The step after the last look holds the units whose window is open.
     open: usize,
 }
 
@@ -167,7 +167,7 @@ impl Series {
 }
 
 impl Reading<'_> {
-    /// Returns the first step that has a unit.
+    /// Returns the first step that includes a unit.
     fn step(&self, unit: &Unit) -> usize {
         let over = unit.time
             + if planted!(self.join.design.mutant, OpenWindowsCounted) {
@@ -181,13 +181,13 @@ impl Reading<'_> {
         }
     }
 
-    /// Returns the steps to take if each costs so much. The last look is among them.
+    /// Returns the steps to evaluate, given the cost of each. The last look is always included.
     fn steps(&self, cost: usize) -> impl Iterator<Item = usize> {
         let stride = (cost * self.open / MAX_WORK + 1).next_power_of_two();
         (0..=self.open).filter(move |step| (step + 1) % stride == 0 || step + 1 >= self.open)
     }
 
-    /// Returns the value of a unit, and its denominator or its value before.
+    /// Returns the value of a unit, and its denominator or pre-exposure value.
     fn pair(&self, unit: usize) -> (f64, Option<f64>) {
         let most = if self.metric.kind.is_binary() {
             1.0
@@ -254,7 +254,7 @@ impl Reading<'_> {
         looks.collect()
     }
 
-    /// A metric of clusters is a ratio of their totals: over their units, or over the denominator.
+    /// Computes a clustered metric as a ratio of cluster totals, divided by the unit count or by the denominator.
     fn of_clusters(&self) -> Vec<Look> {
         let (units, arms) = (&self.join.units, self.join.design.arms.len());
         let mut order: Vec<(u32, u32)> = units
@@ -290,7 +290,8 @@ impl Reading<'_> {
         looks.collect()
     }
 
-    /// The values of one unit or cluster are not independent, so its variance comes from their shares below the quantile.
+    /// Computes a quantile metric. Values within a unit or cluster are correlated, so the variance is derived from each
+    /// group's fraction of values below the quantile.
     fn of_quantile(&self, share: f64) -> Vec<Look> {
         let (units, arms) = (&self.join.units, self.join.design.arms.len());
         let is_clustered = self.join.design.plan.cluster.is_some();
@@ -298,7 +299,7 @@ impl Reading<'_> {
         units
             .iter()
             .for_each(|unit| counts[usize::from(unit.arm)][self.step(unit)] += 1);
-        // Groups get dense numbers, so that a look costs nothing for units without values.
+        // Groups are numbered densely, so that units without values add no cost to a look.
         let mut numbers = vec![
             u32::MAX;
             if is_clustered {
@@ -362,7 +363,7 @@ impl Reading<'_> {
     }
 }
 
-/// Estimates a quantile that lies deep within a run of equal values. Its interval reaches halfway to the next other value.
+/// Estimates a quantile that lies well inside a run of ties. Its interval extends halfway to the next distinct value.
 fn tied(sorted: &[f64], share: f64, groups: u64) -> Option<Estimate> {
     let reach = 2.0 * (share * (1.0 - share) / groups as f64).sqrt();
     let at = |share: f64| {

@@ -1,4 +1,4 @@
-//! Works out before the start how many units and days an experiment needs.
+//! Sample size planning: the number of units and days that an experiment needs.
 
 use crate::{
     Design,
@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 
-/// The exponent with which a group-sequential test spends its alpha.
+/// The exponent of the alpha-spending function of a group-sequential test.
 pub(crate) const SPENDING: f64 = 2.0;
 
 /// The sample size of an experiment.
@@ -75,7 +75,7 @@ fn standardised(
         }
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
-            // Uneven variants are tested with the larger of Welch's variance and the pooled one.
+            // Unequally allocated variants are tested with the larger of Welch's variance and the pooled variance.
             let (one, two) = (baseline * (1.0 - baseline), changed * (1.0 - changed));
             let most = control.max(other) / (control + other);
             (most * one.max(two) + (1.0 - most) * one.min(two)).sqrt()
@@ -94,7 +94,8 @@ fn standardised(
     Ok(Some(change / deviation))
 }
 
-/// Returns the factor by which a group-sequential test needs more units than one look, if only its last look counted.
+/// Returns the sample size inflation factor of a group-sequential test over a single look, assuming that only its last
+/// look counts.
 fn inflation(alpha: f64, power: f64) -> f64 {
     let fractions: Vec<f64> = (1..=20).map(|look| f64::from(look) / 20.0).collect();
     let spent: Vec<f64> = fractions
@@ -109,7 +110,7 @@ fn inflation(alpha: f64, power: f64) -> f64 {
     ratio * ratio
 }
 
-/// Returns the shares of all units on the two sides of the comparison that has the fewest.
+/// Returns the fractions of all units on the two sides of the comparison with the fewest units.
 fn sides(design: &Design) -> (f64, f64) {
     let pairs = design.factors.iter().flat_map(|factor| {
         let total: f64 = factor.variants.iter().map(|level| level.weight).sum();
@@ -123,10 +124,10 @@ fn sides(design: &Design) -> (f64, f64) {
 }
 
 impl Sizing {
-    /// Works out the size of a design.
+    /// Computes the sample size of a design.
     ///
     /// # Errors
-    /// The metric whose figures are incomplete, and the reason.
+    /// Returns the metric whose planning parameters are incomplete, and the reason.
     pub fn of(design: &Design) -> Result<Sizing, String> {
         let plan = &design.plan;
         let kept = 1.0 - plan.holdout.as_ref().map_or(0.0, |holdout| holdout.share.0);
@@ -186,7 +187,7 @@ impl Sizing {
         })
     }
 
-    /// Writes it for people.
+    /// Formats the sample size as human-readable text.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for need in &self.needs {

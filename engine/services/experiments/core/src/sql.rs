@@ -1,4 +1,4 @@
-//! Queries of the two tables: those that feed an analysis, and those that repeat it in another engine.
+//! SQL queries over the two tables: those that feed an analysis, and those that reproduce it in another engine.
 
 use crate::{
     Design, Horizon, Join,
@@ -59,7 +59,7 @@ impl Design {
     }
 }
 
-/// Returns the condition that an event counts for a measure.
+/// Returns the predicate that selects the events of a measure.
 fn counts(design: &Design, measure: &Measure) -> String {
     let bound = |micros: i64| match micros / 1_000_000 {
         0 => "u.exposed_at".to_owned(),
@@ -77,7 +77,8 @@ fn counts(design: &Design, measure: &Measure) -> String {
     )
 }
 
-/// Returns the part of a query that finds the units whose window is over at a look, and each event once.
+/// Returns the common table expressions that select the units whose window has closed at a look, and deduplicate the
+/// events.
 fn common(join: &Join, window: i64, measures: &[&Measure], look: i64) -> String {
     let (design, plan) = (&join.design, &join.design.plan);
     let mut range = format!(
@@ -122,7 +123,7 @@ fn common(join: &Join, window: i64, measures: &[&Measure], look: i64) -> String 
     )
 }
 
-/// Returns a query that gives a metric at a look: for each variant its value, and the sums from which its variance follows.
+/// Returns a query that computes a metric at a look: for each variant, its value and the sums needed for its variance.
 pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
     let design = &join.design;
     let (metric, (y, x)) = (&design.plan.metrics[place], design.inputs[place]);

@@ -1,4 +1,4 @@
-//! Numbers and readings in words, and the report for a terminal.
+//! Formats numbers, comparison results, and the terminal report.
 
 use crate::{
     Design, Join, Report, Span,
@@ -8,7 +8,7 @@ use crate::{
 };
 use std::fmt::Write;
 
-/// Writes a whole number with commas.
+/// Formats an integer with thousands separators.
 pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();
     let groups = digits
@@ -19,7 +19,7 @@ pub(crate) fn count(number: u64) -> String {
     groups.collect::<Vec<_>>().join(",")
 }
 
-/// Writes a number with three digits that matter, or with all before the point.
+/// Formats a number with three significant digits, or with all its integer digits.
 pub(crate) fn number(value: f64) -> String {
     let size = value.abs();
     match [100.0, 10.0, 1.0, 0.1, 0.01, 0.001]
@@ -49,7 +49,7 @@ pub(crate) fn percent(share: f64) -> String {
     }
 }
 
-/// Writes a time to the second.
+/// Formats a time with one-second precision.
 pub(crate) fn moment(micros: i64) -> String {
     let time = holdfast_events::format_time(micros - micros.rem_euclid(1_000_000));
     format!("{} UTC", time.trim_end_matches('Z').replace('T', " "))
@@ -67,7 +67,7 @@ impl MetricResult {
         )
     }
 
-    /// Returns the factor with which differences are shown, and their unit.
+    /// Returns the scale factor and the unit for displaying differences.
     pub(crate) fn scale(&self) -> (f64, &'static str) {
         if self.kind.is_binary() {
             (100.0, " points")
@@ -85,13 +85,13 @@ impl MetricResult {
         )
     }
 
-    /// Returns true if some units have an open window, and none has one that is over.
+    /// Returns whether no unit's window has closed yet.
     pub(crate) fn is_waiting(&self) -> bool {
         self.variants.iter().all(|variant| variant.units == 0)
     }
 }
 
-/// Says how a metric has changed, as the rest of a sentence that begins with its name.
+/// Describes the change in a metric, as the rest of a sentence that begins with the metric's name.
 pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
     let ((factor, unit), effect) = (metric.scale(), one.absolute.map_or(0.0, |test| test.effect));
     let size = one.relative.map_or_else(
@@ -104,7 +104,7 @@ pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
     )
 }
 
-/// Defines a metric in words.
+/// Returns a human-readable definition of a metric.
 pub(crate) fn about(design: &Design, metric: &Metric) -> String {
     let event = metric.event.as_deref().unwrap_or_default();
     let term = |term: &Option<Term>| match term {
@@ -149,7 +149,7 @@ pub(crate) fn about(design: &Design, metric: &Metric) -> String {
         }
 }
 
-/// Says why a comparison has no result.
+/// Explains why a comparison has no result.
 fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Comparison) -> String {
     let plan = &join.design.plan;
     let noun = if plan.cluster.is_some() {
@@ -193,7 +193,7 @@ fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Com
         }
 }
 
-/// Says what a comparison has found, and how sure that is.
+/// Describes the outcome of a comparison and its uncertainty.
 pub(crate) fn reading(
     join: &Join,
     metric: &Metric,
@@ -230,7 +230,7 @@ pub(crate) fn reading(
 }
 
 impl Report {
-    /// Writes the report for a terminal. The split comes first.
+    /// Formats the report for a terminal. The sample ratio check comes first.
     pub fn text(&self) -> String {
         let mut text = format!("{}\n{}\n", self.experiment, self.split.words);
         let units = self
@@ -297,7 +297,7 @@ impl Report {
         text
     }
 
-    /// Writes the query of each metric.
+    /// Returns the SQL queries of all metrics.
     pub fn sql(&self) -> String {
         let queries = self
             .metrics

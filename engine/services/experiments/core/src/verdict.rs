@@ -1,4 +1,4 @@
-//! Puts a report together: the check of the split, doubts about the data, and the advice.
+//! Assembles a report: the sample ratio check, data quality warnings, and the recommendation.
 
 use crate::{
     Horizon, Join, Report, Sizing,
@@ -11,11 +11,11 @@ use crate::{
 use holdfast_events::format_time;
 use holdfast_statistics::sample_ratio_p;
 
-/// The p-value below which a split is broken.
+/// The p-value below which a sample ratio mismatch is reported.
 const BROKEN_SPLIT: f64 = 0.001;
-/// The share of units in several variants above which a report warns.
+/// The fraction of units in several variants above which a report warns.
 const MANY_MIXED: f64 = 0.01;
-/// The share above which the split is broken.
+/// The fraction of such units above which the sample ratio check fails.
 const TOO_MANY_MIXED: f64 = 0.2;
 
 impl Join {
@@ -237,7 +237,8 @@ impl Join {
         warnings
     }
 
-    /// Returns the variant that is best by the first primary metric in which it wins, with the sentence that says so.
+    /// Returns the best variant by the first primary metric in which it wins, with a sentence that describes the
+    /// result.
     fn winner(&self, primary: &[&MetricResult]) -> Option<(String, String)> {
         let (design, contrasts) = (&self.design, contrasts(&self.design, Role::Primary));
         let (mut levels, mut reasons) = (vec![0; design.factors.len()], Vec::new());
@@ -348,7 +349,8 @@ impl Join {
         matches!(self.horizon, Horizon::Stopped(_)) || metrics.iter().all(is_done)
     }
 
-    /// Advises when the main effects are averages that may hold for no combination.
+    /// Returns the recommendation for interacting factors, whose main effects are averages that may apply to no
+    /// combination.
     fn with_interaction(
         &self,
         metric: &MetricResult,
@@ -388,7 +390,7 @@ impl Join {
         )
     }
 
-    /// Advises to ship, unless a guardrail has not judged the variant yet.
+    /// Recommends shipping, unless a guardrail has no result for the variant yet.
     fn with_winner(
         &self,
         variant: &str,
@@ -436,7 +438,7 @@ impl Join {
         )
     }
 
-    /// Advises when no variant has won or lost.
+    /// Returns the recommendation when no variant has won or lost.
     fn without_winner(
         &self,
         metrics: &[MetricResult],
@@ -522,7 +524,7 @@ fn comparisons(metrics: &[MetricResult]) -> impl Iterator<Item = (&MetricResult,
         .flat_map(|metric| metric.comparisons.iter().map(move |one| (metric, one)))
 }
 
-/// Returns the first comparison with a status among the metrics that decide.
+/// Returns the first comparison with this status among the non-secondary metrics.
 fn first_with(metrics: &[MetricResult], status: Status) -> Option<(&MetricResult, &Comparison)> {
     comparisons(metrics)
         .find(|(metric, one)| one.status == status && metric.role != Role::Secondary)

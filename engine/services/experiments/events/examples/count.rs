@@ -1,4 +1,4 @@
-//! Counts the events on standard input, as a measure of the reader's speed.
+//! Counts the events on standard input, to benchmark the reader.
 
 use holdfast_events::{Fault, Kind, Options, read};
 

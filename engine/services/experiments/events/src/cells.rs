@@ -1,8 +1,8 @@
-//! Cells with texts: words for a missing cell, and ids that other programs have changed.
+//! Text cells: null markers, and IDs that other programs have altered.
 
-/// The largest size of a text, in bytes.
+/// The maximum length of a text cell, in bytes.
 const MAX_TEXT: usize = 512;
-/// A message quotes so many characters of a cell.
+/// The maximum number of characters of a cell quoted in a message.
 const MAX_QUOTED: usize = 60;
 
 const MISSING: [&str; 13] = [
@@ -21,18 +21,18 @@ const MISSING: [&str; 13] = [
     "-",
 ];
 
-/// Returns true for an empty cell, and for the words that programs write in its place.
+/// Returns whether a cell is empty or is a null marker.
 pub fn is_missing(cell: &str) -> bool {
     cell.is_empty() || MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell))
 }
 
-/// Returns true if a variant or an event is missing. `none` and `NA` are likely names.
+/// Returns whether a variant or event name is missing. `none` and `NA` are accepted, because they are plausible names.
 #[inline]
 pub fn is_missing_name(cell: &str) -> bool {
     is_missing(cell) && !cell.eq_ignore_ascii_case("none") && !cell.eq_ignore_ascii_case("na")
 }
 
-/// Returns true for printable ASCII of an allowed size that is surely no word for a missing cell and no changed id.
+/// Returns whether a cell is printable ASCII of an allowed length that cannot be a null marker or an altered ID.
 #[inline(always)]
 pub fn is_plain(cell: &str) -> bool {
     let bytes = cell.as_bytes();
@@ -46,7 +46,7 @@ pub fn is_plain(cell: &str) -> bool {
     !is_doubtful && is_printable(bytes)
 }
 
-/// Returns true for printable ASCII. It checks eight bytes at a time, in words that may overlap.
+/// Returns whether all bytes are printable ASCII. Checks eight bytes at a time, in words that may overlap.
 #[inline(always)]
 fn is_printable(bytes: &[u8]) -> bool {
     const ONES: u64 = u64::from_ne_bytes([1; 8]);
@@ -64,7 +64,7 @@ fn is_printable(bytes: &[u8]) -> bool {
     }
 }
 
-/// Checks the size and the characters of a text.
+/// Validates the length and the characters of a text cell.
 pub fn text(cell: &str) -> Result<&str, String> {
     if cell.len() > MAX_TEXT {
         return Err(format!("{} is longer than {MAX_TEXT} bytes", quote(cell)));
@@ -75,7 +75,7 @@ pub fn text(cell: &str) -> Result<&str, String> {
     Ok(cell)
 }
 
-/// Reads an id, which a program may have taken for a number. Returns `None` if it is missing.
+/// Parses an ID, which another program may have treated as a number. Returns `None` if it is missing.
 pub fn id(cell: &str) -> Result<Option<&str>, String> {
     // Exports for Excel write `="007"` to keep the digits.
     let guarded = cell
@@ -121,7 +121,7 @@ pub fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Shortens a text and escapes its control characters, for a message.
+/// Truncates a cell and escapes its control characters, for a message.
 pub fn shorten(cell: &str) -> String {
     let mut shown = String::new();
     for (count, c) in cell.chars().enumerate() {

@@ -1,4 +1,4 @@
-//! The meaning of a file's columns.
+//! Maps a file's columns to fields.
 
 use crate::{
     Kind, Options,
@@ -23,11 +23,11 @@ pub const SETTABLE: [&str; 8] = [
     "id",
 ];
 
-/// A thing that a column may hold.
+/// A field that a column can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
     Time,
-    /// The date beside a column with the time of day.
+    /// The date, if the time of day is in a separate column.
     Date,
     Unit,
     /// The variant or the event.
@@ -43,7 +43,7 @@ pub enum Field {
 pub const FIELDS: usize = 9;
 
 impl Field {
-    /// Returns the word for this field in messages and options.
+    /// Returns the name of this field in messages and options.
     pub fn word(self, kind: Kind) -> &'static str {
         match (self, kind) {
             (Field::Time, _) => "time",
@@ -68,7 +68,7 @@ impl Field {
     }
 }
 
-// Each list has the best name first.
+// Each list is in order of preference.
 const TIMES: &str = "timestamp|event_timestamp|event_time|exposure_timestamp|exposure_time|exposed_at|first_exposure|first_exposed_at|\
     assigned_at|assignment_time|occurred_at|datetime|event_datetime|date_and_time|ts|event_ts|zeitstempel|zeitpunkt|datum_uhrzeit|\
     datum_zeit|horodatage|date_heure|date_et_heure|marca_de_tiempo|marca_temporal|fecha_hora|fecha_y_hora|time|time_of_day|uhrzeit|zeit|\
@@ -93,7 +93,7 @@ const CURRENCIES: &str = "currency|currency_code|währung|devise|moneda|divisa";
 const EXPERIMENTS: &str = "experiment_key|experiment_id|experiment_name|experiment|test_key|test_id|test_name|expérience|experimento";
 const CLUSTERS: &str = "cluster_id|cluster_key|cluster|grappe|conglomerado";
 
-/// The objects of JSON, and prefixes of flattened columns, whose members count as the row's own.
+/// The JSON objects, and prefixes of flattened columns, whose members are treated as top-level columns.
 const CONTAINERS: [&str; 7] = [
     "properties",
     "eventproperties",
@@ -103,13 +103,13 @@ const CONTAINERS: [&str; 7] = [
     "data",
     "payload",
 ];
-/// The names that mean something else within such an object, such as the id of a product.
+/// Names that have a different meaning inside such an object, such as a product ID.
 const VAGUE: [&str; 5] = ["id", "uuid", "name", "type", "action"];
-/// The units that may end the name of a column with times.
+/// The unit suffixes allowed in the name of a time column.
 const TIME_UNITS: [&str; 11] = [
     "s", "sec", "seconds", "ms", "millis", "us", "micros", "ns", "nanos", "iso", "unix",
 ];
-/// The ranks of the members of such an object begin here.
+/// The rank offset for members of a nested object.
 const INNER_RANK: usize = 1_000;
 
 fn vocabulary(kind: Kind) -> &'static Vocabulary<Field> {
@@ -165,7 +165,7 @@ fn meaning(kind: Kind, name: &str) -> Option<(Field, usize)> {
     })
 }
 
-/// Divides `Time (UTC)`, `time_utc`, `timeUtc` or `Revenue €` into the name and the rest.
+/// Splits `Time (UTC)`, `time_utc`, `timeUtc` or `Revenue €` into the name and the suffix.
 fn split_suffix(name: &str) -> Option<(&str, &str)> {
     match split_brackets(name) {
         (_, "") => name
@@ -183,14 +183,14 @@ pub struct Layout {
     columns: [Option<usize>; FIELDS],
     /// The fields and their columns.
     pub used: Vec<(Field, usize)>,
-    /// The fields whose columns the options name.
+    /// The fields whose columns are set in the options.
     pub chosen: Vec<Field>,
-    /// The columns that fit a field less well than the one that was chosen.
+    /// The columns that match a field but rank below the chosen column.
     pub alternatives: Vec<(Field, usize)>,
-    /// Further columns with the very name of a field's column. Their cells must agree with its cells.
+    /// Additional columns with the same name as a field's column. Their cells must match that column's.
     pub twins: Vec<(Field, usize)>,
     pub zone: HeaderZone,
-    /// The currency that the header of the values names, or nothing.
+    /// The currency named in the value column's header, or an empty string.
     pub currency: String,
     pub notes: Vec<String>,
 }
@@ -237,7 +237,7 @@ impl Layout {
         layout
     }
 
-    /// Takes the columns that the options name.
+    /// Assigns the columns that are set in the options.
     fn follow(&mut self, options: &Options) {
         for &field in Field::all_of(self.kind) {
             let word = field.word(self.kind);
@@ -267,7 +267,7 @@ impl Layout {
         }
     }
 
-    /// Takes the best free column for a field that has none.
+    /// Assigns the best unused column to a field that has none.
     fn guess(&mut self, field: Field, meanings: &[Option<(Field, usize)>]) {
         if self.column(field).is_some() {
             return;
@@ -316,12 +316,12 @@ impl Layout {
         }
     }
 
-    /// Reads the zone and the currency that follow the names of columns.
+    /// Parses the time zone and currency suffixes of column names.
     fn read_suffixes(&mut self) {
         let suffix =
             |field| split_suffix(&self.names[self.column(field)?]).map(|(_, suffix)| suffix);
         let zones = [Field::Time, Field::Date].into_iter().filter_map(suffix);
-        // A name such as `exposed_AT` ends in no zone.
+        // The suffix of a name such as `exposed_AT` is not a time zone.
         let mut zones = zones
             .filter(|suffix| !suffix.eq_ignore_ascii_case("at"))
             .map(HeaderZone::of);
@@ -331,7 +331,7 @@ impl Layout {
             .map(str::to_owned);
         self.zone = zone.unwrap_or(HeaderZone::None);
         if let Some(currency) = currency {
-            // The values are converted, so a column with currencies tells only the original ones.
+            // The values are already converted, so a currency column holds only the original currencies.
             self.columns[Field::Currency as usize] = None;
             self.currency = currency;
         }
@@ -352,14 +352,14 @@ impl Layout {
             .map(|column| shorten(&self.names[column]))
     }
 
-    /// Returns the first field that every row needs and that has no column.
+    /// Returns the first required field that has no column.
     pub fn missing(&self) -> Option<Field> {
         [Field::Time, Field::Unit, Field::Name]
             .into_iter()
             .find(|field| self.column(*field).is_none())
     }
 
-    /// Returns a note if events have no values, although a column that is not read may hold them.
+    /// Returns a note if events have no value column, but an unused column might hold the values.
     pub fn note_on_values(&self) -> Option<String> {
         let is_unread = |column: &usize| {
             !self.columns.contains(&Some(*column)) && !self.names[*column].is_empty()

@@ -1,4 +1,4 @@
-//! Records in CSV.
+//! CSV record scanner.
 
 mod header;
 
@@ -22,11 +22,11 @@ const OPEN_QUOTE: &str =
 pub struct Csv<'a> {
     options: &'a Options,
     header: Header,
-    /// The lines above the first header, which exports that were joined repeat.
+    /// The title lines above the first header, which recur in concatenated exports.
     titles: Vec<String>,
     separators: Separators,
     line: u64,
-    /// The least number of empty cells by which the rows are wider than the header, if a row has shown it.
+    /// The minimum number of trailing empty cells by which rows exceed the header, if known.
     padding: Option<usize>,
     is_announced: bool,
 }
@@ -75,7 +75,7 @@ impl<'a> Csv<'a> {
         }
     }
 
-    /// Hands a record to the sink.
+    /// Passes a record to the sink.
     #[inline]
     fn take(&mut self, cells: &[Cell<'_>], sink: &mut impl Sink) -> Result<(), Fault> {
         match cells.len() > self.header.named {
@@ -116,7 +116,8 @@ impl<'a> Csv<'a> {
         sink.take(&record)
     }
 
-    /// Checks a record with more cells than the header has names. It may end in separators, or have a cell that one has cut in two.
+    /// Checks a record with more cells than the header has names. It may have trailing separators, or a cell split by
+    /// an unquoted separator.
     fn check_width(&mut self, cells: &[Cell<'_>]) -> Result<(), Fault> {
         let (layout, separator) = (&self.header.layout, self.header.separator);
         let width = layout.names().len();
@@ -149,7 +150,8 @@ impl<'a> Csv<'a> {
         Ok(())
     }
 
-    /// Returns true if a record has several cells and its time begins with a digit, which sets it apart from titles and headers.
+    /// Returns whether a record has several cells and its time begins with a digit, which distinguishes it from titles
+    /// and headers.
     fn has_time(&self, cells: &[Cell<'_>]) -> bool {
         let time = self
             .header
@@ -160,7 +162,8 @@ impl<'a> Csv<'a> {
             && time.is_some_and(|cell| cell.text.starts_with(|c: char| c.is_ascii_digit()))
     }
 
-    /// Deals with a record that is no row: an empty line, a comment, a further title or header, or else a fault.
+    /// Handles a record that is not a data row: an empty line, a comment, or another title or header. Anything else is
+    /// an error.
     #[cold]
     fn other(&mut self, text: &str, fault: Fault, sink: &mut impl Sink) -> Result<(), Fault> {
         let line = trim(text);
@@ -184,7 +187,7 @@ impl<'a> Csv<'a> {
                 self.announce(sink);
                 Ok(())
             }
-            // The columns of the rows below it are unknown.
+            // The columns of the rows below this header are unknown.
             Some((header, _))
                 if header.layout.used.len() >= 2 && header.layout.column(Field::Time).is_some() =>
             {

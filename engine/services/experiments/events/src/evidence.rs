@@ -1,9 +1,9 @@
-//! A choice between two readings that holds for a whole file.
+//! A choice between two interpretations that applies to a whole file.
 
-/// The choice between two readings, as an option or the cells have made it.
+/// A choice between two interpretations, set by an option or inferred from cells.
 pub struct Evidence<T> {
     choice: Option<T>,
-    /// The line that proved the choice, unless an option made it.
+    /// The line from which the choice was inferred, unless an option set it.
     line: Option<u64>,
     is_disputed: bool,
 }
@@ -17,7 +17,7 @@ impl<T: Copy + PartialEq> Evidence<T> {
         }
     }
 
-    /// Records a cell that has only one reading. If it contradicts the choice, the error names the source of the choice.
+    /// Records an unambiguous cell. If it contradicts the choice, the error names the source of the choice.
     #[inline]
     pub fn prove(&mut self, reading: T, line: u64, option: &str) -> Result<(), String> {
         match (self.choice, self.line) {
@@ -36,17 +36,17 @@ impl<T: Copy + PartialEq> Evidence<T> {
         }
     }
 
-    /// Returns the reading for an ambiguous cell. There is none if cells contradict each other.
+    /// Returns the interpretation for an ambiguous cell, or `None` if cells contradict each other.
     pub fn choice(&self) -> Option<T> {
         self.choice.filter(|_| !self.is_disputed)
     }
 
-    /// Returns true if neither an option nor a cell has made the choice.
+    /// Returns whether neither an option nor a cell has determined the choice.
     pub fn is_open(&self) -> bool {
         self.choice.is_none()
     }
 
-    /// Returns the choice and its line, if a cell made it.
+    /// Returns the choice and its line, if it was inferred from a cell.
     pub fn proof(&self) -> Option<(T, u64)> {
         self.choice.zip(self.line)
     }

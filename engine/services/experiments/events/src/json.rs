@@ -1,4 +1,4 @@
-//! Records in JSON: lines, arrays, and arrays within an object.
+//! JSON record scanner: JSON lines, arrays, and arrays within an object.
 
 mod cursor;
 
@@ -13,14 +13,14 @@ use holdfast_money::text::key;
 use holdfast_tabular::{Ending, Mark, line_breaks, trim};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The layouts are forgotten when their keys take more bytes.
+/// The layout cache is cleared when its keys exceed this many bytes.
 const MAX_REMEMBERED: usize = 256 << 10;
-/// The largest size of the keys of a row, each with the key of the object around it.
+/// The maximum total size of a row's keys, each prefixed with the key of its enclosing object.
 const MAX_KEYS: usize = 2 * MAX_ROW;
 
 const CUT_OFF: &str = "unexpected end of JSON: the file is truncated";
 
-/// Returns true if a text begins with an object, or with an array of them.
+/// Returns whether the text begins with an object or an array of objects.
 pub fn is_json(text: &str) -> bool {
     let mut cursor = Cursor { text, at: 0 };
     match cursor.peek() {
@@ -30,18 +30,18 @@ pub fn is_json(text: &str) -> bool {
     }
 }
 
-/// The surroundings of the next token.
+/// The parser state before the next token.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Top,
     InArray,
-    /// It is in the list of rows that an object holds.
+    /// Inside the list of rows of a wrapper object.
     InList,
-    /// It is in that object, after the list.
+    /// Inside the wrapper object, after the list.
     AfterList,
 }
 
-/// The outcome of one step through the text.
+/// The outcome of one parser step.
 enum Step {
     Row,
     NoObject,
@@ -56,12 +56,13 @@ pub struct Json<'a> {
     options: &'a Options,
     state: State,
     line: u64,
-    /// The layouts by the keys of their rows.
+    /// The cached layouts, indexed by the keys of their rows.
     layouts: BTreeMap<String, Layout>,
     remembered: usize,
-    /// The keys that lost to a better one as the unit or the name of some row, each with that one. They never stand in for it.
+    /// Maps each key that was outranked as the unit or name of some row to the preferred key. It is never used as a
+    /// fallback for that key.
     outranked: BTreeMap<String, String>,
-    /// The fields whose keys the options name and some row has. No other key stands in for them.
+    /// The fields whose keys are set in the options and occur in some row. No other key is used as a fallback for them.
     is_chosen: [bool; FIELDS],
     /// The keys from which units were read.
     unit_keys: BTreeSet<String>,
@@ -111,7 +112,7 @@ impl<'a> Json<'a> {
         })
     }
 
-    /// Hands an object to the sink.
+    /// Passes an object to the sink.
     fn take(&mut self, members: &[Member<'_>], sink: &mut impl Sink) -> Result<(), Fault> {
         self.keys.clear();
         for member in members {
@@ -206,7 +207,7 @@ impl<'a> Json<'a> {
         self.layouts.insert(self.keys.clone(), layout);
     }
 
-    /// Records the keys that must not stand in for the unit or the name of this layout.
+    /// Records the keys that must not be used as a fallback for the unit or the name of this layout.
     fn rank(&mut self, layout: &Layout) {
         for field in &layout.chosen {
             self.is_chosen[*field as usize] = true;
@@ -228,7 +229,7 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Deals with text that is no JSON at `at`. Returns the length of the broken line, if the reading may go on after it.
+    /// Handles invalid JSON at `at`. Returns the length of the malformed line, if reading can continue after it.
     fn pass_broken(&self, text: &str, at: usize, sink: &mut impl Sink) -> Result<usize, Fault> {
         let length = text.find(['\n', '\r']).unwrap_or(text.len());
         let further_lines = line_breaks(&text.as_bytes()[..at]);

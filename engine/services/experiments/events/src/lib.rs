@@ -1,25 +1,29 @@
-//! Reads files of exposures and events as people export them.
+//! Reads exported files of exposures and events.
 //!
-//! [`read`] streams a file of any size in constant memory. It reads a row right, or refuses it with its line and the reason. The notes
-//! of the [`Summary`] tell of its guesses.
+//! [`read`] streams a file of any size in constant memory. Each row is either parsed correctly or rejected with its
+//! line number and the reason. The notes of the [`Summary`] list the assumptions made.
 //!
-//! - **Formats.** CSV with `,`, `;`, tab or `|`; xlsx; JSON lines; a JSON array, alone or under `events`, `exposures` or `batch`.
-//!   [`holdfast_tabular`] unpacks and decodes the file. Titles and empty rows are passed over, and a further header sets the
-//!   columns anew. A row with more cells than the header is refused.
-//! - **Columns.** [`Options::columns`] decides first, then a ranked list of the usual names. `id` is the unit if no other column is. A
-//!   member of an inner JSON object has a name such as `properties.value`.
-//! - **Times.** A zone in the cell comes first, then one in the header, then [`Options::time_zone`], then UTC. A local time that occurs
-//!   twice is the earlier one, and one that the clocks skip has the offset before the change. The size of a number tells whether it counts
-//!   a spreadsheet's days, or seconds, milliseconds, microseconds or nanoseconds since 1970. Years are from 1990 to 2200.
-//! - **Day and month, point and comma.** The options decide, or else the cells in the first 4 MiB that have only one reading. A cell that
-//!   stays ambiguous or contradicts them is refused. Without such evidence `02.03.2026` begins with the day, and `1.234` has a decimal
-//!   point, except between semicolons. All values of a file have one currency.
-//! - **Missing cells.** An empty cell and words such as `NULL`, `\N` or `NaN` refuse the row as its time, unit or name, and are `None`
-//!   elsewhere. `none` may name a variant or an event. The id `123.0` is `123`, and `1.23E+11` is refused as damaged.
-//! - **Limits.** A text has at most 512 bytes and no control characters, a row at most 1 MiB, and a value at most [`MAX_VALUE`].
+//! - **Formats.** CSV with `,`, `;`, tab or `|`; xlsx; JSON lines; a JSON array, alone or under `events`, `exposures`
+//!   or `batch`. [`holdfast_tabular`] decompresses and decodes the file. Titles and empty rows are skipped, and a later
+//!   header redefines the columns. A row with more cells than the header is rejected.
+//! - **Columns.** [`Options::columns`] takes precedence, followed by a ranked list of common names. `id` is the unit if
+//!   no other column matches. A member of a nested JSON object has a name such as `properties.value`.
+//! - **Times.** The time zone comes from the cell, then the header, then [`Options::time_zone`], and defaults to UTC.
+//!   An ambiguous local time resolves to the earlier instant, and a skipped one uses the offset before the transition.
+//!   The magnitude of a number determines whether it is a spreadsheet serial date, or seconds, milliseconds,
+//!   microseconds or nanoseconds since 1970. Years range from 1990 to 2200.
+//! - **Date order and decimal mark.** These come from the options, or else from the unambiguous cells in the first 4
+//!   MiB. A cell that remains ambiguous or contradicts them is rejected. Without such evidence `02.03.2026` begins with
+//!   the day, and `1.234` has a decimal point, except in semicolon-separated files. All values of a file have one
+//!   currency.
+//! - **Missing cells.** An empty cell or a null marker such as `NULL`, `\N` or `NaN` is an error as the time, unit or
+//!   name, and is `None` elsewhere. `none` is a valid variant or event name. The ID `123.0` is read as `123`, and
+//!   `1.23E+11` is rejected as corrupt.
+//! - **Limits.** A text cell has at most 512 bytes and no control characters, a row is at most 1 MiB, and a value is at
+//!   most [`MAX_VALUE`].
 //!
-//! [`OnError::Skip`] leaves out bad rows. It does not cover damage that hides where the next row begins: a broken quote across lines, a
-//! broken JSON array, or a row that is too long.
+//! [`OnError::Skip`] skips invalid rows. It does not cover corruption that hides where the next row begins: an
+//! unterminated quote across lines, a malformed JSON array, or a row that is too long.
 
 mod cells;
 mod columns;
@@ -41,26 +45,26 @@ use std::{
     io::{BufRead, Read},
 };
 
-/// The largest size of a value.
+/// The maximum magnitude of a value.
 pub const MAX_VALUE: f64 = 1e15;
-/// The first window has so much text, in which the reader looks for evidence.
+/// The size of the first window, from which the reader infers formats.
 const LOOK_AHEAD: usize = 4 << 20;
-/// The largest size of a row.
+/// The maximum size of a row.
 const MAX_ROW: usize = 1 << 20;
 
-/// The two kinds of file of an experiment.
+/// The two kinds of experiment data file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Rows with a time, a unit and a variant, and perhaps an experiment and a cluster.
+    /// Rows with a time, a unit and a variant, and optionally an experiment and a cluster.
     Exposures,
-    /// Rows with a time, a unit and an event, and perhaps a value and an id.
+    /// Rows with a time, a unit and an event, and optionally a value and an ID.
     Events,
 }
 
 /// An exposure or an event.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Row<'a> {
-    /// The line on which it begins, from 1.
+    /// The 1-based line on which the row begins.
     pub line: u64,
     /// Microseconds since 1970, in UTC.
     pub time: i64,
@@ -81,22 +85,22 @@ pub struct Row<'a> {
 /// The result of reading a file.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
-    /// The number of rows that were taken.
+    /// The number of rows accepted.
     pub rows: u64,
-    /// The number of rows that were left out.
+    /// The number of rows skipped.
     pub skipped: u64,
-    /// The first skipped rows with their reasons, and the guesses that a person should know. There are at most 20.
+    /// Up to 20 notes: the first skipped rows with their reasons, and the assumptions that the user should know about.
     pub notes: Vec<String>,
 }
 
-/// The reason why a file or a row is refused.
+/// The reason why a file or a row is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// The line, from 1.
+    /// The 1-based line number.
     pub line: Option<u64>,
-    /// The file's name for the column.
+    /// The column name, as spelled in the file.
     pub column: Option<String>,
-    /// The cause, and often the remedy.
+    /// The cause, often with a suggested fix.
     pub reason: String,
 }
 
@@ -135,9 +139,9 @@ fn unreadable(error: impl fmt::Display) -> Fault {
     Fault::of_file(format!("cannot read the file: {error}"))
 }
 
-/// Reads a file and hands its rows to `each`, in order. An error of `each` is a fault of that row.
+/// Reads a file and passes its rows to `each`, in order. An error from `each` is reported as an error in that row.
 ///
-/// `each` has seen the rows before a fault, so a caller that wants all or nothing must hold them back.
+/// `each` receives the rows that precede an error, so a caller that needs all-or-nothing behaviour must buffer them.
 pub fn read(
     kind: Kind,
     source: &mut dyn Read,
@@ -170,7 +174,7 @@ pub fn read_with(
     }
 }
 
-/// Surveys the start of the input for evidence, then reads all of it.
+/// Infers formats from the start of the input, then reads all of it.
 fn scan<S: Scanner>(
     mut scanner: S,
     mut input: Window<'_>,
@@ -179,7 +183,7 @@ fn scan<S: Scanner>(
 ) -> Result<Summary, Fault> {
     let mut survey = Survey::new(options)?;
     let mut scout = scanner.clone();
-    // The second pass meets the same fault, after the rows before it.
+    // The second pass hits the same error, after delivering the rows before it.
     let _ = scout.scan(input.text(), input.ending(), &mut survey);
     scanner.learn(scout);
     let mut rows = Rows::new(survey, options.on_error, each);
@@ -194,13 +198,13 @@ fn scan<S: Scanner>(
     }
 }
 
-/// Reads one time, in any spelling that a file may have, into microseconds since 1970.
+/// Parses a timestamp in any supported format into microseconds since 1970.
 pub fn parse_time(text: &str, options: &Options) -> Result<i64, String> {
     let mut times = times::Times::new(options)?;
     times.read(holdfast_tabular::trim(text), &zones::HeaderZone::None, 0)
 }
 
-/// Writes microseconds since 1970 as RFC 3339 in UTC, with a fraction only if it is not zero.
+/// Formats microseconds since 1970 as RFC 3339 in UTC, omitting a zero fraction.
 pub fn format_time(micros: i64) -> String {
     use jiff::Timestamp;
     let nearest = if micros < 0 {

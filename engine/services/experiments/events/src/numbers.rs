@@ -1,4 +1,4 @@
-//! The values of events.
+//! Parses event values.
 
 use crate::{
     Decimal, MAX_VALUE, Options,
@@ -9,17 +9,17 @@ use holdfast_money::table::{Currencies, Figure, Mark};
 
 const TRUE: [&str; 5] = ["true", "yes", "wahr", "vrai", "verdadero"];
 const FALSE: [&str; 5] = ["false", "no", "falsch", "faux", "falso"];
-/// The powers of ten by which a whole number of up to 15 digits is divided with only one rounding.
+/// Powers of ten. Dividing an integer of up to 15 digits by one of them rounds only once.
 const POWERS: [f64; 16] = [
     1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15,
 ];
 
-/// The possible meanings of a cell.
+/// The possible interpretations of a cell.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Reading {
     /// The decimal mark does not matter.
     Whole(f64),
-    /// Only one decimal mark gives a number.
+    /// The cell is valid with only one of the decimal marks.
     Marked(f64, Mark),
     /// The two marks give different numbers.
     Open { point: f64, comma: f64 },
@@ -28,7 +28,7 @@ enum Reading {
 /// Reads the values of one file.
 pub struct Numbers {
     mark: Evidence<Mark>,
-    /// The currencies that all rows so far allow, and the sign that was read last.
+    /// The currencies consistent with all rows so far, and the last symbol read.
     currency: Option<(Currencies, String)>,
     /// The first line on which a number such as `1.234` was read without evidence.
     assumed: Option<u64>,
@@ -47,7 +47,7 @@ impl Numbers {
         }
     }
 
-    /// Forgets all but the evidence for the decimal mark.
+    /// Resets all state except the evidence for the decimal mark.
     pub fn restart(&mut self) {
         (self.currency, self.assumed) = (None, None);
     }
@@ -93,7 +93,7 @@ impl Numbers {
         if let Some(mark) = self.mark.choice() {
             return Ok(mark);
         }
-        // Between semicolons, other importers read 1.250 as 1250.
+        // In semicolon-separated files, other importers read 1.250 as 1250.
         if self.mark.is_open() && customary == Mark::Point && cell.parse::<f64>().is_ok() {
             self.assumed.get_or_insert(line);
             return Ok(Mark::Point);
@@ -105,7 +105,7 @@ impl Numbers {
         ))
     }
 
-    /// Checks that a sign or a code, if there is one, agrees with those before it.
+    /// Checks that a currency symbol or code, if present, is consistent with the earlier ones.
     #[inline]
     pub fn check_currency(&mut self, sign: &str) -> Result<(), String> {
         if sign.is_empty() || self.currency.as_ref().is_some_and(|(_, last)| last == sign) {
@@ -128,7 +128,7 @@ impl Numbers {
         Ok(())
     }
 
-    /// Describes the guesses that were made.
+    /// Describes the assumptions that were made.
     pub fn note(&self) -> Option<String> {
         match (self.mark.proof(), self.assumed) {
             (Some((Mark::Comma, line)), _) => Some(format!(
@@ -143,7 +143,7 @@ impl Numbers {
     }
 }
 
-/// Reads a number of JSON, whose decimal mark is always the point.
+/// Parses a JSON number, whose decimal mark is always the point.
 pub fn of_json(number: &str) -> Result<f64, String> {
     within_bounds(number.parse().map_err(|_| no_number(number))?, number)
 }
@@ -151,7 +151,7 @@ pub fn of_json(number: &str) -> Result<f64, String> {
 #[inline]
 fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
     match value.abs() <= MAX_VALUE {
-        // The sum turns -0 into 0.
+        // Adding 0 normalizes -0 to 0.
         true => Ok(value + 0.0),
         false => Err(format!("{} is out of range (±{MAX_VALUE:e})", quote(cell))),
     }
@@ -176,7 +176,7 @@ fn currencies(sign: &str) -> Option<Currencies> {
     })
 }
 
-/// Reads up to 15 digits with at most one mark between them, without allocation.
+/// Parses up to 15 digits with at most one separator between them, without allocating.
 #[inline]
 fn short(cell: &[u8]) -> Option<Reading> {
     let (sign, digits) = match cell {
@@ -215,13 +215,13 @@ fn short(cell: &[u8]) -> Option<Reading> {
     })
 }
 
-/// Reads any spelling of a number, and returns it with the sign of its currency.
+/// Parses a number in any format, and returns it with its currency symbol.
 fn spelled(cell: &str) -> Option<(Reading, String)> {
     let is_among = |words: [&str; 5]| words.iter().any(|word| word.eq_ignore_ascii_case(cell));
     if is_among(TRUE) || is_among(FALSE) {
         return Some((Reading::Whole(f64::from(is_among(TRUE))), String::new()));
     }
-    // Programs write floating-point numbers with more digits, and larger exponents, than an amount has.
+    // Machine-written floats have more digits and larger exponents than a monetary amount.
     let is_float = cell.len() > 15 || cell.contains(['e', 'E']);
     if is_float && let Ok(value) = cell.parse::<f64>() {
         let reading = match cell.contains('.') {
@@ -243,7 +243,8 @@ fn spelled(cell: &str) -> Option<(Reading, String)> {
     Some((reading, figure.label))
 }
 
-/// Finds the decimal mark of a cell that has one reading. It is the last mark, unless that is repeated and so separates thousands.
+/// Finds the decimal mark of an unambiguous cell. It is the last separator, unless that one repeats and is therefore a
+/// thousands separator.
 fn only_mark(cell: &str, value: f64) -> Reading {
     let digits = cell.trim_matches(|c: char| !c.is_ascii_digit());
     let Some(last) = digits.chars().rfind(|c| matches!(c, '.' | ',')) else {

@@ -46,7 +46,7 @@ impl Options {
         merged
     }
 
-    /// Checks the time zone and the names of the fields.
+    /// Validates the time zone and the field names.
     pub fn check(&self) -> Result<(), String> {
         zones::of_options(self)?;
         for (field, name) in &self.columns {

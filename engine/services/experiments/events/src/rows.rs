@@ -1,4 +1,4 @@
-//! The step from the cells of a record to a row.
+//! Converts the cells of a record to a row.
 
 use crate::{
     Fault, OnError, Options, Row, Summary,
@@ -11,15 +11,15 @@ use holdfast_tabular::{Ending, Mark};
 
 const MAX_NOTES: usize = 20;
 const MAX_SKIPPED_NOTES: usize = 10;
-/// The notes on columns and titles leave room for those on times, values and skipped rows.
+/// The maximum number of notes on columns and titles, which leaves room for those on times, values and skipped rows.
 const MAX_LAYOUT_NOTES: usize = 7;
 
-/// The cells of a record by field, without blanks around them. A field without a column is empty.
+/// The trimmed cells of a record, by field. A field without a column is empty.
 pub struct Record<'a> {
     pub line: u64,
     pub layout: &'a Layout,
     pub cells: [&'a str; FIELDS],
-    /// True if the value is a number of JSON.
+    /// Whether the value is a JSON number.
     pub has_json_number: bool,
     /// The decimal mark that the separator suggests.
     pub customary_mark: Mark,
@@ -42,7 +42,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Returns a fault of one cell.
+    /// Returns an error for one cell.
     #[cold]
     pub fn fault(&self, field: Field, reason: impl Into<String>) -> Fault {
         Fault {
@@ -51,7 +51,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Checks that columns with the same name have the same cell.
+    /// Checks that columns with the same name have the same value.
     #[inline]
     pub fn check_twins<'b>(&self, cell: impl Fn(usize) -> &'b str) -> Result<(), Fault> {
         match self
@@ -69,28 +69,29 @@ impl<'a> Record<'a> {
     }
 }
 
-/// Finds the records in text of one format.
+/// A record scanner for one file format.
 pub trait Scanner: Clone {
-    /// Hands the complete records of a window to the sink, and returns the number of bytes that they take.
+    /// Passes the complete records of a window to the sink, and returns the number of bytes consumed.
     fn scan(&mut self, text: &str, ending: Ending, sink: &mut impl Sink) -> Result<usize, Fault>;
 
-    /// Takes over the evidence of a copy that has scanned ahead.
+    /// Adopts the evidence from a copy that has scanned ahead.
     fn learn(&mut self, scout: Self);
 }
 
-/// Takes the records of a scanner.
+/// A consumer of a scanner's records.
 pub trait Sink {
-    /// Takes a record. After an error the scanner checks whether it is a header, and else calls [`Sink::refuse`].
+    /// Consumes a record. On an error, the scanner checks whether the record is a header, and otherwise calls
+    /// [`Sink::refuse`].
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault>;
 
-    /// Takes the fault of a row, and returns it if it ends the reading.
+    /// Handles an invalid row, and returns the error if reading must stop.
     fn refuse(&mut self, fault: Fault) -> Result<(), Fault>;
 
-    /// Takes a note for the summary.
+    /// Adds a note to the summary.
     fn note(&mut self, note: &str);
 }
 
-/// Gathers the evidence for the order of dates and the decimal mark.
+/// Collects evidence for the date order and the decimal mark.
 pub struct Survey {
     times: Times,
     numbers: Numbers,
@@ -140,7 +141,7 @@ impl Survey {
 
 impl Sink for Survey {
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
-        // A guess or a currency of one row must not hide the evidence of another.
+        // An assumption or a currency from one row must not mask the evidence in another.
         self.numbers.restart();
         let _ = self.value(record);
         self.time(record).map(drop)
@@ -153,7 +154,7 @@ impl Sink for Survey {
     fn note(&mut self, _: &str) {}
 }
 
-/// Turns records into rows for the caller, and keeps the summary.
+/// Converts records to rows for the caller, and maintains the summary.
 pub struct Rows<'a> {
     survey: Survey,
     on_error: OnError,

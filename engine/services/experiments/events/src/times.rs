@@ -1,4 +1,4 @@
-//! The times of rows.
+//! Parses row timestamps.
 
 mod counts;
 mod iso;
@@ -22,12 +22,12 @@ use std::{collections::BTreeMap, ops::Range};
 
 const SECOND: i64 = 1_000_000;
 const DAY: i64 = 86_400 * SECOND;
-/// The microseconds from the start of 1990 to the end of 2200.
+/// The supported range in microseconds, from the start of 1990 to the end of 2200.
 const YEARS: Range<i64> = 7_305 * DAY..84_371 * DAY;
-/// The number of spelled dates that are remembered.
+/// The capacity of the cache of parsed dates.
 const MAX_DAYS: usize = 1_024;
 
-/// A guess that a person should know.
+/// An assumption that the user should know about.
 #[derive(Clone, Copy)]
 enum Guess {
     Utc,
@@ -39,7 +39,7 @@ enum Guess {
     Fold,
 }
 
-/// The notes on the guesses, in their order.
+/// The note for each assumption, in variant order.
 const NOTES: [&str; 7] = [
     "Timestamps without a time zone are read as UTC: set `time_zone` if they are local",
     "The time zone in the header is assumed to observe daylight saving time: set `time_zone` if its offset is fixed",
@@ -55,9 +55,9 @@ pub struct Times {
     zone: Option<TimeZone>,
     dates: Option<Dates>,
     order: Evidence<DateOrder>,
-    /// The first line of each guess.
+    /// The first line on which each assumption was made.
     guesses: [Option<u64>; NOTES.len()],
-    /// Dates that were spelled out. A file has few, and they are slow to read.
+    /// A cache of non-ISO dates. A file has few distinct ones, and they are slow to parse.
     days: BTreeMap<String, Option<WrittenDay>>,
     line: u64,
 }
@@ -78,12 +78,12 @@ impl Times {
         })
     }
 
-    /// Forgets all but the evidence for the order of day and month.
+    /// Resets all state except the evidence for the order of day and month.
     pub fn restart(&mut self) {
         self.guesses = Default::default();
     }
 
-    /// Reads a cell into microseconds since 1970.
+    /// Parses a cell into microseconds since 1970.
     #[inline]
     pub fn read(&mut self, cell: &str, header: &HeaderZone, line: u64) -> Result<i64, String> {
         self.line = line;
@@ -105,7 +105,7 @@ impl Times {
         }
     }
 
-    /// Reads a cell of a column with times beside the cell of a column with dates. The date counts if the time has none.
+    /// Parses a time cell together with a date cell. The date is used only if the time cell has none.
     pub fn read_pair(
         &mut self,
         date: &str,
@@ -126,7 +126,7 @@ impl Times {
         self.read(cell, header, line)
     }
 
-    /// Reads the spellings other than ISO 8601. An error continues the sentence that the cell begins.
+    /// Parses formats other than ISO 8601. An error message is a sentence fragment that follows the quoted cell.
     fn read_other(&mut self, cell: &str, header: &HeaderZone) -> Result<i64, String> {
         match counts::parse(cell)? {
             Some(Count::Epoch(time)) => return Ok(time),
@@ -162,7 +162,7 @@ impl Times {
             .or_insert(spelled::day(date))
     }
 
-    /// Decides the order of day and month, and returns the days since 1970.
+    /// Determines the order of day and month, and returns the days since 1970.
     fn day_number(&mut self, written: WrittenDay) -> Result<i64, String> {
         let day = written.day;
         if written.has_short_year {
@@ -193,7 +193,7 @@ impl Times {
         Ok(date.number())
     }
 
-    /// Turns a local time into UTC. `zone` is the text after it.
+    /// Converts a local time to UTC. `zone` is the text that follows the time.
     fn place(&mut self, local: i64, zone: &str, header: &HeaderZone) -> Result<i64, String> {
         let zone = zone.trim_ascii_start();
         if zone.is_empty() {
@@ -264,7 +264,7 @@ impl Times {
         self.guesses[guess as usize].get_or_insert(self.line);
     }
 
-    /// Describes the guesses that were made.
+    /// Describes the assumptions that were made.
     pub fn notes(&self) -> impl Iterator<Item = String> {
         let order = self.order.proof().map(|(order, line)| match order {
             DateOrder::DayFirst => {
@@ -303,7 +303,7 @@ fn offset_of_abbreviation(zone: &TimeZone, local: i64, abbreviation: &str) -> Op
         })
 }
 
-/// Reads the digits at the start of a text as the fraction of a second. Returns its microseconds and the number of digits.
+/// Parses the leading digits as a fraction of a second. Returns the microseconds and the number of digits.
 fn fraction(text: &[u8]) -> (i64, usize) {
     let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let digit = |at: usize| {

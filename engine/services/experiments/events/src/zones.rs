@@ -1,4 +1,4 @@
-//! Time zones, as cells, headers and options name them.
+//! Parses the time zones named in cells, headers and options.
 
 use crate::{
     Options,
@@ -6,7 +6,7 @@ use crate::{
 };
 use jiff::tz::{Offset, TimeZone};
 
-/// The abbreviations with one usual meaning, and their offsets in minutes.
+/// The unambiguous abbreviations, and their offsets in minutes.
 const ABBREVIATIONS: [(&str, i32); 37] = [
     ("Z", 0),
     ("UT", 0),
@@ -47,7 +47,8 @@ const ABBREVIATIONS: [(&str, i32); 37] = [
     ("AKDT", -480),
 ];
 
-/// The words that stand for a region in a header. They cover its summer and its winter, since a header is above the rows of both.
+/// The names that denote a region in a header. They cover both standard and daylight saving time, because one header
+/// applies to rows of both.
 const REGIONS: [(&str, &str); 6] = [
     ("CET|CEST|MEZ|MESZ", "Europe/Berlin"),
     ("WET|WEST", "Europe/Lisbon"),
@@ -57,14 +58,14 @@ const REGIONS: [(&str, &str); 6] = [
     ("AEST|AEDT", "Australia/Sydney"),
 ];
 
-/// The zone that the header of a column names.
+/// The time zone named in a column header.
 #[derive(Clone)]
 pub enum HeaderZone {
     None,
     Exact(TimeZone),
     /// The likely region of an abbreviation. The option `time_zone` overrides it.
     Likely(TimeZone),
-    /// A zone that only the option `time_zone` can tell, such as `IST` or `local`.
+    /// An ambiguous zone, such as `IST` or `local`, which only the option `time_zone` can resolve.
     Unclear(String),
 }
 
@@ -121,7 +122,7 @@ fn fixed(seconds: i32) -> Option<TimeZone> {
     Offset::from_seconds(seconds).ok().map(TimeZone::fixed)
 }
 
-/// Returns the offset in seconds of an abbreviation that has one usual meaning.
+/// Returns the offset in seconds of an unambiguous abbreviation.
 pub fn abbreviation(text: &str) -> Option<i32> {
     let found = ABBREVIATIONS
         .iter()

@@ -1,4 +1,4 @@
-//! The operations for clients.
+//! The client API.
 
 mod plans;
 mod results;
@@ -21,7 +21,7 @@ use holdfast_api::{
 
 holdfast_api::export_service!(DEFINITION);
 
-/// The node adds its tables, since it gives them the flags.
+/// The node registers the service's tables itself, because it connects them to the flags.
 const DEFINITION: Service = Service {
     name: "experiments",
     about: "A/B tests and factorial experiments: plans, exposures, events and reports.",
@@ -42,7 +42,7 @@ const TYPED: &[Path] = typed_paths!("experiments":
 
 const READS: Scope = Scope::new("experiments:read");
 const WRITES: Scope = Scope::new("experiments:write");
-/// Programs that send events need not be able to stop an experiment.
+/// A separate scope, so that programs that send events need no permission to stop an experiment.
 const SENDS: Scope = Scope::new("events:write");
 const OF_READS: &[&[P]] = &[
     &[

@@ -1,4 +1,4 @@
-//! The life of an experiment: its plan, its start and its end.
+//! The experiment lifecycle: saving a plan, starting and stopping.
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES, experiments_handle};
 use crate::{
@@ -18,7 +18,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// The scope that an experiment with flags needs, too.
+/// The additional scope required for an experiment with flags.
 const FLAGS: Scope = Scope::new("flags:write");
 const PAGE: usize = 100;
 const MAX_REASON_BYTES: usize = 1_000;
@@ -32,7 +32,7 @@ pub struct Named {
     pub id: String,
 }
 
-/// A plan in JSON or YAML. An object may stand in place of the text.
+/// A plan as JSON or YAML text. A JSON object is also accepted.
 #[derive(Clone, Debug, Serialize)]
 pub struct PlanText(pub String);
 
@@ -116,14 +116,15 @@ async fn carry(
         Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
     );
     let carried = asked.propose::<Experiments>(&Command { id, order }).await?;
-    // So that the next evaluation at this node has the change.
+    // Refresh the flags, so that the next evaluation on this node sees the change.
     if let Some(Refresh(refresh)) = asked.parts.get().filter(|_| has_flags) {
         refresh().await;
     }
     Ok(Answer::from(carried.outcome?.view()?).replayed(carried.replayed))
 }
 
-/// Returns a change that gives out variants. It needs the right to change flags, and in a protected set that of an administrator.
+/// Returns a flag change that serves variants. It requires permission to change flags, and admin permission for a
+/// protected set.
 fn giving(
     asked: &RequestContext<'_>,
     design: &Design,
@@ -158,7 +159,7 @@ async fn apply(
         ));
     }
     let plan = serde_json::to_string(&design.plan).expect("a plan encodes");
-    // With its defaults written out, it may have grown too long.
+    // With its defaults filled in, the plan may exceed the size limit.
     Design::read(&plan).map_err(Problem::bad_request)?;
     carry(
         &asked,
@@ -265,7 +266,7 @@ async fn delete(
     carry(&asked, id, Order::Delete).await
 }
 
-/// Describes a change whose reply is the experiment.
+/// Describes a mutating operation that returns the experiment.
 const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<T::Reply>("The experiment.");
     Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)

@@ -1,4 +1,4 @@
-//! Tells a unit's variant, and an experiment's results.
+//! Operations that return a unit's variant and an experiment's results.
 
 use super::{Named, OF_READS, READS, experiments_handle};
 use crate::record::Record;
@@ -40,7 +40,7 @@ pub struct Assigned {
     pub reason: Option<String>,
 }
 
-/// Sets an attribute, whose name may be a path with dots.
+/// Sets an attribute, whose name may be a dotted path.
 fn set(context: &mut Value, attribute: &str, text: String) {
     let place = attribute.split('.').fold(context, |within, name| {
         if !within.is_object() {
@@ -115,7 +115,7 @@ async fn get_report(asked: RequestContext<'_>, request: Named) -> HandlerResult<
 
 async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, Problem> {
     let record = Record::get_started(&handle.backend, id).await?;
-    // Exposures that cannot be stored now are tried again, and have their own alarm.
+    // Exposures that cannot be stored now are retried, and have their own alarm.
     let _ = handle.flush().await;
     let mut report = handle.analyse(&record).await?;
     if record.stopped.is_none() || record.shipped.is_some() {

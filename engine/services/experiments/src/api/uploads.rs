@@ -1,4 +1,4 @@
-//! The operations whose request or reply is a file.
+//! The operations whose request or response is a file.
 
 use super::{OF_CHANGES, OF_READS, READS, SENDS, experiments_handle, results};
 use crate::{

@@ -22,9 +22,9 @@ use std::{
 };
 use url::Url;
 
-/// About the bytes of documents in one request.
+/// The approximate size of the documents in one request, in bytes.
 const BATCH_BYTES: usize = 4 << 20;
-/// The time for which the version that is copied outlives this command.
+/// The keep-alive of the point in time that is being copied.
 const KEEP: &str = "10m";
 
 /// Export indexes and their settings to Elasticsearch, OpenSearch or a file
@@ -56,7 +56,7 @@ enum Target {
 
 struct Cluster {
     client: Client,
-    /// The path before that of each call.
+    /// The path prefix of every request.
     root: String,
     authorization: Option<String>,
 }
@@ -177,7 +177,7 @@ async fn copy(client: &Client, index: &IndexReply, target: &mut Target) -> Resul
             .hits
             .hits;
         let Some(last) = hits.last() else { break };
-        // A line break in JSON is never within a string.
+        // A line break in JSON never occurs inside a string.
         let lines = |hit: &Hit| {
             let mut action = json!({"index": {"_index": index.index, "_id": hit.id}});
             if let Some(routing) = &hit.routing {
@@ -205,7 +205,7 @@ async fn copy(client: &Client, index: &IndexReply, target: &mut Target) -> Resul
 impl Target {
     async fn create(&self, index: &IndexReply) -> Result<(), Failure> {
         let mut definition = index.definition.clone();
-        // Only Holdfast knows this setting.
+        // This setting is specific to Holdfast.
         if let Some(settings) = definition["settings"].as_object_mut() {
             settings.remove("history");
         }

@@ -26,9 +26,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The bytes of documents in one request, unless a single one has more.
+/// The maximum size of the documents in one request, unless a single document is larger.
 const BATCH_BYTES: usize = 1 << 20;
-/// The number of rejections that are printed.
+/// The maximum number of rejections printed.
 const TOLD: u64 = 100;
 
 /// Add documents from files or directories to an index
@@ -58,7 +58,7 @@ pub struct Index {
     options: holdfast_tabular::Options,
 }
 
-/// An import under way.
+/// An import in progress.
 struct Import<'a> {
     asked: &'a Index,
     client: Client,
@@ -194,7 +194,8 @@ impl Import<'_> {
         read.doubts
             .iter()
             .for_each(|doubt| self.progress.suspend(|| eprintln!("{name}: {doubt}")));
-        // One file has the same ids by any path, and two files of one name have different ones. A pipe is known by its content.
+        // A file gets the same ids through any path, and two files with the same name get different ones. A pipe is
+        // identified by its content.
         let origin = match real_path(name.as_ref()) {
             Some(path) => format!(
                 "{}-{:08x}",
@@ -239,7 +240,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Asks for the fields, with those that waiting documents add. Returns true if there are new ones.
+    /// Sends the pending documents and reloads the index's fields. Returns whether the fields changed.
     async fn learn_fields(&mut self) -> Result<bool, Failure> {
         self.send().await?;
         let known = std::mem::replace(

@@ -1,4 +1,4 @@
-//! The commands of `engine search` that are more than one operation.
+//! The `engine search` commands that involve more than one API operation.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod export;
@@ -11,7 +11,7 @@ use holdfast_host::Host;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{process::ExitCode, time::Duration};
 
-/// The time that a node may take for a batch of documents.
+/// The timeout for a batch of documents.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
@@ -29,7 +29,7 @@ pub async fn run(host: Host, command: Search, connection: Connection) -> ExitCod
     })
 }
 
-/// Counts documents on a terminal.
+/// Returns a progress bar that counts documents.
 fn progress() -> ProgressBar {
     ProgressBar::no_length().with_style(
         ProgressStyle::with_template("{human_pos} documents  {wide_msg}")

@@ -9,7 +9,7 @@ use holdfast_search::fulltext::{
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
-/// The field of words that name none. It is not printed.
+/// The field for terms that do not name one. It is not printed.
 const DEFAULT_FIELD: &str = "field";
 
 /// Parse a query and print it in Lucene's canonical form; does not need a node
@@ -97,7 +97,7 @@ impl Parse {
         )
     }
 
-    /// Shows the part of the query around a fault.
+    /// Shows the part of the query around an error.
     fn pointing_at(&self, error: &ParseError) -> String {
         let skipped = error.position.saturating_sub(60);
         let shown: String = self

@@ -1,32 +1,33 @@
-//! Changes of a store. Logs hold them in postcard's encoding, so new variants go to the end.
+//! Commands that modify a store. They are logged in postcard encoding, so new variants must be appended.
 
 use crate::Error;
 use serde::{Deserialize, Serialize};
 
-/// A change of a store.
+/// A command that modifies a store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Creates the index of this name, from a JSON object with `settings`, `mappings` and `aliases`.
     Create(String, String),
-    /// Adds to the definition of the named indexes, from a JSON object with `settings` and `mappings`.
+    /// Extends the definition of the named indexes, from a JSON object with `settings` and `mappings`.
     Define(String, String),
     /// Deletes indexes.
     Drop(Vec<String>),
-    /// Changes aliases, all or none.
+    /// Changes aliases atomically.
     Alias(Vec<AliasChange>),
-    /// Changes documents, each by itself.
+    /// Writes documents. Each write succeeds or fails independently.
     Write(Vec<Write>),
-    /// Keeps the current versions of the named indexes for so many milliseconds.
+    /// Pins the current versions of the named indexes for this many milliseconds.
     Pin(String, i64),
-    /// Keeps a pin for so many milliseconds from now, and replaces its owner's note.
+    /// Extends a pin to this many milliseconds from now, and replaces its owner's note.
     Renew(u64, i64, String),
-    /// Ends these pins, or all.
+    /// Releases these pins, or all pins.
     Unpin(Option<Vec<u64>>),
-    /// Only lets time pass, which ends pins and old versions.
+    /// Only advances the time, which expires pins and old versions.
     Tick,
 }
 
-/// A change that requires data version 17 on all replicas. A [`Command`] keeps its meaning, so that old logs replay alike.
+/// A command that requires data version 17 on all replicas. A [`Command`] keeps its meaning, so that old logs replay
+/// identically.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedCommand {
@@ -42,48 +43,48 @@ pub enum ExtendedCommand {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WriteOptions {
-    /// The value of `_routing`. An update without one keeps the document's.
+    /// The value of `_routing`. An update without one keeps the document's current value.
     pub routing: Option<String>,
-    /// An update writes the document even if it changes nothing.
+    /// Whether an update writes the document even if nothing changed.
     pub writes_unchanged: bool,
 }
 
-/// Adds or removes a second name of indexes.
+/// Adds or removes an index alias.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AliasChange {
     /// The indexes.
     pub indexes: String,
-    /// The alias. It may have `*` if it is removed.
+    /// The alias. It may contain `*` when removing.
     pub alias: String,
-    /// False to remove it.
+    /// Whether to add the alias rather than remove it.
     pub adds: bool,
-    /// Tells whether writes to the alias go to this index. Otherwise they do if the alias has no other.
+    /// Whether this is the alias's write index. If unset, it is the write index only if the alias has no other index.
     pub takes_writes: Option<bool>,
 }
 
-/// A change of one document.
+/// A write to one document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
-    /// The index or alias. An index is created for its first document.
+    /// The index or alias. A missing index is created by its first document.
     pub index: String,
-    /// The id of the document. Without one, a new id is made.
+    /// The document id. If absent, one is generated.
     pub id: Option<String>,
     /// The change.
     pub action: Action,
-    /// Requires that the document was last written in this version of the index.
+    /// The index version in which the document must have been last written.
     pub if_version: Option<u64>,
 }
 
-/// The ways to change a document. Documents are JSON objects.
+/// A write action on a document. Documents are JSON objects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Adds or replaces it.
+    /// Adds or replaces the document.
     Put(String),
-    /// Adds it, unless the id is taken.
+    /// Adds the document, unless the id already exists.
     Create(String),
-    /// Merges the first object into it. If it is not there, adds the second.
+    /// Merges the first object into the document. If the document does not exist, inserts the second.
     Update(String, Option<String>),
-    /// Deletes it.
+    /// Deletes the document.
     Delete,
 }
 
@@ -92,7 +93,7 @@ pub enum Action {
 pub struct Done {
     /// The result of each write.
     pub written: Vec<Result<Written, Error>>,
-    /// The pins that were made or ended.
+    /// The pins that were created or released.
     pub pins: Vec<u64>,
 }
 
@@ -101,26 +102,26 @@ pub struct Done {
 pub struct Written {
     /// The index.
     pub index: String,
-    /// The document.
+    /// The document id.
     pub id: String,
-    /// The change.
+    /// The effect of the write.
     pub effect: Effect,
-    /// The number of changes of the document since it was created.
+    /// The number of writes to the document since it was created.
     pub revision: u64,
-    /// The version of the index that has the result.
+    /// The index version that contains the result.
     pub version: u64,
 }
 
-/// The change that a write has made.
+/// The effect of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
     /// The document is new.
     Created,
-    /// It was replaced.
+    /// The document was replaced.
     Updated,
-    /// An update has changed nothing.
+    /// The update was a no-op.
     Unchanged,
-    /// It was deleted.
+    /// The document was deleted.
     Deleted,
     /// There was nothing to delete.
     NotFound,

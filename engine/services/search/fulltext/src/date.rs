@@ -1,4 +1,5 @@
-//! Dates as Elasticsearch writes them: formats, time zones, and arithmetic such as `now-1d/d`. A date is milliseconds since 1970.
+//! Elasticsearch-compatible dates: formats, time zones, and date math such as `now-1d/d`. A date is milliseconds since
+//! 1970.
 
 use jiff::{
     Span, Timestamp, ZonedDateTime,
@@ -28,11 +29,11 @@ const ISO: &str = "yyyy-MM-dd'T'HH:mm:ss.SSSXXX";
 #[derive(Clone, Debug)]
 pub struct Zone(TimeZone);
 
-/// A unit of the calendar.
+/// A calendar unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unit(char);
 
-/// The ways in which the dates of a field may be written. The first is used to print them.
+/// The accepted date formats of a field. The first is used for output.
 #[derive(Clone, Debug)]
 pub struct DateFormat {
     text: String,
@@ -43,7 +44,7 @@ pub struct DateFormat {
 enum Way {
     /// ISO 8601, which may end after any part.
     Iso(Vec<Piece>),
-    /// A number of units of so many milliseconds.
+    /// A count of units since the epoch, with the unit length in milliseconds.
     Epoch(i64),
     Pattern(Vec<Piece>),
 }
@@ -51,16 +52,16 @@ enum Way {
 #[derive(Clone, Copy, Debug)]
 enum Piece {
     Literal(char),
-    /// A letter of the pattern, and how often it stands there.
+    /// A pattern letter and its repeat count.
     Part(char, usize),
 }
 
-/// The moment that a date without a time, or a rounded one, stands for.
+/// The instant to which a date without a time, or a rounded date, resolves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rounding {
-    /// Its first millisecond.
+    /// The first millisecond of the period.
     Down,
-    /// Its last one.
+    /// The last millisecond of the period.
     Up,
 }
 
@@ -98,11 +99,11 @@ impl Zone {
         )
     }
 
-    /// Rounds down to a multiple of so many milliseconds, as this zone's clocks show it.
+    /// Rounds down to a multiple of `length` milliseconds in this zone's local time.
     pub fn floor_to(&self, date: i64, length: i64) -> Option<i64> {
         let offset = |date| Some(i64::from(self.at(date)?.offset().seconds()) * 1000);
         let floor = date - (date + offset(date)?).rem_euclid(length);
-        // The clocks may have changed since then.
+        // The UTC offset may have changed since then.
         let moved = floor + offset(date)? - offset(floor)?;
         Some(if moved <= date && offset(moved)? == offset(floor)? {
             moved
@@ -224,7 +225,7 @@ impl Default for DateFormat {
 }
 
 impl DateFormat {
-    /// Reads names of formats and patterns such as `dd.MM.yyyy`, with `||` between them.
+    /// Parses format names and patterns such as `dd.MM.yyyy`, separated by `||`.
     pub fn new(text: &str) -> Result<DateFormat, String> {
         let way = |name: &str| match name.strip_prefix("strict_").unwrap_or(name) {
             "date_optional_time"
@@ -252,7 +253,7 @@ impl DateFormat {
         })
     }
 
-    /// Reads a date. `zone` holds unless the date has an offset.
+    /// Parses a date. `zone` applies unless the date has an offset.
     pub fn read(&self, text: &str, zone: &Zone, rounding: Rounding) -> Result<i64, String> {
         let date = self
             .ways
@@ -267,7 +268,7 @@ impl DateFormat {
         })
     }
 
-    /// Reads a date of a query, which may be calculated: `now-1d/d`, `2027-01-31||+1M`.
+    /// Parses a date in a query, which may use date math: `now-1d/d`, `2027-01-31||+1M`.
     pub fn calculate(
         &self,
         text: &str,
@@ -285,7 +286,7 @@ impl DateFormat {
         })
     }
 
-    /// Prints a date.
+    /// Formats a date.
     pub fn print(&self, date: i64, zone: &Zone) -> String {
         match (&self.ways[0], zone.at(date)) {
             (Way::Epoch(unit), _) => date.div_euclid(*unit).to_string(),

@@ -2,26 +2,26 @@ use holdfast_segments::SegmentsError;
 use serde::{Deserialize, Serialize};
 use tantivy::{TantivyError, directory::error::OpenReadError};
 
-/// The reason why a command or a search was not carried out.
+/// An error from a command or a search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// Its kind.
+    /// The kind of error.
     pub kind: ErrorKind,
-    /// An explanation for people.
+    /// A human-readable explanation.
     pub message: String,
-    /// The index that it is about, if that is known.
+    /// The affected index, if known.
     pub index: Option<String>,
 }
 
 /// The kinds of [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ErrorKind {
-    /// The request is malformed, or over a limit.
+    /// The request is malformed or exceeds a limit.
     Invalid,
-    /// The text of a query cannot be read.
+    /// The query string cannot be parsed.
     Syntax,
-    /// A document does not fit the fields of its index.
+    /// A document does not match the mapping of its index.
     Document,
     /// There is no such index.
     NoIndex,
@@ -29,18 +29,18 @@ pub enum ErrorKind {
     NoDocument,
     /// There is no such pin.
     NoPin,
-    /// The version is no longer kept.
+    /// The version is no longer retained.
     Expired,
-    /// The name is taken.
+    /// The name is already in use.
     Exists,
-    /// The document is not in the expected version.
+    /// The document does not have the expected version.
     Conflict,
-    /// The disk has failed, or a file is damaged.
+    /// A disk operation failed, or a file is corrupt.
     Storage,
 }
 
 impl ErrorKind {
-    /// Makes an error of this kind.
+    /// Creates an error of this kind.
     pub fn because(self, message: impl ToString) -> Error {
         Error {
             kind: self,

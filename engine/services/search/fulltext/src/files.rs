@@ -1,6 +1,7 @@
 //! Lets tantivy read segments through a bounded cache.
 //!
-//! tantivy's file handles take no arguments, so the caller lends its disk to the thread while they are used.
+//! tantivy's file handles take no context argument, so the caller stores its disk in a scoped thread-local while they
+//! are in use.
 
 use fnv::FnvBuildHasher;
 use holdfast_host::Disk;
@@ -18,7 +19,7 @@ use tantivy::{
 
 scoped_tls_hkt::scoped_thread_local!(static mut DISK: for<'a> &'a mut (dyn Disk + 'a));
 
-/// Runs work that reads [views](crate::View).
+/// Runs `work` with the disk available for reading [views](crate::View).
 pub fn reading<T>(disk: &mut dyn Disk, work: impl FnOnce() -> T) -> T {
     DISK.set(disk, work)
 }
@@ -29,12 +30,12 @@ pub(crate) struct Files(Arc<Mutex<Shared>>);
 
 #[derive(Debug)]
 struct Shared {
-    /// Runs of blocks by file. A run is kept in one piece, so that a read from the cache copies nothing.
+    /// Cached block ranges, by file. A range is stored contiguously, so that a cache hit needs no copy.
     cache: LruCache<(u64, Range<usize>), OwnedBytes, FnvBuildHasher>,
     bytes: usize,
     most_bytes: usize,
     opened: u64,
-    /// Files that nobody reads any more.
+    /// Files that no longer have readers.
     unused: Vec<(u64, SegmentReader)>,
     damage: Option<(String, &'static str)>,
 }
@@ -42,7 +43,7 @@ struct Shared {
 #[derive(Debug)]
 struct File {
     number: u64,
-    /// `None` only while it is dropped.
+    /// `None` only during drop.
     reader: Option<SegmentReader>,
     length: usize,
     files: Files,
@@ -65,7 +66,7 @@ impl Files {
         self.0.lock().expect("no panic under this lock")
     }
 
-    /// Takes an open segment over. It stays readable after its file is removed.
+    /// Takes ownership of an open segment. It stays readable after its file is removed.
     pub fn adopt(&self, reader: SegmentReader, length: usize) -> FileSlice {
         let mut shared = self.lock();
         shared.opened += 1;
@@ -77,7 +78,7 @@ impl Files {
         }))
     }
 
-    /// Closes the files that nobody reads any more, and frees their blocks.
+    /// Closes the files that no longer have readers, and evicts their blocks.
     pub fn close_unused(&self, disk: &mut dyn Disk) {
         let unused = std::mem::take(&mut self.lock().unused);
         for (number, reader) in unused {
@@ -95,7 +96,7 @@ impl Files {
         }
     }
 
-    /// The damage that a read has found last.
+    /// Returns the most recent corruption that a read detected.
     pub fn damage(&self) -> Option<SegmentsError> {
         self.lock()
             .damage

@@ -1,11 +1,12 @@
 //! Full-text indexes over a `Disk`, readable as of earlier versions.
 //!
-//! - A [`Store`] applies [`Command`]s to its indexes. Every change of a document is a new version of its index.
-//! - A [`View`] is one version of one index. A [`Search`] reads views, on any thread that [lends](reading) it the disk.
-//! - Answers depend only on the documents of the version, down to the last bit of a score. So replicas agree and pages stay exact,
-//!   whenever parts are written and merged.
+//! - A [`Store`] applies [`Command`]s to its indexes. Every document change creates a new version of its index.
+//! - A [`View`] is one version of one index. A [`Search`] reads views, on any thread that [provides](reading) the disk.
+//! - Results, including the exact bits of each score, depend only on the documents of the version. Replicas therefore
+//!   agree and pagination stays exact, regardless of when parts are written and merged.
 //!
-//! tantivy writes, merges and decodes the parts, without its threads. `README.md` beside this crate describes the files.
+//! tantivy writes, merges and decodes the parts, without using its own threads. This crate's `README.md` describes the
+//! files.
 
 mod analysis;
 mod command;

@@ -1,17 +1,17 @@
-/// A bug that the simulator plants. Has an effect only where debug assertions are on.
+/// A planted bug for the simulator. It has an effect only in builds with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A document that is deleted while its part is merged comes back.
+    /// A document that is deleted while its part is being merged reappears.
     DeleteLostInMerge,
-    /// A merge drops documents that earlier versions still have.
+    /// A merge drops documents that earlier versions still contain.
     HistoryMergedAway,
-    /// The saved state leaves deletions out.
+    /// The saved state omits deletions.
     DeletionsNotSaved,
-    /// The saved state leaves out the documents that are in no part yet.
+    /// The saved state omits buffered documents.
     BufferNotSaved,
-    /// Searches go on with the old view after a deletion.
+    /// Searches keep using the old view after a deletion.
     ViewKept,
-    /// An update does not replace a document that is in no part yet.
+    /// An update does not replace a buffered document.
     BufferNotAsked,
     /// Deleted documents count in scores until they are merged away.
     DeletedCounted,
@@ -19,16 +19,16 @@ pub enum Mutant {
     TiesSkipped,
     /// A phrase can span two values of a field.
     ValuesJoined,
-    /// A pin does not keep its version.
+    /// A pin does not retain its version.
     PinIgnored,
-    /// The search for the best hits skips documents that would have won narrowly.
+    /// Top-k pruning skips documents that would have narrowly qualified.
     PrunedTooMuch,
-    /// A node answers from what it has, without asking the leader.
+    /// A node serves reads from its local state without contacting the leader.
     StaleRead,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 12] = [
         Mutant::DeleteLostInMerge,
         Mutant::HistoryMergedAway,
@@ -44,7 +44,7 @@ impl Mutant {
         Mutant::StaleRead,
     ];
 
-    /// True if this bug is planted.
+    /// Returns whether this bug is planted.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

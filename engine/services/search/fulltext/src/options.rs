@@ -1,9 +1,10 @@
-//! Reads JSON objects as Elasticsearch does: numbers and booleans may be quoted, and one value may stand for a list.
+//! Reads JSON objects as Elasticsearch does: numbers and booleans may be quoted, and a single value is accepted in
+//! place of a list.
 
 use serde_json::{Map, Value};
 use std::{cell::RefCell, str::FromStr};
 
-/// The members of an object. [`finish`](Self::finish) refuses those that nobody has asked for.
+/// The members of an object. [`finish`](Self::finish) rejects those that were never read.
 pub struct Options<'a> {
     name: &'a str,
     members: Option<&'a Map<String, Value>>,
@@ -11,7 +12,7 @@ pub struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    /// Begins to read the object that messages call `name`. `null` has no members.
+    /// Starts reading an object, which error messages call `name`. `null` is treated as an empty object.
     pub fn of(name: &'a str, value: &'a Value) -> Result<Options<'a>, String> {
         if !value.is_object() && !value.is_null() {
             return Err(format!(
@@ -39,7 +40,7 @@ impl<'a> Options<'a> {
         Some(self.value(key)).filter(|value| !value.is_null())
     }
 
-    /// Returns a member that has two names, or `null`.
+    /// Returns a member that may appear under either of two names, or `null`.
     pub fn either(&self, key: &'static str, synonym: &'static str) -> Result<&'a Value, String> {
         match (self.get(key), self.get(synonym)) {
             (Some(_), Some(_)) => Err(format!(
@@ -62,7 +63,7 @@ impl<'a> Options<'a> {
             .transpose()
     }
 
-    /// Returns such a member, which must be there.
+    /// Returns a required member that is a string, a number or a boolean.
     pub fn required(&self, key: &'static str) -> Result<String, String> {
         self.text(key)?
             .ok_or_else(|| format!("[{}] requires [{key}]", self.name))
@@ -76,7 +77,7 @@ impl<'a> Options<'a> {
             .collect()
     }
 
-    /// Returns a whole number of 0 or more.
+    /// Returns a non-negative integer.
     pub fn count(&self, key: &'static str) -> Result<Option<usize>, String> {
         Ok(self
             .parsed::<u32>(key, "a non-negative integer")?
@@ -96,7 +97,7 @@ impl<'a> Options<'a> {
         self.parsed(key, "true or false")
     }
 
-    /// Returns the choice that a member names, in any letter case.
+    /// Returns the choice that a member names, ignoring case.
     pub fn choice<T: Copy>(
         &self,
         key: &'static str,
@@ -135,7 +136,7 @@ impl<'a> Options<'a> {
         self.get(key).map(parse).transpose()
     }
 
-    /// Says what a member should have been.
+    /// Returns an error message that states the expected value of a member.
     pub fn wrong(&self, key: &'static str, expected: &str) -> String {
         format!(
             "[{key}] of [{}] must be {expected}, not {}",
@@ -144,12 +145,12 @@ impl<'a> Options<'a> {
         )
     }
 
-    /// Accepts members that change no result.
+    /// Accepts and ignores members that do not affect results.
     pub fn ignore(&self, keys: &[&'static str]) {
         self.asked.borrow_mut().extend(keys);
     }
 
-    /// Returns the members that nobody has asked for.
+    /// Returns the members that have not been read.
     pub fn others(&self) -> Vec<(&'a str, &'a Value)> {
         let members = self
             .members
@@ -161,7 +162,7 @@ impl<'a> Options<'a> {
             .collect()
     }
 
-    /// Returns the one member that nobody has asked for. `what` describes it in the error.
+    /// Returns the only member that has not been read. `what` describes it in the error.
     pub fn other(&self, what: &str) -> Result<(&'a str, &'a Value), String> {
         match self.others()[..] {
             [only] => Ok(only),
@@ -173,7 +174,7 @@ impl<'a> Options<'a> {
         }
     }
 
-    /// Refuses members that nobody has asked for.
+    /// Rejects members that have not been read.
     pub fn finish(&self) -> Result<(), String> {
         match self.others().first() {
             None => Ok(()),
@@ -204,7 +205,7 @@ pub fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-/// Ends a message about an unknown name: with the most similar known one, or with a list if they are few.
+/// Returns the suffix of an unknown-name message: the most similar known name, or all known names if there are few.
 pub fn instead(name: &str, known: &[&str]) -> String {
     let name = excerpt(name).to_lowercase();
     let closest = known
@@ -229,7 +230,7 @@ pub fn instead(name: &str, known: &[&str]) -> String {
     }
 }
 
-/// Shortens a text for a message.
+/// Truncates a text for a message.
 pub fn excerpt(text: &str) -> String {
     match text.char_indices().nth(80) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -237,7 +238,7 @@ pub fn excerpt(text: &str) -> String {
     }
 }
 
-/// True if a name fits a pattern in which `*` stands for any text.
+/// Returns whether a name matches a pattern in which `*` matches any text.
 pub fn fits(pattern: &str, name: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == name;

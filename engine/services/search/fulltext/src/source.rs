@@ -1,24 +1,24 @@
-//! Reads and changes the JSON of documents as text, so that numbers and the order of members stay as they were written.
+//! Reads and edits document JSON as text, which preserves number formatting and member order.
 
 use crate::options::fits;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::{borrow::Cow, collections::BTreeMap, fmt};
 
-/// The most objects and lists that a document may nest.
+/// The maximum nesting depth of objects and arrays in a document.
 pub const MAX_NESTING: usize = 20;
 
 /// A string, a number, a boolean or `null` of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scalar<'a> {
-    /// The names of the members that lead to it, joined by dots.
+    /// The dotted path of the value.
     pub path: Cow<'a, str>,
-    /// Its JSON.
+    /// The value as JSON.
     pub json: &'a str,
 }
 
 impl<'a> Scalar<'a> {
-    /// Its text, without quotes and escapes.
+    /// Returns the text, unquoted and unescaped.
     pub fn text(&self) -> Result<Cow<'a, str>, String> {
         match self.json.strip_prefix('"') {
             None => Ok(self.json.into()),
@@ -69,7 +69,7 @@ pub fn members(json: &str) -> Result<Vec<Member<'_>>, String> {
     }
 }
 
-/// Rejects a name that occurs twice in an object, of which a parser would keep only one. The JSON must be valid.
+/// Rejects duplicate names in an object, of which a parser would keep only one. The JSON must be valid.
 pub fn check_unique_names(json: &str) -> Result<(), String> {
     match json.trim_start().as_bytes().first() {
         Some(b'{') => members(json)?
@@ -157,10 +157,11 @@ fn gather<'a>(value: Scalar<'a>, depth: usize, found: &mut Vec<Scalar<'a>>) -> R
     }
 }
 
-/// The longest name of a field, with those of the objects around it.
+/// The maximum length of a field's full path.
 const MAX_PATH_BYTES: usize = 512;
 
-/// Puts the members of `change` into a document. Objects are merged, and other values replaced. `None`: nothing changes.
+/// Merges the members of `change` into a document. Objects are merged, and other values replaced. Returns `None` if
+/// nothing changes.
 pub fn merged(source: &str, change: &str) -> Result<Option<String>, String> {
     let known = members(source)?;
     let places: BTreeMap<&str, usize> = known
@@ -190,23 +191,23 @@ pub fn merged(source: &str, change: &str) -> Result<Option<String>, String> {
     Ok(has_changed.then(|| object(all)))
 }
 
-/// Chooses parts of a document by patterns for their paths.
+/// Selects parts of a document by path patterns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
-    /// The paths to keep; all if there is none.
+    /// The paths to keep, or all paths if empty.
     pub includes: Vec<String>,
-    /// The paths to leave out.
+    /// The paths to exclude.
     pub excludes: Vec<String>,
 }
 
 impl Selection {
-    /// Returns the chosen parts of an object.
+    /// Returns the selected parts of an object.
     pub fn of(&self, source: &str) -> String {
         self.within(source, "", &self.includes)
             .unwrap_or_else(|| "{}".to_owned())
     }
 
-    /// `wanted` is empty below a path that is included.
+    /// Applies the selection at `path`. `wanted` is empty below an included path.
     fn within(&self, json: &str, path: &str, wanted: &[String]) -> Option<String> {
         let names = |patterns: &[String]| {
             !path.is_empty() && patterns.iter().any(|pattern| fits(pattern, path))

@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         Ok(query)
     }
 
-    /// Reads the strict syntax.
+    /// Parses the strict syntax.
     fn alternatives(&mut self, field: Option<&str>) -> Read {
         let (mut alternatives, mut required) = (Vec::new(), Vec::new());
         loop {
@@ -115,10 +115,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a flat list of clauses, up to one of these tokens.
+    /// Parses a flat list of clauses, up to one of these tokens.
     fn clauses(&mut self, field: Option<&str>, ends: &[Kind]) -> Read {
         let (begin, mut clauses, mut last_joint) = (self.next, Vec::new(), None);
-        // A first clause without a sign stands for the list, if it stays alone.
+        // If the only clause is the first and has no sign, it is returned unwrapped.
         let mut is_bare = false;
         while self.next == begin || !ends.contains(&self.peek(0).kind) {
             let is_first = self.next == begin;
@@ -152,7 +152,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the role of the next clause. AND and OR also change that of the clause before.
+    /// Returns the role of the next clause. AND and OR also change the role of the previous clause.
     fn role(
         &mut self,
         joint: Option<Kind>,
@@ -180,7 +180,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// True if there is a word that the token after it does not change.
+    /// Returns whether the token at `ahead` is a word that the following token does not modify.
     fn is_plain_word(&self, ahead: usize) -> bool {
         let changes = match self.peek(ahead + 1).kind {
             Kind::Colon | Kind::Star | Kind::Tilde | Kind::Boost => true,

@@ -1,21 +1,21 @@
-//! Faults in the text of a query, and their corrections.
+//! Query parse errors and their suggested corrections.
 
 use crate::MAX_DEPTH;
 use std::ops::Range;
 
-/// The reason why a query cannot be read.
+/// The reason why a query cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("at position {position}: {message}{}", suggestion.as_ref().map(|text| format!(". Try: {text}")).unwrap_or_default())]
 pub struct ParseError {
-    /// The number of the character, from 1.
+    /// The 1-based character position.
     pub position: usize,
-    /// The fault, and what was expected.
+    /// A description of the error and of what was expected.
     pub message: String,
-    /// A corrected query that can be read.
+    /// A corrected query that parses.
     pub suggestion: Option<String>,
 }
 
-/// A fault at a byte of the text.
+/// An error at a byte offset in the query.
 #[derive(Clone, Debug)]
 pub(crate) struct Fault {
     pub at: usize,
@@ -49,7 +49,7 @@ impl Fault {
         self.replacing(at..at, text)
     }
 
-    /// Suggests a backslash before the character at fault.
+    /// Suggests a backslash before the offending character.
     pub fn escaping(self) -> Fault {
         let at = self.at;
         self.inserting(at, "\\")

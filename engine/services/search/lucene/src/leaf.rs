@@ -1,4 +1,4 @@
-//! The smallest parts of a query as they were written, and what analysis makes of them.
+//! The leaves of a query as written, and their analysis into terms.
 
 use crate::{Case, End, Fuzzy, Occur, Operator, Pattern, Phrase, Query, Test};
 
@@ -9,7 +9,7 @@ pub enum Leaf {
     Words(String),
     /// Words in quotes, and their slop.
     Phrase(String, u32),
-    /// The beginning of a word.
+    /// A word prefix.
     Prefix(String),
     /// A pattern with `*` and `?`, which keeps its backslashes.
     Wildcard(String),
@@ -17,23 +17,23 @@ pub enum Leaf {
     Regexp(String),
     /// A word that may be misspelt.
     Fuzzy(String, Fuzziness),
-    /// Everything between two values.
+    /// A range between two values.
     Range(End, End),
 }
 
-/// The amount by which a word may be misspelt.
+/// The allowed edit distance of a fuzzy word.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fuzziness {
-    /// So many edits.
+    /// A fixed number of edits.
     Edits(u8),
-    /// This share of its characters must be right.
+    /// The fraction of characters that must match.
     Similarity(f32),
-    /// One edit from the first length on, and two from the second.
+    /// One edit for words of at least the first length, and two for at least the second.
     ByLength(usize, usize),
 }
 
 impl Fuzziness {
-    /// Makes the condition for a term.
+    /// Builds the fuzzy condition for a term.
     pub fn of(self, text: String) -> Fuzzy {
         let length = text.chars().count();
         let edits = match self {
@@ -52,33 +52,33 @@ impl Fuzziness {
 
 /// Turns the text of a query into the terms of a field.
 pub trait Analysis {
-    /// Cuts a text into terms, by rising position.
+    /// Splits a text into terms, in ascending position order.
     fn places(&self, text: &str) -> Vec<Place>;
 
-    /// Changes single characters, such as capitals, and nothing else. For patterns and ranges.
+    /// Applies only character-level normalization, such as lowercasing. Used for patterns and ranges.
     fn normalize(&self, text: &str) -> String;
 }
 
 /// A word of a text with its synonyms.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// Its position. A removed word leaves a gap.
+    /// The position. A removed word leaves a gap.
     pub position: u32,
-    /// The ways to say it; at least one.
+    /// The alternatives at this position; at least one.
     pub wordings: Vec<Wording>,
 }
 
-/// One way to say what stands at a [`Place`].
+/// One alternative at a [`Place`]: the word itself or a synonym.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wording {
-    /// Its terms, each with its distance from the place; at least one.
+    /// The terms, each with its offset from the position; at least one.
     pub terms: Vec<(u32, String)>,
-    /// The number of positions by which it is shorter than the longest wording.
+    /// The number of positions by which this alternative is shorter than the longest.
     pub slack: u32,
 }
 
 impl Place {
-    /// The sorted terms, if all wordings are single terms.
+    /// Returns the sorted terms, if every alternative is a single term.
     fn single_terms(&self) -> Option<Vec<String>> {
         let terms = self
             .wordings
@@ -93,7 +93,7 @@ impl Place {
         Some(terms)
     }
 
-    /// Matches any of its wordings in a field.
+    /// Returns a query that matches any of the alternatives in a field.
     pub fn query(&self, field: &str) -> Query {
         if let Some(terms) = self.single_terms() {
             return terms_at(field, vec![(0, terms)], 0);
@@ -102,7 +102,7 @@ impl Place {
             .wordings
             .iter()
             .map(|wording| terms_at(field, wording.at(0).collect(), 0));
-        // The minimum tells this group from a list of words, of which more may be required.
+        // The explicit minimum distinguishes this group from a list of words, whose minimum may be raised later.
         Query::Bool {
             clauses: phrases.map(|phrase| (Occur::Should, phrase)).collect(),
             minimum: 1,
@@ -131,7 +131,7 @@ fn terms_at(field: &str, mut places: Vec<(u32, Vec<String>)>, slop: u32) -> Quer
     Query::Field(field.to_owned(), test)
 }
 
-/// Makes one phrase for each way through synonyms of several words.
+/// Builds one phrase for each path through multi-word synonyms.
 fn phrases(field: &str, places: &[Place], slop: u32) -> Result<Option<Query>, String> {
     let mut ways = vec![(Vec::new(), 0)];
     for place in places {
@@ -160,10 +160,10 @@ fn phrases(field: &str, places: &[Place], slop: u32) -> Result<Option<Query>, St
 }
 
 impl Leaf {
-    /// Makes the query for a field of text. `None`: analysis has left no term.
+    /// Builds the query for a text field. Returns `None` if analysis leaves no term.
     ///
     /// # Errors
-    /// If a pattern is malformed, or synonyms make too many clauses.
+    /// Fails if a pattern is malformed, or synonyms produce too many clauses.
     pub fn on(
         &self,
         field: &str,

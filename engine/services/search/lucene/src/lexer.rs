@@ -1,4 +1,4 @@
-//! Cuts the classic syntax into tokens. Where several kinds fit, the longest token wins.
+//! The lexer for the classic syntax. If several token kinds match, the longest match wins.
 
 use crate::error::Fault;
 use std::ops::Range;
@@ -10,7 +10,7 @@ pub(crate) enum Kind {
     Not,
     Plus,
     Minus,
-    /// `+`, `-` or `!` before white space, which is a word.
+    /// `+`, `-` or `!` followed by whitespace, which is treated as a word.
     Sign,
     Open,
     Close,
@@ -18,7 +18,7 @@ pub(crate) enum Kind {
     Star,
     /// `^` and a number.
     Boost,
-    /// `~` and what follows.
+    /// `~` and its argument.
     Tilde,
     Quoted,
     Word,
@@ -42,7 +42,7 @@ impl Token<'_> {
         self.at..self.at + self.text.len()
     }
 
-    /// The text without its first and last character.
+    /// Returns the text without its first and last character.
     pub fn inner(&self) -> &str {
         &self.text[1..self.text.len() - 1]
     }
@@ -62,7 +62,7 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Token<'_>>, Fault> {
             false if is_space(first) => (Kind::Word, 0),
             false => outside_range(rest, at)?,
         };
-        // In a range, only the blank ends a word, and other white space can begin one.
+        // In a range, only a space ends a word, and other whitespace can begin one.
         if is_space(first) && length <= first.len_utf8() {
             at += first.len_utf8();
             continue;
@@ -187,7 +187,7 @@ fn number_length(text: &str) -> usize {
     }
 }
 
-/// Finds the first such character that no backslash escapes. A backslash at the end escapes nothing.
+/// Finds the first matching character that is not escaped by a backslash. A trailing backslash escapes nothing.
 pub(crate) fn unescaped(text: &str, mut is_sought: impl FnMut(char) -> bool) -> Option<usize> {
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
@@ -199,7 +199,7 @@ pub(crate) fn unescaped(text: &str, mut is_sought: impl FnMut(char) -> bool) -> 
     None
 }
 
-/// The length of the longest text between two marks in which a backslash stands before every other mark.
+/// Returns the length of the longest text delimited by `mark` in which every inner `mark` follows a backslash.
 fn enclosed(text: &str, mark: char) -> Option<usize> {
     let (inner, mut length) = (text.strip_prefix(mark)?, None);
     for (at, _) in inner.match_indices(mark) {
@@ -211,13 +211,13 @@ fn enclosed(text: &str, mark: char) -> Option<usize> {
     length
 }
 
-/// Removes backslashes, and reads `\u0041` as a character. `at` is the place of the text in the query.
+/// Removes backslashes, and decodes `\u0041` as a character. `at` is the offset of the text in the query.
 pub(crate) fn unescape(text: &str, at: usize) -> Result<String, Fault> {
     let (mut plain, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(slash) = rest.find('\\') {
         plain.push_str(&rest[..slash]);
         rest = &rest[slash..];
-        // Two in a row may be the halves of one character.
+        // Two consecutive escapes may form a surrogate pair.
         let mut units = Vec::new();
         while let Some(unit) = code_unit(rest) {
             units.push(unit);

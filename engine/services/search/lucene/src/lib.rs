@@ -1,10 +1,11 @@
 //! Lucene's query syntaxes and regular expressions.
 //!
-//! - A [`Parser`] reads a text in a [`Syntax`] and returns a [`Query`], which prints as Lucene prints it.
-//! - The parser knows no index. It hands each [`Leaf`] to its caller, who knows the fields and their [`Analysis`].
+//! - A [`Parser`] parses text in a [`Syntax`] and returns a [`Query`], which prints in Lucene's format.
+//! - The parser is independent of any index. It passes each [`Leaf`] to the caller, which resolves the fields and their
+//!   [`Analysis`].
 //! - A [`Pattern`] matches terms against a wildcard or a regular expression.
 //!
-//! Every bound is an error that names it: nothing is cut silently.
+//! Exceeding a limit returns an error that names the limit; nothing is silently truncated.
 
 mod classic;
 mod error;

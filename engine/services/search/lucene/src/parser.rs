@@ -1,11 +1,11 @@
-//! The entry to all syntaxes.
+//! The entry point for all syntaxes.
 
 use crate::{Leaf, MAX_QUERY_BYTES, Occur, ParseError, Query, classic, error::Fault, simple};
 
-/// The most corrections that a suggestion makes.
+/// The maximum number of corrections in one suggestion.
 const MAX_CORRECTIONS: usize = 16;
 
-/// A way to write queries.
+/// A query syntax.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Syntax {
     /// Lucene's classic syntax, in which AND and OR have no precedence.
@@ -13,22 +13,22 @@ pub enum Syntax {
     Classic,
     /// Lucene's simple syntax, which has no syntax errors.
     Simple,
-    /// The classic syntax with precedence: words side by side bind first, then AND, then OR.
+    /// The classic syntax with precedence: adjacent words bind first, then AND, then OR.
     Strict,
 }
 
-/// The meaning of words that stand side by side.
+/// The default operator between adjacent words.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Operator {
-    /// One of them must match.
+    /// At least one word must match.
     #[default]
     Or,
-    /// All must match.
+    /// All words must match.
     And,
 }
 
 impl Operator {
-    /// The role of such words.
+    /// Returns the clause role that this operator implies.
     pub fn occur(self) -> Occur {
         match self {
             Operator::Or => Occur::Should,
@@ -37,26 +37,26 @@ impl Operator {
     }
 }
 
-/// Makes the query for a leaf, in the named field or the default ones. `None`: analysis has left no term of it.
+/// Builds the query for a leaf, in the named field or the default fields. Returns `None` if analysis leaves no term.
 pub type Resolve<'a> = &'a dyn Fn(Option<&str>, &Leaf) -> Result<Option<Query>, String>;
 
-/// Reads queries.
+/// A query parser.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Parser {
-    /// Their syntax.
+    /// The query syntax.
     pub syntax: Syntax,
     /// The default operator.
     pub operator: Operator,
-    /// Allows `*` and `?` as first character. All terms of the field are read then.
+    /// Whether `*` and `?` are allowed as the first character, which requires scanning all terms of the field.
     pub leading_wildcards: bool,
 }
 
-/// A query that was read.
+/// A parsed query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     /// The query.
     pub query: Query,
-    /// Explains parts that may not mean what their author thinks.
+    /// Notes on parts of the query that may not behave as expected.
     pub notes: Vec<&'static str>,
 }
 
@@ -82,10 +82,10 @@ impl Leaves<'_> {
 }
 
 impl Parser {
-    /// Reads a query.
+    /// Parses a query.
     ///
     /// # Errors
-    /// If it breaks the syntax or a bound, or if `resolve` refuses a leaf.
+    /// Fails on a syntax error, if a limit is exceeded, or if `resolve` rejects a leaf.
     pub fn parse(self, text: &str, resolve: Resolve<'_>) -> Result<Parsed, ParseError> {
         self.read(text, resolve).map_err(|fault| ParseError {
             position: text[..fault.at].chars().count() + 1,
@@ -113,7 +113,7 @@ impl Parser {
         Ok(Parsed { query, notes })
     }
 
-    /// Corrects one fault after another, until the text can be read.
+    /// Applies corrections one at a time until the text parses.
     fn corrected(self, text: &str, mut fault: Fault, resolve: Resolve<'_>) -> Option<String> {
         let mut text = text.to_owned();
         for _ in 0..MAX_CORRECTIONS {
@@ -129,7 +129,7 @@ impl Parser {
     }
 }
 
-/// Puts a backslash before each character that has a meaning in the classic syntax.
+/// Escapes each character that is special in the classic syntax with a backslash.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {

@@ -1,15 +1,15 @@
-//! The tree that all syntaxes are read into.
+//! The query tree that all syntaxes parse into.
 
 use crate::Case;
 
-/// The most terms, phrases and other leaves in a query.
+/// The maximum number of terms, phrases and other leaves in a query.
 pub const MAX_CLAUSES: usize = 4096;
-/// The most groups that a query may nest.
+/// The maximum nesting depth of groups.
 pub const MAX_DEPTH: usize = 64;
-/// The longest query text.
+/// The maximum length of a query string.
 pub const MAX_QUERY_BYTES: usize = 64 << 10;
 
-/// A condition on documents, and a way to score those that meet it. Its terms are analysed already.
+/// A condition on documents, and the scoring of its matches. Its terms are already analysed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Query {
     /// Matches every document, with the score 1.
@@ -22,10 +22,10 @@ pub enum Query {
     Bool {
         /// The clauses.
         clauses: Vec<(Occur, Query)>,
-        /// The least number of optional clauses that must match.
+        /// The minimum number of optional clauses that must match.
         minimum: usize,
     },
-    /// Matches if any of the queries does. The score is the best one, plus the others times this factor.
+    /// Matches if any of the queries matches. The score is the highest one, plus the others times this factor.
     Best(Vec<Query>, f32),
     /// Multiplies the score.
     Boost(Box<Query>, f32),
@@ -36,13 +36,13 @@ pub enum Query {
 /// The role of a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occur {
-    /// It must match.
+    /// The clause must match.
     Must,
-    /// It may match.
+    /// The clause may match.
     Should,
-    /// It must not match.
+    /// The clause must not match.
     MustNot,
-    /// It must match, and adds nothing to the score.
+    /// The clause must match, but does not contribute to the score.
     Filter,
 }
 
@@ -51,53 +51,53 @@ pub enum Occur {
 pub enum Test {
     /// The field has this term.
     Term(String),
-    /// It has one of these terms, which count as the same.
+    /// The field has one of these terms, which are scored as a single term.
     Synonyms(Vec<String>),
-    /// It has terms near each other.
+    /// The field has terms near each other.
     Phrase(Phrase),
-    /// It has a similar term.
+    /// The field has a similar term.
     Fuzzy(Fuzzy),
-    /// It has one of these terms.
+    /// The field has one of these terms.
     AnyOf(Vec<String>),
-    /// It has a term with this beginning.
+    /// The field has a term with this prefix.
     Prefix(String),
-    /// It has a term that matches a pattern with `*` and `?`.
+    /// The field has a term that matches a pattern with `*` and `?`.
     Wildcard(String, Case),
-    /// It has a term that matches a regular expression.
+    /// The field has a term that matches a regular expression.
     Regexp(String, Case),
-    /// It has a term between two others.
+    /// The field has a term in this range.
     Range(End, End),
-    /// It has a number in one of these ranges, ends included.
+    /// The field has a number in one of these inclusive ranges.
     Numbers(Vec<(Number, Number)>),
-    /// It has any value.
+    /// The field has any value.
     Exists,
 }
 
 /// One end of a range.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct End {
-    /// Its value, unless the range is open on this side.
+    /// The bound, or `None` if the range is unbounded on this side.
     pub text: Option<String>,
-    /// True if the value itself is in the range.
+    /// Whether the bound is inclusive.
     pub is_included: bool,
 }
 
 impl End {
-    /// The end of a range that goes on for ever.
+    /// An unbounded end.
     pub const OPEN: End = End {
         text: None,
         is_included: true,
     };
 }
 
-/// Terms at given distances.
+/// Terms at given relative positions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Phrase {
-    /// Rising positions, each with the terms of which one must stand there.
+    /// The positions in ascending order, each with its alternative terms.
     pub places: Vec<(u32, Vec<String>)>,
     /// The number of positions by which terms may be moved.
     pub slop: u32,
-    /// True if the terms of the last place are prefixes.
+    /// Whether the terms at the last position are prefixes.
     pub ends_open: bool,
 }
 
@@ -106,11 +106,12 @@ pub struct Phrase {
 pub struct Fuzzy {
     /// The term.
     pub text: String,
-    /// The most edits, up to 2. An edit adds, drops or changes a character, or swaps two neighbours.
+    /// The maximum edit distance, up to 2. An edit inserts, deletes or replaces a character, or swaps two adjacent
+    /// ones.
     pub edits: u8,
-    /// The number of leading characters that must be right.
+    /// The number of leading characters that must match exactly.
     pub prefix: usize,
-    /// Limits the search to so many of the most similar terms.
+    /// The maximum number of most similar terms to search.
     pub closest: Option<usize>,
 }
 
@@ -132,7 +133,7 @@ impl Query {
         }
     }
 
-    /// Combines queries in one role. A single query stands for itself.
+    /// Combines queries with the same role. A single query is returned unchanged.
     pub fn joined(occur: Occur, mut queries: Vec<Query>) -> Option<Query> {
         match queries.len() {
             0 | 1 => queries.pop(),
@@ -142,7 +143,7 @@ impl Query {
         }
     }
 
-    /// Takes the best of some queries. A single query stands for itself.
+    /// Combines queries by their best score. A single query is returned unchanged.
     pub fn best(mut queries: Vec<Query>, others: f32) -> Option<Query> {
         match queries.len() {
             0 | 1 => queries.pop(),
@@ -165,7 +166,7 @@ impl Query {
         Query::of(vec![(Occur::MustNot, self), (Occur::Should, Query::All)])
     }
 
-    /// Lets groups that only exclude start from all documents, as Elasticsearch does. In Lucene they match nothing.
+    /// Makes purely negative groups match all other documents, as Elasticsearch does. In Lucene they match nothing.
     pub fn exclude_from_all(&mut self) {
         self.change(&mut |query| {
             if let Query::Bool { clauses, .. } = query
@@ -203,7 +204,7 @@ impl Query {
         }
     }
 
-    /// Counts the leaves. Each word of a phrase is one.
+    /// Counts the leaves. Each word of a phrase counts as one.
     pub fn clauses(&self) -> usize {
         match self {
             Query::Field(_, Test::Phrase(phrase)) => phrase.places.len(),
@@ -214,7 +215,7 @@ impl Query {
         }
     }
 
-    /// Refuses a number of clauses above [`MAX_CLAUSES`].
+    /// Rejects a clause count above [`MAX_CLAUSES`].
     pub fn check_clauses(count: usize) -> Result<(), String> {
         match count > MAX_CLAUSES {
             true => Err(format!(

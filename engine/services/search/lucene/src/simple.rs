@@ -1,4 +1,4 @@
-//! Lucene's simple syntax: `+` and `|` join from left to right, `-` negates, and whatever makes no sense is skipped.
+//! Lucene's simple syntax: `+` and `|` join from left to right, `-` negates, and invalid input is skipped.
 
 use crate::{
     Fuzziness, Leaf, MAX_DEPTH, Occur, Operator, Query, error::Fault, lexer::unescaped,
@@ -13,15 +13,15 @@ struct Reader<'a> {
     leaves: Leaves<'a>,
 }
 
-/// The part of a group that was read.
+/// A partially parsed group.
 #[derive(Default)]
 struct Group {
     query: Option<Query>,
     /// The operator that joins the clauses of `query`.
     joined_by: Option<Occur>,
-    /// The operator that was written since the last clause.
+    /// The operator seen since the last clause.
     written: Option<Occur>,
-    /// The number of levels in `query`.
+    /// The depth of `query`.
     depth: usize,
 }
 
@@ -107,8 +107,8 @@ impl Group {
     }
 }
 
-/// Finds, for each byte, the `)` that would end a group whose content begins there. One pass finds them all, however many
-/// groups stay open.
+/// Finds, for each byte, the `)` that would close a group whose content begins there. This takes one pass, regardless
+/// of how many groups are unclosed.
 fn group_ends(text: &str) -> Vec<Option<usize>> {
     let mut ends = vec![None; text.len() + 2];
     for (at, byte) in text.bytes().enumerate().rev() {
@@ -129,7 +129,7 @@ fn ends_word(letter: char) -> bool {
     )
 }
 
-/// Reads the phrase or word at the beginning, if there is one. Returns it and its length.
+/// Parses the leading phrase or word, if any. Returns it and its length.
 fn leaf(text: &str) -> Option<(Leaf, usize)> {
     if let Some(inner) = text.strip_prefix('"') {
         let end = unescaped(inner, |letter| letter == '"')?;
@@ -162,7 +162,7 @@ fn leaf(text: &str) -> Option<(Leaf, usize)> {
     Some((leaf, word.len() + length))
 }
 
-/// Reads `~` and its number. Returns the number and the length of both.
+/// Parses `~` and its number. Returns the number and the combined length.
 fn distance(text: &str) -> Option<(u32, usize)> {
     let digits = text.strip_prefix('~')?.split(ends_word).next()?;
     let number = match digits {
@@ -172,7 +172,7 @@ fn distance(text: &str) -> Option<(u32, usize)> {
     Some((number as u32, 1 + digits.len()))
 }
 
-/// Removes the backslashes that escape.
+/// Removes escaping backslashes.
 fn plain(text: &str) -> String {
     let mut escapes = false;
     let letters = text.chars().filter(|letter| {

@@ -70,7 +70,7 @@ impl IndexReply {
         }
     }
 
-    /// Lists the fields with their types.
+    /// Formats the fields with their types.
     pub fn field_list(&self) -> String {
         let own = self.fields.iter().filter(|(name, _)| {
             name.strip_suffix(".keyword")

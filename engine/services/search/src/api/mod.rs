@@ -45,7 +45,7 @@ fn reach<'a>(asked: &RequestContext<'a>) -> Result<Reach<'a>, Problem> {
     Reach::new(asked.backend, asked.parts)
 }
 
-/// Cuts a list with commas.
+/// Splits a comma-separated list.
 fn listed(names: Option<&str>) -> impl Iterator<Item = &str> {
     names
         .unwrap_or_default()

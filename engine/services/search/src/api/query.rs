@@ -126,7 +126,7 @@ pub struct FindReply {
     pub after: Option<String>,
 }
 
-/// The place after a page. Any node can go on from it.
+/// A pagination cursor. Any node can resume from it.
 #[derive(Serialize, Deserialize)]
 struct After {
     index: u64,
@@ -233,7 +233,7 @@ fn show_find(reply: &FindReply) -> String {
         .collect()
 }
 
-/// Turns a fragment into one line of plain text, with stars around the matches.
+/// Converts a fragment to one line of plain text, with asterisks around the matches.
 fn plain(html: &str) -> String {
     let pairs = [
         ("<em>", "*"),
@@ -250,7 +250,7 @@ fn plain(html: &str) -> String {
     )
 }
 
-/// The field with the whole values of a field: for a text, its keyword.
+/// Returns the field that holds the untokenized values of a field: for a text field, its keyword subfield.
 fn whole<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, String> {
     let field = definition.known(name)?;
     let keyword = definition
@@ -301,7 +301,7 @@ impl FindRequest {
             QuerySyntax::Simple => Syntax::Simple,
             QuerySyntax::Strict => Syntax::Strict,
         };
-        // Phones and word processors write such quotes.
+        // Phones and word processors produce curly quotes.
         asking.parse(syntax, &self.text().replace(['“', '”', '„'], "\""))
     }
 
@@ -320,7 +320,7 @@ impl FindRequest {
         let sort = listed(self.sort.as_deref())
             .map(|level| sort(&view.definition, level))
             .collect::<Result<_, _>>()?;
-        // One more tells whether there is a next page.
+        // Fetch one extra hit to detect whether there is a next page.
         let found = search.top(
             queries,
             &Page {

@@ -1,4 +1,4 @@
-//! Completes and corrects the words of queries.
+//! Autocompletion and spelling correction for queries.
 
 use super::{Facet, OF_READS, READS, listed, reach};
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The most completions.
+/// The maximum number of completions.
 const MAX_WORDS: usize = 100;
 
 /// A request for autocomplete suggestions.
@@ -111,7 +111,8 @@ impl CompleteRequest {
     }
 }
 
-/// Returns the text of a query with the words corrected that no searched field has, if there are any.
+/// Returns the query text with corrections for words that occur in no searched field, or `None` if there are no
+/// corrections.
 pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option<String>, Error> {
     let (mut names, mut terms) = (BTreeSet::new(), BTreeSet::new());
     query.wanted(&mut |name, test| {
@@ -133,7 +134,7 @@ pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option
         .filter_map(|name| view.definition.field(name))
         .filter(|field| field.kind == Kind::Text)
         .collect();
-    // Operators, patterns and names of fields are no terms of the query.
+    // Operators, patterns and field names are not query terms.
     let is_term = |word: &str| {
         fields.iter().any(|field| {
             field
@@ -154,7 +155,7 @@ pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option
     Ok((better != text).then_some(better))
 }
 
-/// Explains why a query may find other documents than its author expects, or none.
+/// Returns notes that explain why a query may match unexpected documents, or none.
 pub(super) fn notes(query: &Query, total: u64) -> BTreeSet<&'static str> {
     let (mut notes, is_number) = (BTreeSet::new(), |text: &str| {
         text.starts_with(|first: char| first.is_ascii_digit())

@@ -1,4 +1,4 @@
-//! Many writes in one request. A document that is refused names its line, and the others are taken.
+//! The bulk API. A rejected document is reported with its line number, and the others are still applied.
 
 use super::{
     Answer, Request,
@@ -10,7 +10,7 @@ use holdfast_fulltext::{Error, Write, WriteOptions, Written, options::Options};
 use serde_json::Value;
 
 const VERBS: [&str; 4] = ["index", "create", "update", "delete"];
-/// The most actions in a request.
+/// The maximum number of actions in a request.
 const MAX_ACTIONS: usize = 500_000;
 
 type Writes = Vec<(Write, WriteOptions)>;
@@ -22,9 +22,9 @@ struct Item {
     id: Option<String>,
     if_version: Option<u64>,
     routing: Option<String>,
-    /// The line of its document, from 1.
+    /// The 1-based line of the action's document.
     line: usize,
-    /// The reason why it is not even tried.
+    /// The parse error that prevents the action from being attempted.
     fault: Option<String>,
 }
 
@@ -53,7 +53,7 @@ fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, Str
         options.text("if_primary_term")?.as_deref(),
     )?;
     let routing = options.text("routing")?;
-    // An update has no conflict to retry, and types no longer exist.
+    // Ignored: updates have no conflicts to retry, and mapping types no longer exist.
     options.ignore(&["retry_on_conflict", "_type"]);
     options.finish().map(|()| Item {
         verb,
@@ -66,7 +66,7 @@ fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, Str
     })
 }
 
-/// Reads the line after an action. `routing` is that of the request.
+/// Parses the line after an action. `routing` is the request's default.
 fn read_write(
     item: &Item,
     text: &str,
@@ -87,7 +87,7 @@ fn read_write(
     Ok((write, change.options))
 }
 
-/// Returns all items, and the writes of those without a fault.
+/// Returns all items, and the writes of the valid ones.
 fn read(
     body: &str,
     index: Option<&str>,
@@ -150,7 +150,7 @@ fn answer(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Objec
 }
 
 pub(super) async fn bulk(request: &Request<'_>) -> Answer {
-    // A large body would hold up the tasks that keep the cluster together.
+    // Parsing a large body inline would stall the cluster's own tasks.
     let (host, body, index) = (
         &request.reach.backend.host,
         request.body().to_owned(),

@@ -1,4 +1,4 @@
-//! Deletes, indexes again or copies the documents that match a query when the request begins.
+//! Deletes, reindexes or copies the documents that match a query at the start of the request.
 
 use super::{Answer, Reply, Request, hits::read_selection, query, reply::Object};
 use crate::handle::SearchError;
@@ -10,14 +10,14 @@ use holdfast_fulltext::{
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// The most documents, and about the most bytes, that are read at once.
+/// The maximum number of documents, and the approximate maximum bytes, per batch.
 const BATCH: (usize, usize) = (1000, 4 << 20);
 
-/// The change that each match gets.
+/// The change applied to each match.
 pub(super) enum Change {
     Delete,
     IndexAgain,
-    /// Writes parts of it to another index, by this action.
+    /// Writes the selected fields to another index, using this action.
     Copy(String, Selection, fn(String) -> Action),
 }
 
@@ -45,7 +45,7 @@ impl Job {
         })
     }
 
-    /// Makes the writes for the first few of some documents.
+    /// Builds the writes for the first batch of `documents`.
     fn writes(
         &self,
         search: Search<'_>,
@@ -169,7 +169,7 @@ impl Tally {
     }
 }
 
-/// The body, with the parameters that stand for its members.
+/// Returns the body, merged with the equivalent URL parameters.
 fn read_body(request: &Request<'_>) -> Result<Value, String> {
     let mut body = request.json_with(&["conflicts", "wait_for_completion"])?;
     // `size` is the older name.
@@ -225,7 +225,7 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
         change,
         &body,
     )?;
-    // The size of a batch.
+    // The batch size is ignored.
     source.ignore(&["size"]);
     source.finish().and(target.finish()).map(|()| job)
 }

@@ -10,7 +10,7 @@ use holdfast_fulltext::{
 };
 use serde_json::{Value, json};
 
-/// Names the version of the API that is spoken, by which clients choose their requests.
+/// Reports the supported API version, which clients use to choose their requests.
 pub(super) fn info() -> Reply {
     Reply::from(json!({
         "name": "holdfast", "cluster_name": "holdfast", "cluster_uuid": "_na_", "tagline": "You Know, for Search",
@@ -22,7 +22,7 @@ pub(super) fn info() -> Reply {
     }))
 }
 
-/// Is green if a majority answers, and fails otherwise.
+/// Reports green if a quorum responds, and fails otherwise.
 pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
     let shards = request.reach.describe(names, Absent::Refused).await?.len();
     Ok(Reply::from(json!({
@@ -33,7 +33,7 @@ pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
     })))
 }
 
-/// Tells that indexes are open, which clients ask before they change settings.
+/// Reports that indexes are open, which clients check before they change settings.
 pub(super) async fn state(request: &Request<'_>, names: &str) -> Answer {
     let indexes = request.reach.describe(names, request.absent()).await?;
     let states: Value = indexes

@@ -33,7 +33,7 @@ impl Change {
             "create" => Action::Create(body.to_owned()),
             "update" => return Change::read_update(body, options),
             _ => {
-                // There is one shard, so a deletion finds its document without the routing.
+                // There is only one shard, so a delete does not need the routing.
                 options.routing = None;
                 Action::Delete
             }
@@ -46,7 +46,7 @@ impl Change {
     }
 
     fn read_update(body: &str, mut options: WriteOptions) -> Result<Change, String> {
-        // Documents stay text, which keeps their numbers and the order of their members.
+        // Documents are kept as text, which preserves their numbers and member order.
         let mut documents = BTreeMap::new();
         let mut others = json!({});
         for (name, json) in
@@ -83,7 +83,7 @@ impl Change {
     }
 }
 
-/// Turns `if_seq_no` and `if_primary_term` into a version of the index. Sequence numbers begin with 0, and versions with 1.
+/// Converts `if_seq_no` and `if_primary_term` to an index version. Sequence numbers start at 0, and versions at 1.
 pub(super) fn if_version(
     sequence_number: Option<&str>,
     primary_term: Option<&str>,
@@ -102,7 +102,7 @@ pub(super) fn if_version(
         (None, None) => Ok(None),
         (None, Some(_)) => Err("[if_primary_term] requires [if_seq_no]".to_owned()),
         (Some(number), None | Some(1)) => Ok(Some(number.saturating_add(1))),
-        // The term is always 1. No document has the version 0, so the write is a conflict.
+        // The primary term is always 1. No document has version 0, so the write conflicts.
         (Some(_), Some(_)) => Ok(Some(0)),
     }
 }
@@ -125,7 +125,7 @@ impl Object {
     }
 }
 
-/// Returns the status and the answer.
+/// Returns the status and the response body for a write.
 pub(super) fn describe(written: &Written) -> (u16, Object) {
     let (status, result) = match written.effect {
         Effect::Created => (201, "created"),
@@ -268,7 +268,7 @@ pub(super) async fn source(request: &Request<'_>, id: &str) -> Answer {
     ))
 }
 
-/// Returns the index, the id and the wanted parts of each document.
+/// Returns the index, the id and the source filter of each requested document.
 fn read_wanted(
     request: &Request<'_>,
     body: &Value,
@@ -290,7 +290,7 @@ fn read_wanted(
             one.required("_id")?,
             read_selection(one.get("_source").unwrap_or(&usual))?,
         );
-        // There is one shard.
+        // Routing is ignored, because there is only one shard.
         one.ignore(&["routing"]);
         one.finish().map(|()| wanted)
     };

@@ -1,4 +1,4 @@
-//! Reads which hits are wanted, and writes them.
+//! Parses the options that select hits, and renders the hits.
 
 use super::{query, reply::Object};
 use holdfast_fulltext::{
@@ -15,14 +15,14 @@ use std::{
     rc::Rc,
 };
 
-/// The most hits of a page, with those before it, unless `max_result_window` says otherwise.
+/// The default `max_result_window`: the maximum of `from` plus `size`.
 pub(crate) const MAX_HITS: usize = 10_000;
-/// The most bytes of documents in an answer.
+/// The maximum total size of the documents in a response.
 const MAX_BYTES: usize = 256 << 20;
-/// The most buckets in an answer.
+/// The maximum number of buckets in a response.
 pub(super) const MAX_BUCKETS: usize = 65_536;
 
-/// Bounds the size of an answer.
+/// Enforces the size limits of a response.
 #[derive(Default)]
 pub(crate) struct Budget {
     bytes: Cell<usize>,
@@ -56,19 +56,19 @@ impl Budget {
     }
 }
 
-/// The things that all parts of a search share.
+/// The state shared by all parts of a search.
 pub(super) struct Scope<'a> {
     pub search: Search<'a>,
     pub queries: &'a [Query],
     pub now: i64,
     pub is_typed: bool,
     pub budget: Budget,
-    /// The matches of the first few filters of aggregations, which each bucket asks for again.
+    /// The cached matches of the first few aggregation filters, which every bucket reuses.
     pub filters: RefCell<Vec<(Value, Rc<[Address]>)>>,
 }
 
 impl Scope<'_> {
-    /// The name of an aggregation or a suggestion in the answer.
+    /// Returns the key of an aggregation or a suggestion in the response.
     pub fn key(&self, kind: &str, name: &str) -> String {
         if self.is_typed {
             format!("{kind}#{name}")
@@ -87,7 +87,7 @@ pub(super) fn key_json(key: &Key) -> Value {
     }
 }
 
-/// Prints a date or a boolean.
+/// Formats a date or a boolean.
 pub(crate) fn key_text(field: &Field, key: &Key) -> Option<String> {
     match (field.kind, key) {
         (Kind::Date, Key::Whole(date)) => Some(field.format.print(*date, &Zone::UTC)),
@@ -106,7 +106,7 @@ fn key_of(value: &Value) -> Key {
         .unwrap_or(Key::Missing)
 }
 
-/// Reads `_source`. `None`: no source is wanted.
+/// Parses `_source`. Returns `None` if the source is disabled.
 pub(super) fn read_selection(source: &Value) -> Result<Option<Selection>, String> {
     let Value::Object(_) = source else {
         let includes = listed(source)
@@ -128,7 +128,7 @@ pub(super) fn read_selection(source: &Value) -> Result<Option<Selection>, String
     options.finish().map(|()| Some(selection))
 }
 
-/// Reads one level of `sort`, and the format for its dates.
+/// Parses one `sort` key, and the format for its dates.
 fn read_sort(search: Search<'_>, level: &Value) -> Result<(Sort, Option<DateFormat>), Error> {
     let (name, options) = match level.as_str() {
         Some(text) => text
@@ -208,7 +208,8 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
     if shape.tags.iter().any(|tag| tag.len() > 256) {
         return Err("a highlight tag exceeds the limit of 256 bytes".to_owned());
     }
-    // One highlighter serves all types. It analyses the whole text, and cuts at sentences and words in any language.
+    // One highlighter handles all types. It analyses the whole text, and splits at sentences and words regardless of
+    // language.
     options.choice("boundary_scanner", &[("sentence", ()), ("chars", ())])?;
     options.ignore(&[
         "type",
@@ -219,7 +220,7 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
     options.finish().map(|()| shape)
 }
 
-/// Reads `highlight`: patterns for fields, each with the shape of its fragments.
+/// Parses `highlight` into field patterns, each with its fragment options.
 fn read_highlight(highlight: &Value) -> Result<Vec<(String, Fragments)>, String> {
     let options = Options::of("highlight", highlight)?;
     let (lists, mut fields) = (options.list("fields"), Vec::new());
@@ -235,16 +236,16 @@ fn read_highlight(highlight: &Value) -> Result<Vec<(String, Fragments)>, String>
     Ok(fields)
 }
 
-/// The hits that are wanted, and what is told of each.
+/// The requested hits, and the details to return for each.
 pub(super) struct Wanted<'a> {
     pub page: Page<'a>,
     pub selection: Option<Selection>,
     from: usize,
-    /// One for each key that is shown.
+    /// The date format of each returned sort value.
     formats: Vec<Option<DateFormat>>,
     highlight: Vec<(String, Fragments)>,
     fields: Vec<String>,
-    /// Queries with a name, for each view.
+    /// The named queries, each parsed for every view.
     named: Vec<(String, Vec<Query>)>,
     has_scores: bool,
     has_versions: bool,
@@ -253,7 +254,7 @@ pub(super) struct Wanted<'a> {
 }
 
 impl Wanted<'_> {
-    /// Reads what a search and `top_hits` have in common.
+    /// Parses the options common to a search and `top_hits`.
     pub fn read(
         scope: &Scope<'_>,
         options: &Options<'_>,
@@ -354,7 +355,7 @@ impl Wanted<'_> {
         Ok(wanted)
     }
 
-    /// The documents that aggregations are made of.
+    /// Returns the documents over which aggregations run.
     pub fn all_matches(&self, scope: &Scope<'_>) -> Result<Vec<Address>, Error> {
         let Some(least) = self.page.least_score else {
             return scope.search.matches(scope.queries);
@@ -372,13 +373,13 @@ impl Wanted<'_> {
         Ok(all)
     }
 
-    /// The member `total`, unless it is not wanted.
+    /// Returns the member `total`, unless counting is disabled.
     pub fn total(&self, total: u64) -> Option<Value> {
         let counted = self.page.counted;
         (counted > 0).then(|| json!({"value": total.min(counted), "relation": if total > counted { "gte" } else { "eq" }}))
     }
 
-    /// Writes the member `hits` of an answer.
+    /// Renders the member `hits` of a response.
     pub fn write(
         &self,
         scope: &Scope<'_>,
@@ -473,7 +474,7 @@ impl Wanted<'_> {
     }
 }
 
-/// Makes an object with the lists that are not empty, if there is one.
+/// Builds an object of the non-empty lists by field, or returns `None` if all are empty.
 fn by_field<T: Into<Value>>(
     definition: &Definition,
     list: impl Fn(&Field) -> Option<Vec<T>>,

@@ -48,7 +48,7 @@ pub(super) async fn delete(request: &Request<'_>) -> Answer {
 /// Adds `settings` or `mappings`.
 pub(super) async fn define(request: &Request<'_>, part: &str) -> Answer {
     let mut body = request.json()?;
-    // The wrapper is optional. With other members beside it, the whole body is read, and rejected.
+    // The wrapper object is optional. If it has sibling members, the whole body is parsed, and rejected.
     if body
         .as_object()
         .is_some_and(|members| members.len() == 1 && members.contains_key(part))
@@ -60,7 +60,7 @@ pub(super) async fn define(request: &Request<'_>, part: &str) -> Answer {
     Ok(json!({"acknowledged": true}).into())
 }
 
-/// There is nothing to do: writes are durable and searchable, and each node merges by itself.
+/// A no-op: writes are already durable and searchable, and each node merges independently.
 pub(super) async fn refresh(request: &Request<'_>) -> Answer {
     request
         .reach
@@ -69,9 +69,9 @@ pub(super) async fn refresh(request: &Request<'_>) -> Answer {
     Ok(Object::default().raw("_shards", SHARDS).into())
 }
 
-/// The aliases of an index that fit a list of patterns.
+/// Returns the aliases of an index that match a list of patterns.
 pub(crate) fn aliases(index: &IndexInfo, patterns: &str) -> Value {
-    // The last pattern that fits decides, and one with `-` excludes.
+    // The last matching pattern wins, and a leading `-` excludes.
     let is_listed = |alias: &str| {
         let last = patterns
             .rsplit(',')

@@ -1,4 +1,4 @@
-//! Counts matches, and shows how queries, scores and terms come about.
+//! The count, explain, validate and analyze APIs.
 
 use super::{
     Answer, Reply, Request,
@@ -77,7 +77,7 @@ pub(super) async fn analyze(request: &Request<'_>) -> Answer {
     Ok(json!({"tokens": request.reach.search(move || tokens(&definition, &body)).await?}).into())
 }
 
-/// Counts as Java and JavaScript do.
+/// Returns the length in UTF-16 code units, as in Java and JavaScript.
 pub(super) fn units(text: &str) -> usize {
     if text.is_ascii() {
         text.len()

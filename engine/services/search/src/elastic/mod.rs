@@ -1,4 +1,4 @@
-//! Elasticsearch's API under `/elasticsearch`. Whatever would change a result and is not supported is refused by name.
+//! The Elasticsearch API under `/elasticsearch`. Any unsupported option that would affect a result is rejected by name.
 
 mod aggregations;
 mod bulk;
@@ -81,7 +81,7 @@ const fn path(template: &'static str, operations: &'static [Operation]) -> Path 
     }
 }
 
-/// The paths at which POST and DELETE need only the scope for reading, and all others.
+/// The paths where POST and DELETE need only the read scope, followed by the catch-all path.
 pub(crate) const PATHS: &[Path] = &[
     path(ROOT, READING),
     path("/elasticsearch/", READING),
@@ -153,7 +153,7 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
     })
 }
 
-/// Finds the handler for a call that changes no index. `path` is what follows the names of indexes.
+/// Finds the handler for a request that changes no index. `path` is the part after the index names.
 fn reads<'a>(
     request: &'a Request<'a>,
     method: &str,

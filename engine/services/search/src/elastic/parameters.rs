@@ -1,4 +1,5 @@
-//! The URL parameters and the body of a request. A handler consumes what it implements, and the remainder is rejected by name.
+//! The URL parameters and the body of a request. A handler consumes those that it implements, and the rest are rejected
+//! by name.
 
 use holdfast_api::{Problem, Query};
 use holdfast_fulltext::options::{excerpt, instead};
@@ -9,33 +10,33 @@ use std::{
 
 // Parameters that cannot change a result. A name with `=` is accepted with that value only.
 
-/// The form of errors and sizes, and timeouts for shards and cluster managers, which no request waits for here.
+/// The formatting of errors and sizes, and timeouts for shards and cluster managers, which no request waits for here.
 const EVERYWHERE: &str =
     "error_trace human format=json timeout master_timeout cluster_manager_timeout";
-/// A write is on a majority and searchable when it is acknowledged, and every read sees it.
+/// An acknowledged write is already on a quorum and searchable, and every read sees it.
 const VISIBILITY: &str = "refresh realtime wait_for_active_shards";
-/// There is one shard, and all its replicas answer alike.
+/// There is one shard, and all its replicas return identical results.
 const SHARD_CHOICE: &str = "routing preference";
 /// These tune caches and the collection of results from many shards.
 const EXECUTION: &str = "request_cache search_type=query_then_fetch search_type=dfs_query_then_fetch allow_partial_search_results \
     batched_reduce_size max_concurrent_searches max_concurrent_shard_requests ccs_minimize_roundtrips";
-/// These pace a change by query, or divide its work.
+/// These throttle or slice a by-query operation.
 const PACING: &str = "slices scroll scroll_size requests_per_second";
-/// An update reads and writes in one step, so there is no conflict to retry.
+/// An update reads and writes atomically, so there is no conflict to retry.
 const RETRIES: &str = "retry_on_conflict";
 /// The response has no documents anyway.
 const NO_SOURCE: &str = "_source=false";
 /// There are no vector fields.
 const VECTORS: &str = "_source_exclude_vectors";
-/// Every node answers with the state of the majority, and no index is ever closed.
+/// Every node responds with the quorum's state, and no index is ever closed.
 const METADATA: &str = "local include_defaults=false reopen wait_for_active_shards";
-/// Health is green as soon as there is a response.
+/// Health is green whenever the request succeeds.
 const HEALTH: &str = "level=cluster wait_for_status wait_for_no_relocating_shards";
-/// Each node flushes and merges by itself.
+/// Each node flushes and merges independently.
 const MAINTENANCE: &str =
     "flush force wait_if_ongoing max_num_segments only_expunge_deletes wait_for_completion=true";
 
-/// The parameters without effect on the route whose path continues like this after the names of indexes.
+/// Returns the parameters that have no effect on a route. `path` is the part after the index names.
 fn without_effect(method: &str, path: &[&str]) -> &'static [&'static str] {
     match (method, path) {
         ("GET", ["_doc" | "_source", _]) | (_, ["_mget"]) => &[VISIBILITY, SHARD_CHOICE, VECTORS],
@@ -66,7 +67,7 @@ struct Usage {
     /// The names that were consumed, or have no effect.
     names: BTreeSet<&'static str>,
     has_unread_body: bool,
-    /// The error for a value that could not be read.
+    /// The error for a value that could not be parsed.
     invalid: Option<String>,
 }
 
@@ -85,7 +86,8 @@ impl Parameters {
         self.usage.lock().expect("no panic under this lock")
     }
 
-    /// Accepts the parameters that have no effect on a route, and notes a body that its handler must read.
+    /// Accepts the parameters that have no effect on a route, and records whether there is a body that the handler must
+    /// read.
     pub(super) fn begin(&self, method: &str, path: &[&str], body: &str) {
         let mut usage = self.usage();
         let lists = without_effect(method, path).iter().chain([&EVERYWHERE]);
@@ -128,7 +130,7 @@ impl Parameters {
         }
     }
 
-    /// Rejects what was not consumed.
+    /// Rejects any parameter or body that was not consumed.
     pub fn finish(&self) -> Result<(), String> {
         let usage = self.usage();
         if let Some((name, value)) = self

@@ -1,4 +1,4 @@
-//! Writes answers and errors.
+//! Renders responses and errors.
 
 use crate::handle::SearchError;
 use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
@@ -7,15 +7,15 @@ use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// Says that the only shard has answered.
+/// The `_shards` member, which reports success for the only shard.
 pub(super) const SHARDS: &str = r#"{"total":1,"successful":1,"skipped":0,"failed":0}"#;
 
-/// A JSON object that is written member by member, so that documents stand in it as they were sent.
+/// A JSON object built member by member, so that documents are embedded exactly as they were sent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Object(String);
 
 impl Object {
-    /// Adds a member whose value is JSON already.
+    /// Adds a member whose value is already JSON.
     pub fn raw(mut self, name: &'static str, json: &str) -> Object {
         let before = if self.0.pop().is_some() { ",\"" } else { "{\"" };
         self.0.extend([before, name, "\":", json, "}"]);
@@ -102,7 +102,7 @@ pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
 
 pub(super) struct Reply {
     pub status: u16,
-    /// A JSON object or list, or else a table as text.
+    /// A JSON object or array, or a plain-text table.
     pub body: String,
 }
 
@@ -161,7 +161,7 @@ impl Reply {
         }
     }
 
-    /// Puts each member on a line.
+    /// Pretty-prints the JSON, one member per line.
     pub fn indented(self) -> Reply {
         if !self.is_json() {
             return self;
@@ -198,7 +198,7 @@ impl Reply {
         response
             .headers_mut()
             .insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-        // The official clients refuse a server without it.
+        // The official clients reject a server that omits this header.
         response.headers_mut().insert(
             "x-elastic-product",
             HeaderValue::from_static("Elasticsearch"),

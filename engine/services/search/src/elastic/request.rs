@@ -9,7 +9,7 @@ use http::header::CONTENT_ENCODING;
 use serde_json::{Map, Value, json};
 use std::io::Read;
 
-/// Parameters that stand for members of the body.
+/// Parameters that are equivalent to members of the body.
 const IN_BODY: [&str; 8] = [
     "from",
     "size",
@@ -32,13 +32,13 @@ const OF_QUERY: [(&str, &str); 6] = [
 
 pub(super) struct Request<'a> {
     pub reach: Reach<'a>,
-    /// The names of indexes at the beginning of the path.
+    /// The index names at the start of the path.
     pub indexes: Option<String>,
     /// The rest of the path.
     pub path: Vec<String>,
     pub parameters: &'a Parameters,
     body: String,
-    /// Refuses a caller who may only read.
+    /// An error if the caller has only read permission.
     pub may_write: Result<(), Problem>,
     began: Moment,
 }
@@ -86,7 +86,7 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchEr
     })
 }
 
-/// Reads a JSON object. An empty text has no members.
+/// Parses a JSON object. Empty text is treated as an empty object.
 pub(super) fn object(text: &str) -> Result<Value, String> {
     let members = if text.trim().is_empty() {
         Ok(Map::new())
@@ -98,7 +98,7 @@ pub(super) fn object(text: &str) -> Result<Value, String> {
     Ok(members.into())
 }
 
-/// Rejects a value of `expand_wildcards` that would leave out indexes. All indexes are open, and none is hidden.
+/// Rejects a value of `expand_wildcards` that would exclude indexes. All indexes are open, and none is hidden.
 pub(super) fn check_expansion(states: &str) -> Result<(), String> {
     if states
         .split(',')
@@ -155,7 +155,7 @@ impl<'a> Request<'a> {
         self.parameters.begin(method, path, &self.body);
     }
 
-    /// Applies the parameters that say how patterns of indexes are expanded.
+    /// Applies the parameters that control the expansion of index patterns.
     pub async fn check(&self) -> Result<(), SearchError> {
         let has_pattern = self.names().contains('*') || self.names() == "_all";
         if let Some(states) = self.parameter("expand_wildcards").filter(|_| has_pattern) {
@@ -173,12 +173,13 @@ impl<'a> Request<'a> {
         Ok(())
     }
 
-    /// The named indexes, or all.
+    /// Returns the index names, or `*` for all.
     pub fn names(&self) -> &str {
         self.indexes.as_deref().unwrap_or("*")
     }
 
-    /// The named indexes for a command, which rejects absent ones: without them if `ignore_unavailable` says so.
+    /// Returns the index names for a command. Commands reject missing indexes, so these are removed if
+    /// `ignore_unavailable` is set.
     pub async fn present_names(&self) -> Result<String, SearchError> {
         if self.absent() == Absent::Refused {
             return Ok(self.names().to_owned());
@@ -195,7 +196,7 @@ impl<'a> Request<'a> {
         self.parameters.get(name)
     }
 
-    /// A parameter with commas.
+    /// Returns the items of a comma-separated parameter.
     pub fn list(&self, name: &'static str) -> Vec<&str> {
         self.parameter(name)
             .into_iter()
@@ -215,7 +216,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// The milliseconds since it was read.
+    /// Returns the milliseconds since the request was read.
     pub fn took(&self) -> u64 {
         self.reach.backend.host.now().since(self.began).as_millis() as u64
     }
@@ -229,7 +230,7 @@ impl<'a> Request<'a> {
         object(self.body())
     }
 
-    /// The body, with these parameters as members.
+    /// Returns the body, with these parameters added as members.
     pub fn json_with(&self, names: &[&'static str]) -> Result<Value, String> {
         let mut body = self.json()?;
         for name in names {
@@ -240,7 +241,7 @@ impl<'a> Request<'a> {
         Ok(body)
     }
 
-    /// The query that the parameter `q` gives.
+    /// Returns the query given by the parameter `q`.
     fn query_parameter(&self) -> Option<Value> {
         self.parameter("q")?;
         let options: Value = OF_QUERY
@@ -250,7 +251,7 @@ impl<'a> Request<'a> {
         Some(json!({"query_string": options}))
     }
 
-    /// The query of a body or of the parameter `q`, or `null`.
+    /// Returns the query from the body or from the parameter `q`, or `null`.
     pub fn query_of(&self, body: &Options<'_>) -> Result<Value, String> {
         match (self.query_parameter(), body.get("query")) {
             (Some(_), Some(_)) => Err(
@@ -260,7 +261,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// The query of a request that has nothing else.
+    /// Returns the query of a request whose body may contain nothing else.
     pub fn query(&self) -> Result<Value, String> {
         let body = self.json()?;
         let options = Options::of("request", &body)?;
@@ -268,7 +269,7 @@ impl<'a> Request<'a> {
         options.finish().map(|()| query)
     }
 
-    /// The member `_source` that the parameters stand for, or `null`.
+    /// Returns the `_source` member equivalent to the parameters, or `null`.
     pub fn source(&self) -> Value {
         let (includes, excludes) = (self.list("_source_includes"), self.list("_source_excludes"));
         match self.parameter("_source") {
@@ -281,7 +282,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// The body of a search, with all that the parameters add.
+    /// Returns the body of a search, merged with the URL parameters.
     pub fn search(&self) -> Result<Value, String> {
         let mut body = self.json_with(&IN_BODY)?;
         for name in ["sort", "stored_fields"] {

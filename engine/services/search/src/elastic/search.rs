@@ -1,4 +1,5 @@
-//! Searches, scrolls and points in time. The last two are pins in the replicated state, so any node can go on with them.
+//! Searches, scrolls and points in time. Scrolls and points in time are pins in the replicated state, so any node can
+//! continue them.
 
 use super::{
     Answer, Reply, Request, aggregations,
@@ -19,21 +20,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// The longest time for which a scroll or a point in time may be left alone.
+/// The maximum keep-alive of a scroll or a point in time.
 const MAX_KEEP: &str = "24h";
 
-/// A search that is under way. A scroll keeps it between its pages.
+/// A search in progress. A scroll stores it between pages.
 #[derive(Serialize, Deserialize)]
 struct Progress {
     body: Value,
     now: i64,
-    /// Names aggregations and suggestions with their types.
+    /// Whether aggregation and suggestion names are prefixed with their types.
     is_typed: bool,
-    /// Gives the total as a bare number.
+    /// Whether the total is returned as a bare number.
     is_total_bare: bool,
-    /// The keys of the last hit, in postcard's encoding, which keeps every bit of a number.
+    /// The sort keys of the last hit, in postcard encoding, which preserves numbers exactly.
     after: Vec<u8>,
-    /// The total that the first page has found.
+    /// The total from the first page.
     total: Option<u64>,
 }
 
@@ -85,7 +86,7 @@ impl Progress {
                     .collect()
             }
         };
-        // A search always runs to its end, and there are no statistics by group.
+        // Ignored: a search always runs to completion, and there are no statistics groups.
         body.ignore(&["timeout", "stats"]);
         body.finish()?;
         if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
@@ -194,7 +195,7 @@ impl Target {
         if options.get("expand_wildcards").is_some() {
             check_expansion(&options.texts("expand_wildcards")?.join(","))?;
         }
-        // Without effect for the same reasons as in the URL. No index is throttled, and types no longer exist.
+        // Ignored for the same reasons as in the URL. No index is throttled, and mapping types no longer exist.
         options.ignore(&[
             "routing",
             "preference",
@@ -268,7 +269,7 @@ pub(super) async fn search(request: &Request<'_>) -> Answer {
     let pin = pin(request, keep).await?;
     let answer = turn_page(request, pin, keep, Some(progress)).await;
     if answer.is_err() {
-        // It would expire anyway.
+        // Best effort: the pin expires anyway.
         let _ = request.reach.propose(Command::Unpin(Some(vec![pin]))).await;
     }
     answer
@@ -299,7 +300,7 @@ pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> Answer {
     turn_page(request, pin, keep, None).await
 }
 
-/// Returns the pin and the time to keep it. The body overrides the URL.
+/// Returns the pin and its keep-alive. The body overrides the URL.
 fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), String> {
     let body = request.json()?;
     let options = Options::of("scroll", &body)?;
@@ -340,7 +341,7 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
         .then(|| ids.iter().map(|id| pin_named(id)).collect())
         .transpose()?;
     if pins.is_none() {
-        // That ends the scrolls of others, too.
+        // This also closes the scrolls of other clients.
         request.may_write.clone()?;
     }
     let freed = request

@@ -14,7 +14,7 @@ use std::{
     ops::Range,
 };
 
-/// The longest text to correct or complete.
+/// The maximum length of a text to correct or complete.
 const MAX_TEXT_BYTES: usize = 1024;
 
 struct Suggester<'a> {
@@ -97,7 +97,7 @@ impl Suggester<'_> {
 
     fn terms(&self) -> Result<Vec<Value>, Error> {
         let options = &self.options;
-        // A suggestion must be commoner than the word itself by more than this factor.
+        // A suggestion must be more frequent than the word itself by more than this factor.
         let factor = options
             .choice(
                 "suggest_mode",
@@ -157,9 +157,9 @@ impl Suggester<'_> {
         Ok(entries)
     }
 
-    /// Replaces each word that the field lacks.
+    /// Corrects each word that does not occur in the field.
     fn phrase(&self) -> Result<Vec<Value>, Error> {
-        // These tune a language model, and there is none.
+        // Ignored: these tune a language model, and there is none.
         self.options.ignore(&[
             "gram_size",
             "confidence",
@@ -168,7 +168,7 @@ impl Suggester<'_> {
         ]);
         for generator in self.options.list("direct_generator") {
             let generator = Options::of("direct_generator", generator)?;
-            // These choose candidates for that model.
+            // Ignored: these select candidates for that model.
             generator.ignore(&[
                 "field",
                 "suggest_mode",

@@ -1,4 +1,4 @@
-//! Finds the type of a column: the first reading that fits all of its cells.
+//! Infers the type of a column: the first interpretation that fits all of its cells.
 
 use super::{Known, text_mapping};
 use holdfast_fulltext::{
@@ -8,17 +8,17 @@ use holdfast_fulltext::{
 use holdfast_tabular::{DateOrder, Day, Mark, Options, currency_sign, is_code, is_missing};
 use serde_json::{Value, json};
 
-/// The times that may follow a date, once that is rewritten with its year first.
+/// The accepted date and time formats, after the date is rewritten with the year first.
 const TIMES: &str =
     "iso8601||yyyy-M-d||yyyy-M-d H:mm||yyyy-M-d H:mm:ssXXX||yyyy-M-d H:mm:ss.SSSXXX";
 
 enum Reading {
     Boolean,
-    /// With this mark before the fraction.
+    /// A number with this decimal mark.
     Number(Mark),
     Date {
         order: DateOrder,
-        /// The order of dates with points.
+        /// The order of dot-separated dates.
         dotted: DateOrder,
         format: DateFormat,
     },
@@ -74,18 +74,19 @@ fn number(cell: &str, mark: Mark) -> Option<String> {
 
 pub(super) struct Column {
     pub name: String,
-    /// Those that fit all cells so far.
+    /// The interpretations that fit all cells so far.
     readings: Vec<Reading>,
-    /// True if the index has the field. Then a cell that fits no reading is refused there.
+    /// Whether the index already has the field. If so, a cell that fits no interpretation is left for the index to
+    /// reject.
     is_known: bool,
     has_values: bool,
-    /// The marks that were seen in cells.
+    /// The separators and exponent marks seen in cells.
     marks: String,
-    /// True if two readings make different values of a cell.
+    /// Whether two interpretations give different values for some cell.
     is_ambiguous: bool,
-    /// The cell that fit no reading that was left.
+    /// The cell that fit none of the remaining interpretations.
     misfit: String,
-    /// The number of cells that are mostly digits, less that of the others.
+    /// The number of cells that are mostly digits, minus the number of other cells.
     digits: i64,
     /// The first cell with a currency sign.
     first_amount: Option<String>,
@@ -175,7 +176,7 @@ impl Column {
             .collect();
     }
 
-    /// `None` for text. Dates stay text if no cell tells days from months.
+    /// Returns the chosen interpretation, or `None` for text. Dates stay text if the day/month order is ambiguous.
     fn reading(&self) -> Option<&Reading> {
         match &self.readings[..] {
             [Reading::Date { .. }, _, ..] if self.is_ambiguous => None,
@@ -226,7 +227,7 @@ impl Column {
         Some(json!({"type": kind}))
     }
 
-    /// The JSON of a cell, unless it has no value.
+    /// Returns the JSON of a cell, or `None` if it has no value.
     pub fn json(&self, cell: &str) -> Option<String> {
         let reading = self.reading();
         if cell.is_empty() || reading.is_some() && is_missing(cell) {

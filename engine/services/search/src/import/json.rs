@@ -1,4 +1,4 @@
-//! Finds the objects in a JSON file. A line that cannot be read costs only itself.
+//! Finds the objects in a JSON file. An invalid line does not affect the others.
 
 use super::{Lines, Record, Records, text_mapping};
 use holdfast_fulltext::{
@@ -9,7 +9,7 @@ use holdfast_fulltext::{
 use serde_json::{Deserializer, Value, json, value::RawValue};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most fields whose values are looked at. An index cannot have as many.
+/// The maximum number of fields whose values are inspected. It exceeds the field limit of an index.
 const MAX_PATHS: usize = 10_000;
 
 pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
@@ -49,7 +49,8 @@ fn is_list(json: &str) -> bool {
         .is_some_and(|items| items.trim_start().starts_with(['{', ']']))
 }
 
-/// Returns the bytes between the brackets of a list of documents, which may be the only member of an object. Otherwise all bytes.
+/// Returns the byte range inside the brackets of a list of documents, which may be the only member of an object.
+/// Otherwise returns the whole range.
 fn content(text: &str) -> std::ops::Range<usize> {
     let is_wrapped = matches!(members(text).as_deref(), Ok([(name, only)]) if is_list(only) && !name.contains('['));
     match text.find('[') {
@@ -76,7 +77,7 @@ fn records(text: &str) -> impl Iterator<Item = (Record, Option<String>)> + Send 
                 .into_iter::<&RawValue>()
                 .next()?,
         );
-        // After a fault, the next document is the next object that is indented like this one.
+        // After an error, resume at the next object with the same indentation.
         let next = || {
             rest.find(&format!(
                 "\n{}{{",
@@ -131,7 +132,8 @@ fn bulk_action(json: &str) -> Option<(&'static str, Value)> {
         .then_some((verb, options.parse().ok()?))
 }
 
-/// Makes a field of numbers `double` if any has a fraction, and a field text if it begins with a date and has other strings.
+/// Maps a numeric field as `double` if any value has a fraction, and a field as text if its first value is a date but
+/// other strings follow.
 fn mappings(records: impl Iterator<Item = Record>) -> BTreeMap<String, Value> {
     let (mut firsts, mut mappings, format) =
         (BTreeMap::new(), BTreeMap::new(), DateFormat::default());

@@ -1,4 +1,4 @@
-//! Reads documents from files as people save them: tables, JSON, and texts.
+//! Reads documents from user files: tables, JSON and text.
 
 mod column;
 mod json;
@@ -10,55 +10,55 @@ use holdfast_tabular::{Error, Options};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The largest file, also after it is unpacked. It is read into memory.
+/// The maximum file size, before and after decompression. Files are read into memory.
 pub const MAX_FILE_BYTES: u64 = 2 << 30;
-/// The types of whole numbers.
+/// The integer field types.
 const WHOLE: [&str; 4] = ["long", "integer", "short", "byte"];
 
-/// The way in which a file holds documents.
+/// The format of a file of documents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// One in each row, under a header.
+    /// One document per row, below a header.
     Csv,
-    /// JSON objects: one in each line, in a list, or in the body of a bulk request.
+    /// JSON objects: one per line, in an array, or in the body of a bulk request.
     Json,
-    /// The whole file is one, with a `path`, a `title` and a `text`.
+    /// The whole file is one document, with a `path`, a `title` and a `text`.
     Text,
 }
 
-/// The things that are known before a file is read.
+/// The context that is known before a file is read.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// The index that the documents are for.
+    /// The target index.
     pub index: String,
-    /// The types of the fields that it has.
+    /// The types of the index's existing fields.
     pub fields: BTreeMap<String, String>,
-    /// Tells whether 1/2/2027 is in February.
+    /// Whether 1/2/2027 is in February.
     pub is_day_first: Option<bool>,
 }
 
 /// A document of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The line in which it begins.
+    /// The line on which the document begins.
     pub line: usize,
-    /// Its id, if the file gives one beside the document.
+    /// The id, if the file gives one outside the document.
     pub id: Option<String>,
-    /// Its JSON, or the reason why it cannot be read.
+    /// The JSON source, or the reason why it cannot be read.
     pub source: Result<String, String>,
 }
 
 /// The documents of a file.
 pub struct Records<'a> {
-    /// The mappings of fields that Elasticsearch's rules, which look at the first value only, would get wrong.
+    /// The mappings of fields that Elasticsearch's dynamic mapping, which uses only the first value, would get wrong.
     pub mappings: BTreeMap<String, Value>,
-    /// Tells of values that could be read in two ways.
+    /// Warnings about ambiguous values.
     pub doubts: Vec<String>,
     /// The documents.
     pub records: Box<dyn Iterator<Item = Record> + Send + 'a>,
 }
 
-/// Unpacks gzip and decodes a file that was found in a directory. `None`: it is not text.
+/// Decompresses gzip and decodes a file that was found in a directory. Returns `None` if it is not text.
 pub fn decode(bytes: Vec<u8>) -> Result<Option<String>, String> {
     decode_found(bytes, &Options::default())
 }
@@ -71,7 +71,7 @@ pub fn decode_found(bytes: Vec<u8>, options: &Options) -> Result<Option<String>,
     decode_named(bytes, options)
 }
 
-/// Like [`decode_found`], for a file that the user has named. It may also be a zip archive or a workbook.
+/// Like [`decode_found`], for a file that the user named explicitly. It may also be a zip archive or a workbook.
 pub fn decode_named(bytes: Vec<u8>, options: &Options) -> Result<Option<String>, String> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(format!(
@@ -86,7 +86,7 @@ pub fn decode_named(bytes: Vec<u8>, options: &Options) -> Result<Option<String>,
         Ok(text) if text.contains('\n') => Ok(Some(text)),
         Ok(text) => Ok(Some(text.replace('\r', "\n"))),
         Err(Error::Unsupported(..)) => Ok(None),
-        // It only began like UTF-16.
+        // A binary file whose first bytes resembled UTF-16.
         Err(Error::Decode(_)) if is_binary => Ok(None),
         Err(error) => Err(error.to_string()),
     }
@@ -105,7 +105,7 @@ fn text_mapping() -> Value {
 }
 
 impl Format {
-    /// Tells the format by the name of a file, or else by its first line.
+    /// Detects the format from the file name, or else from the first line.
     pub fn of(name: &str, text: &str) -> Format {
         match extension(name).as_str() {
             "csv" | "tsv" | "xlsx" => Format::Csv,
@@ -167,7 +167,7 @@ impl Format {
     }
 }
 
-/// Refuses a fraction in a field of whole numbers, which the index would cut off.
+/// Rejects a fraction in an integer field, which the index would truncate.
 fn without_fractions(source: String, whole: &[String]) -> Result<String, String> {
     let is_cut = |value: &Scalar<'_>| {
         whole.iter().any(|name| *name == value.path)
@@ -185,7 +185,8 @@ fn without_fractions(source: String, whole: &[String]) -> Result<String, String>
 }
 
 impl Record {
-    /// Returns the id and the JSON. The id is in the field that is named, or in `_id` or `id`; or else it is the file's name and the line.
+    /// Returns the id and the JSON. The id comes from `field` if given, and otherwise from `_id`, `id`, or the file
+    /// name and line.
     pub fn identified(self, file: &str, field: Option<&str>) -> Result<(String, String), String> {
         let source = self.source?;
         let members = members(&source)?;
@@ -225,7 +226,7 @@ impl Record {
     }
 }
 
-/// Finds the lines of rising places in a text.
+/// Maps ascending byte offsets in a text to line numbers.
 struct Lines<'a> {
     text: &'a str,
     at: usize,

@@ -1,4 +1,4 @@
-//! Makes one document of a text, a Markdown file or an HTML page.
+//! Converts a text, Markdown or HTML file into one document.
 
 use super::{Record, Records, extension, text_mapping};
 use holdfast_fulltext::{options::excerpt, source::object};

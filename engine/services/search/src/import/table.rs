@@ -1,10 +1,10 @@
-//! Reads a table with any usual separator, and finds its header under a title.
+//! Reads a table with any common separator, skipping titles above the header.
 
 use super::{Known, Record, Records, column::Column};
 use holdfast_fulltext::source::object;
 use holdfast_tabular::{Layout, Options, Row, Rows};
 
-/// Makes different, valid names of fields.
+/// Derives unique, valid field names from a header.
 fn names(header: &[String], options: &Options) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for (number, cell) in (1..).zip(header) {
@@ -48,7 +48,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
         .into_iter()
         .map(|name| Column::new(name, separator, known, options))
         .collect();
-    // Files that were joined repeat the header.
+    // Concatenated files repeat the header.
     let body = |header: Vec<String>| {
         rows().filter(move |row| {
             let cells = row.cells.iter().map(|cell| cell.unescaped());

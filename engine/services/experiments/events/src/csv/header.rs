@@ -1,4 +1,4 @@
-//! The search for the header.
+//! Header detection.
 
 use crate::{
     Fault, Kind, Options,
@@ -8,7 +8,7 @@ use crate::{
 };
 use holdfast_tabular::{Ending, Extent, Line, Separators, Splitter, top_lines, trim};
 
-/// A header has at most so many columns, as a spreadsheet does.
+/// The maximum number of columns in a header, as in a spreadsheet.
 const MAX_COLUMNS: usize = 16_384;
 
 /// A record that names the columns.
@@ -21,7 +21,8 @@ pub struct Header {
 }
 
 impl Header {
-    /// Reads the first record of a text with the separator that gives the most known columns. The header may lack some that it needs.
+    /// Parses the first record using the separator that yields the most known columns. The header may lack required
+    /// columns.
     pub fn best(
         kind: Kind,
         options: &Options,
@@ -45,7 +46,7 @@ impl Header {
             .max_by_key(|(header, _)| (header.layout.missing().is_none(), header.layout.used.len()))
     }
 
-    /// Returns true if a line has a time, a unit and a name in this header's columns.
+    /// Returns whether a line has a time, a unit and a name in this header's columns.
     fn fits(&self, line: &str, options: &Options) -> bool {
         let mut cells = Vec::new();
         let is_record = Splitter::lenient(self.separator)
@@ -68,11 +69,11 @@ impl Header {
 pub struct Start {
     pub header: Header,
     pub titles: Vec<String>,
-    /// The separators that a further header may have.
+    /// The separators that a later header may use.
     pub separators: Separators,
-    /// The bytes up to the first row.
+    /// The byte offset of the first row.
     pub length: usize,
-    /// The line of the first row.
+    /// The line number of the first row.
     pub line: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The tokens of JSON.
+//! JSON tokenizer.
 //!
 //! `serde_json` cannot resume at a chunk boundary or after a malformed row, and rejects Python's `NaN`. It still decodes escapes and
 //! skips nested values.
@@ -9,19 +9,19 @@ use std::borrow::Cow;
 /// The keys under which an object may hold the list of rows.
 const LISTS: [&str; 3] = ["events", "exposures", "batch"];
 
-/// The reason why a cursor cannot go on.
+/// The reason why a cursor cannot continue.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
     /// The text ends within a value.
     More,
-    /// The text at the cursor is no JSON.
+    /// The text at the cursor is not valid JSON.
     Broken,
 }
 
 /// The type of a value, as far as it matters for a cell.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Type {
-    /// A string, `true`, `false`, or `null` as an empty text.
+    /// A string, `true`, `false`, or `null` as an empty string.
     Text,
     Number,
     /// An object or an array.
@@ -37,22 +37,22 @@ pub struct Member<'a> {
     pub of_type: Type,
 }
 
-/// The place of an object, which decides how its members are read.
+/// The position of an object, which determines how its members are read.
 #[derive(Clone, Copy)]
 pub enum Place<'a, 'b> {
-    /// It is outermost, and may hold the list of rows.
+    /// The outermost object, which may hold the list of rows.
     Top,
-    /// It is an element of that list.
+    /// An element of the list of rows.
     Listed,
-    /// It is a member of a row, with this key.
+    /// A member of a row, with this key.
     Within(&'b Cow<'a, str>),
 }
 
-/// The point at which the reading of an object ends.
+/// The point at which reading an object stops.
 #[derive(PartialEq, Eq)]
 pub enum Reached {
     End,
-    /// The cursor is just within the list of rows.
+    /// The cursor is just inside the list of rows.
     List,
 }
 
@@ -63,7 +63,7 @@ pub struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// Passes white space, and returns the next byte. Files that were joined have further byte order marks.
+    /// Skips whitespace and returns the next byte. Also skips byte order marks, which recur in concatenated files.
     pub fn peek(&mut self) -> Result<u8, Stop> {
         loop {
             match self.text.as_bytes()[self.at..] {
@@ -75,7 +75,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Passes the next byte if it is this one.
+    /// Consumes the next byte if it equals `byte`.
     pub fn eat(&mut self, byte: u8) -> Result<bool, Stop> {
         let is_next = self.peek()? == byte;
         self.at += usize::from(is_next);
@@ -123,7 +123,7 @@ impl<'a> Cursor<'a> {
         Ok(Reached::End)
     }
 
-    /// Passes the `[` of an array that is empty or begins with an object.
+    /// Consumes the `[` of an array that is empty or begins with an object.
     pub fn enter_list(&mut self) -> Result<bool, Stop> {
         let mut inner = Cursor {
             text: self.text,
@@ -196,7 +196,7 @@ impl<'a> Cursor<'a> {
                 let line_start: usize = lines.map(str::len).sum();
                 // A line break within a string is reported at column 0 of the next line.
                 self.at += line_start.saturating_sub(usize::from(error.column() == 0));
-                // A number that the end of the text cuts off is reported as a wrong one.
+                // A number truncated by the end of the text is reported as invalid.
                 let is_at_end = line_start + error.column() >= rest.len();
                 Err(if error.is_eof() || is_at_end {
                     Stop::More

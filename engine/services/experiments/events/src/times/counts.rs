@@ -1,20 +1,21 @@
-//! Times that are numbers.
+//! Numeric timestamps.
 
 use super::{DAY, SECOND, YEARS, fraction};
 use crate::cells::is_digits;
 
-/// A spreadsheet's number for 1970-01-01.
+/// The spreadsheet serial date of 1970-01-01.
 const SERIAL_OF_1970: i64 = 25_569;
 
 /// A number as microseconds since 1970.
 pub enum Count {
     /// A time in UTC.
     Epoch(i64),
-    /// A local time, from the days of a spreadsheet.
+    /// A local time, from a spreadsheet serial date.
     Serial(i64),
 }
 
-/// Reads a number by its size. Returns `None` for other cells, and for digits that may spell a date.
+/// Parses a number, inferring its unit from its magnitude. Returns `None` for other cells, and for digits that may be a
+/// compact date.
 pub fn parse(cell: &str) -> Result<Option<Count>, String> {
     let (whole, rest) = cell.split_at(cell.bytes().take_while(u8::is_ascii_digit).count());
     let decimals = match rest.as_bytes() {
@@ -49,14 +50,14 @@ fn epoch(whole: &str, decimals: &str) -> Option<i64> {
         .find(|time| YEARS.contains(time))
 }
 
-/// Reads days, to the nearest millisecond, since their fraction is not exact.
+/// Parses a serial date, rounded to the nearest millisecond because its fraction is inexact.
 fn serial(whole: &str, decimals: &str) -> Option<i64> {
     let part: f64 = format!("0.{decimals}").parse().ok()?;
     let days = whole.parse::<i64>().ok()? - SERIAL_OF_1970;
     Some(days * DAY + (part * 86_400_000.0).round() as i64 * 1_000)
 }
 
-/// Reads a number such as `1.772460306e9`, if it has not lost its seconds.
+/// Parses a number such as `1.772460306e9`, unless rounding has lost its seconds.
 fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
     let Some((decimals, exponent)) = rest.split_once(['e', 'E']) else {
         return Ok(None);
@@ -68,7 +69,7 @@ fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
     ) else {
         return Ok(None);
     };
-    // Spreadsheets write a plus. Java writes none, and drops only zeros.
+    // Spreadsheets write a plus sign in the exponent. Java does not, and drops only trailing zeros.
     let needed = if exponent.starts_with('+') { 9 } else { 6 };
     if decimals.len() < needed {
         return Err("is a timestamp that was rounded by a spreadsheet: export the column as text, or with full precision".into());

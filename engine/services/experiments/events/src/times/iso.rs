@@ -2,7 +2,8 @@
 
 use super::{DAY, SECOND, fraction};
 
-/// Reads `2026-03-02T14:05:06` with a fraction or none. Returns the local microseconds since 1970, and the text that follows.
+/// Parses `2026-03-02T14:05:06` with an optional fraction. Returns the local time in microseconds since 1970, and the
+/// remaining text.
 #[inline]
 pub fn parse(cell: &str) -> Option<(i64, &str)> {
     let (head, tail) = cell.as_bytes().split_first_chunk::<19>()?;

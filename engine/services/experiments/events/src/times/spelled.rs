@@ -1,13 +1,13 @@
-//! Times as people and programs spell them: a date, a time of day and a zone.
+//! Free-form timestamps: a date, a time of day and a zone.
 
 use super::{SECOND, fraction};
 use crate::{cells::is_digits, zones};
 use holdfast_money::table::Day;
 use std::borrow::Cow;
 
-/// The words that may stand between a date and its time.
+/// The words allowed between a date and its time.
 const FILLERS: [&str; 7] = ["t", "at", "um", "à", "a", "la", "las"];
-/// No spelling of a time is longer.
+/// The maximum length of a timestamp.
 const MAX_LENGTH: usize = 128;
 
 /// The parts of a time.
@@ -18,16 +18,16 @@ pub struct Spelling<'a> {
     pub zone: &'a str,
 }
 
-/// A date, with the traits of its spelling that bear on the order of its parts.
+/// A date, with the formatting details that affect the order of its parts.
 #[derive(Clone, Copy)]
 pub struct WrittenDay {
     pub day: Day,
-    /// The character between three numbers of which the last is the year.
+    /// The separator of a three-number date that ends with the year.
     pub separator: Option<char>,
     pub has_short_year: bool,
 }
 
-/// Divides a cell at its time of day.
+/// Splits a cell at its time of day.
 pub fn split(cell: &str) -> Option<Spelling<'_>> {
     if cell.len() > MAX_LENGTH {
         return None;
@@ -133,14 +133,16 @@ fn split_fraction(text: &str) -> (i64, &str) {
     }
 }
 
-/// Adds up a time of day. A leap second counts as the second before it, and 24:00 is the next midnight.
+/// Converts a time of day to microseconds. A leap second counts as the preceding second, and 24:00 is the next
+/// midnight.
 fn since_midnight(hour: i64, minute: i64, second: i64, micros: i64) -> Option<i64> {
     let exists = (hour < 24 && minute < 60 && second <= 60)
         || (hour, minute, second, micros) == (24, 0, 0, 0);
     exists.then(|| (hour * 3600 + minute * 60 + second.min(59)) * SECOND + micros)
 }
 
-/// Reads an offset that a name follows, as in `+01:00[Europe/Paris]`, `+0100 CET` or `GMT+0100 (Central European Time)`.
+/// Parses an offset followed by a name, as in `+01:00[Europe/Paris]`, `+0100 CET` or
+/// `GMT+0100 (Central European Time)`.
 pub fn offset_before_name(zone: &str) -> Option<i32> {
     let (offset, name) = zone.split_at(zone.find([' ', '[', '('])?);
     let name = name.trim_start();
@@ -153,7 +155,7 @@ pub fn offset_before_name(zone: &str) -> Option<i32> {
     zones::offset(offset).filter(|_| is_name)
 }
 
-/// Reads a date. Unlike [`Day::parse`], it refuses one that further numbers or words follow.
+/// Parses a date. Unlike [`Day::parse`], rejects a date followed by more numbers or words.
 pub fn day(text: &str) -> Option<WrittenDay> {
     let tokens = tokens(text);
     let first = tokens.iter().position(|token| is_digits(token))?;

@@ -1,10 +1,10 @@
-//! Changes a text before it is cut. Tokens keep their places in the original.
+//! Character filters, which transform text before tokenization. Tokens keep their offsets in the original text.
 
 use super::{Tokenizer, Tokens};
 use crate::options::{Options, instead};
 use std::borrow::Cow;
 
-/// The factor by which a filter may lengthen a text, with room for short ones.
+/// The maximum factor by which a filter may lengthen a text. Short texts get extra room.
 const MAX_GROWTH: usize = 16;
 /// Elements that do not end a word.
 const INLINE: [&str; 11] = [
@@ -15,7 +15,7 @@ const INLINE: [&str; 11] = [
 pub(super) enum CharacterFilter {
     /// Removes tags, scripts and comments, and decodes entities.
     Html,
-    /// Replaces texts. The longest stands first.
+    /// Replaces strings. The rules are sorted longest first.
     Mapping(Vec<(String, String)>),
 }
 
@@ -47,7 +47,7 @@ impl CharacterFilter {
         }
     }
 
-    /// Returns how many bytes at the beginning are replaced, and by what.
+    /// Returns the number of leading bytes to replace, and the replacement.
     fn replacement(&self, text: &str) -> Option<(usize, Cow<'_, str>)> {
         match self {
             CharacterFilter::Mapping(rules) => {
@@ -102,7 +102,7 @@ fn tag(text: &str) -> Option<(usize, &'static str)> {
     ))
 }
 
-/// Applies the filters, and cuts the result.
+/// Applies the filters and tokenizes the result.
 pub(super) fn cut(filters: &[CharacterFilter], tokenizer: &Tokenizer, text: &str) -> Tokens {
     cut_within(filters, tokenizer, text, MAX_GROWTH * (text.len() + 64))
 }
@@ -116,7 +116,7 @@ fn cut_within(
     let Some((filter, others)) = filters.split_first() else {
         return tokenizer.cut(text);
     };
-    // For each byte of the changed text, the bytes that it stands for.
+    // For each byte of the filtered text, its byte range in the original.
     let (mut changed, mut origins, mut at) = (String::new(), Vec::new(), 0);
     while at < text.len() && changed.len() < most {
         let letter = &text[at..text.ceil_char_boundary(at + 1)];

@@ -1,4 +1,4 @@
-//! Changes, drops and adds tokens.
+//! Token filters, which modify, drop and add tokens.
 
 use super::{Analyzer, Token, Tokens, synonyms::Synonyms, tokenizer::Grams};
 use crate::options::{Options, instead};
@@ -28,13 +28,13 @@ const KNOWN: [&str; 13] = [
     "length",
     "trim",
 ];
-/// French words that lose their last letter to an apostrophe.
+/// French words that are elided before an apostrophe.
 const ELIDED: &str = "c d j l m n qu s t jusqu lorsqu puisqu quoiqu";
 
 #[derive(Clone)]
 pub(super) enum Filter {
     Lowercase,
-    /// Lower case with the dotted and dotless i.
+    /// Lowercases with the Turkish dotted and dotless i.
     TurkishLowercase,
     Fold(Original),
     Stop {
@@ -51,18 +51,18 @@ pub(super) enum Filter {
     Grams(Grams, Original),
     Length(RangeInclusive<usize>),
     Trim,
-    /// Joins the terms at so many consecutive positions.
+    /// Joins the terms at this many consecutive positions.
     Shingles(u32),
 }
 
-/// The fate of a token beside those that are made of it.
+/// Whether the original token is kept alongside the tokens derived from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Original {
     Kept,
     Dropped,
 }
 
-/// The languages that have a stemmer.
+/// Returns the languages that have a stemmer.
 pub(super) fn languages() -> Vec<&'static str> {
     Algorithm::all()
         .iter()
@@ -70,14 +70,14 @@ pub(super) fn languages() -> Vec<&'static str> {
         .collect()
 }
 
-/// The stop words of a language, if there is a list.
+/// Returns the stop words of a language, if it has a list.
 pub(super) fn stop_words(language: &str) -> Option<StopWordFilter> {
     let (first, rest) = language.split_at_checked(1)?;
     StopWordFilter::new(serde_json::from_value((first.to_uppercase() + rest).into()).ok()?)
 }
 
 impl Filter {
-    /// Reads a definition. `before` has the steps before this one.
+    /// Parses a filter definition. `before` holds the preceding analysis steps.
     pub fn read(kind: &str, options: &Options<'_>, before: &Analyzer) -> Result<Filter, String> {
         let original = || {
             let choices = [("true", Original::Kept), ("false", Original::Dropped)];
@@ -173,7 +173,7 @@ impl Filter {
             .map_err(|_| format!("unknown stemmer [{name}]{}", instead(&name, &languages())))
     }
 
-    /// True if it changes single characters only.
+    /// Returns whether the filter only maps individual characters.
     pub fn normalizes(&self) -> bool {
         matches!(
             self,
@@ -259,7 +259,7 @@ impl Filter {
     }
 }
 
-/// Changes each character by itself, as Lucene does, so that a prefix stays a prefix.
+/// Lowercases each character independently, as Lucene does, so that a prefix stays a prefix.
 fn lowercase(text: &str) -> String {
     text.chars()
         .filter_map(|letter| letter.to_lowercase().next())
@@ -317,7 +317,7 @@ impl Tokens {
         self.list = list;
     }
 
-    /// Replaces each term by any number of others at the same position.
+    /// Replaces each term with any number of terms at the same position.
     fn expand(&mut self, original: Original, mut make: impl FnMut(&str, &mut dyn FnMut(&str))) {
         for (term, token) in self.take().iter() {
             let mut is_missing = original == Original::Kept;

@@ -1,4 +1,4 @@
-//! Turns text into terms: character filters, then a tokenizer, then token filters.
+//! Text analysis: character filters, then a tokenizer, then token filters.
 
 mod characters;
 mod filter;
@@ -13,38 +13,38 @@ pub(crate) use named::Analyzers;
 use std::ops::Range;
 use tokenizer::Tokenizer;
 
-/// The most terms that one value may be cut into.
+/// The maximum number of tokens in one value.
 const MAX_TOKENS: usize = 2 << 20;
 
-/// A way to turn text into terms.
+/// A pipeline that turns text into terms.
 #[derive(Clone)]
 pub struct Analyzer {
     characters: Vec<CharacterFilter>,
     tokenizer: Tokenizer,
     filters: Vec<Filter>,
-    /// The definitions of its steps. Analyzers with the same recipe do the same.
+    /// The definitions of its steps. Analyzers with the same recipe are equivalent.
     recipe: String,
 }
 
 /// A term in a text.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Token {
-    /// Its bytes in [`Tokens::terms`].
+    /// The byte range of the term in [`Tokens::terms`].
     term: (u32, u32),
-    /// Its bytes in the text.
+    /// The byte range in the original text.
     written: (u32, u32),
-    /// Its position.
+    /// The token position.
     pub position: u32,
-    /// The number of the synonym that it belongs to, from 1. Other tokens have 0.
+    /// The 1-based number of the synonym that the token belongs to, or 0 for other tokens.
     wording: u32,
-    /// Its distance from the first term of that synonym.
+    /// The token's offset from the first term of that synonym.
     step: u32,
     /// The number of positions by which that synonym is shorter than the longest.
     slack: u32,
 }
 
 impl Token {
-    /// The bytes of the text that it was made of.
+    /// Returns the byte range of the token in the original text.
     pub fn bytes(&self) -> Range<usize> {
         self.written.0 as usize..self.written.1 as usize
     }
@@ -59,12 +59,12 @@ pub struct Tokens {
 }
 
 impl Tokens {
-    /// All terms with their tokens.
+    /// Returns all terms with their tokens.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &Token)> {
         self.list.iter().map(|token| (self.term(token), token))
     }
 
-    /// Fails if the text had more terms than are kept.
+    /// Fails if the text exceeded the token limit.
     pub fn check(&self) -> Result<(), String> {
         match self.has_overflown {
             true => Err(format!("the text exceeds the limit of {MAX_TOKENS} tokens")),
@@ -89,7 +89,7 @@ impl Tokens {
         });
     }
 
-    /// Takes all tokens out, for a filter that pushes new ones.
+    /// Removes and returns all tokens, so that a filter can push new ones.
     fn take(&mut self) -> Tokens {
         let room = Tokens {
             terms: String::with_capacity(self.terms.len()),
@@ -101,7 +101,7 @@ impl Tokens {
 }
 
 impl Analyzer {
-    /// Returns the terms of a text, by rising position.
+    /// Returns the terms of a text, in ascending position order.
     pub fn tokens(&self, text: &str) -> Tokens {
         let mut tokens = self.run(text);
         if !tokens.list.is_sorted_by_key(|token| token.position) {
@@ -110,7 +110,7 @@ impl Analyzer {
         tokens
     }
 
-    /// Returns an analyzer whose terms are runs of `size` terms of this one.
+    /// Returns an analyzer that emits shingles of `size` terms from this one.
     pub(crate) fn shingled(&self, size: u32) -> Analyzer {
         let mut shingled = self.clone();
         shingled.filters.push(Filter::Shingles(size));
@@ -118,7 +118,7 @@ impl Analyzer {
         shingled
     }
 
-    /// Returns the terms of a text. Those of one synonym stand together.
+    /// Returns the terms of a text. The terms of one synonym are adjacent.
     fn run(&self, text: &str) -> Tokens {
         let mut tokens = characters::cut(&self.characters, &self.tokenizer, text);
         for filter in &self.filters {

@@ -1,4 +1,4 @@
-//! The analyzers that are built in, and those that an index defines in `settings.analysis`.
+//! The built-in analyzers, and those that an index defines in `settings.analysis`.
 
 use super::{
     Analyzer, CharacterFilter, Filter, Tokenizer,
@@ -11,13 +11,14 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// The most filters in an analyzer.
+/// The maximum number of filters in an analyzer.
 const MAX_FILTERS: usize = 32;
 
-/// English stop words beyond Lucene's. Questions have them more often than texts do, so they would get too much weight.
+/// English stop words in addition to Lucene's. They are more frequent in questions than in documents, so they would get
+/// too much weight.
 const QUESTION_WORDS: &str = "been being did do does doing from had has have having how its than them those were what when where which whom whose why";
 
-/// Finds analyzers by name, and builds each once.
+/// Looks up analyzers by name, and caches them.
 #[derive(Default)]
 pub(crate) struct Analyzers {
     settings: Value,
@@ -25,7 +26,7 @@ pub(crate) struct Analyzers {
 }
 
 impl Analyzers {
-    /// Checks `settings.analysis`.
+    /// Validates `settings.analysis`.
     pub fn new(settings: &Value) -> Result<Analyzers, String> {
         let (analyzers, options) = (
             Analyzers {
@@ -59,7 +60,7 @@ impl Analyzers {
         Ok(built[name].clone())
     }
 
-    /// Returns an analyzer that keeps a keyword in one piece.
+    /// Returns an analyzer that keeps a keyword as a single token.
     pub fn normalizer(&self, name: &str) -> Result<Arc<Analyzer>, String> {
         let mut definition = match &self.settings["normalizer"][name] {
             definition @ Value::Object(_) => definition.clone(),
@@ -115,7 +116,7 @@ impl Analyzers {
         options.finish().map(|()| Analyzer { recipe, ..analyzer })
     }
 
-    /// Reads a step that is given by its name or its definition, and adds it to a recipe.
+    /// Parses a step given by name or by definition, and appends it to the recipe.
     fn step<T>(
         &self,
         section: &str,
@@ -136,7 +137,7 @@ impl Analyzers {
         options.finish().map(|()| step)
     }
 
-    /// Returns the steps of an analyzer that is built in.
+    /// Returns the steps of a built-in analyzer.
     fn built_in(&self, kind: &str, options: &Options<'_>) -> Result<Value, String> {
         let stop = |usual: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&usual.split(' ').collect())});
         let language = match kind {

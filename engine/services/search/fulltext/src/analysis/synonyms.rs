@@ -1,24 +1,25 @@
 //! Synonyms of one or several words, in Solr's format: `tv, television` or `nyc => new york`.
 //!
-//! All wordings begin at one position, and the next word follows the longest. A phrase is searched once for each wording.
+//! All alternatives start at the same position, and the next word follows the longest one. A phrase is searched once
+//! per alternative.
 
 use super::{Analyzer, Token, Tokens};
 use crate::options::Options;
 use std::collections::BTreeMap;
 
-/// The most wordings in one rule.
+/// The maximum number of alternatives in one rule.
 const MAX_WORDINGS: usize = 256;
-/// The most words in one wording.
+/// The maximum number of words in one alternative.
 const MAX_WORDS: u32 = 32;
 
-/// Terms, each with its distance from the first.
+/// Terms, each with its position relative to the first.
 type Words = Vec<(u32, String)>;
 
-/// For each first term: the words to find, and what they become.
+/// The rules, keyed by first term: the words to match and their replacements.
 pub(super) struct Synonyms(BTreeMap<String, BTreeMap<Words, Vec<Words>>>);
 
 impl Synonyms {
-    /// Reads the rules. Their words go through the steps `before`, as those of texts do.
+    /// Parses the rules. Their words are analysed by the steps in `before`, like document text.
     pub fn read(options: &Options<'_>, before: &Analyzer) -> Result<Synonyms, String> {
         options.ignore(&["updateable", "lenient"]);
         let expands = options.flag("expand")?.unwrap_or(true);
@@ -63,7 +64,7 @@ impl Synonyms {
                     .map(|token| (token.position.wrapping_sub(first.position), old.term(token)));
                 here.eq(words.iter().map(|(step, term)| (*step, term.as_str())))
             };
-            // In their order, the longest of those that match is the last.
+            // In sorted order, the longest match comes last.
             let Some((found, made)) = self
                 .0
                 .get(old.term(first))

@@ -1,11 +1,11 @@
-//! Cuts text into tokens.
+//! Splits text into tokens.
 
 use super::{Token, Tokens};
 use crate::options::{Options, instead};
 use std::ops::Range;
 use unicode_segmentation::UnicodeSegmentation;
 
-/// Longer words are cut into pieces of so many characters, as in Lucene.
+/// The maximum token length in characters. Longer words are split, as in Lucene.
 const MAX_WORD: usize = 255;
 const KNOWN: [&str; 8] = [
     "pattern",
@@ -20,24 +20,24 @@ const KNOWN: [&str; 8] = [
 
 #[derive(Clone)]
 pub(super) enum Tokenizer {
-    /// Words by Unicode's rules (UAX #29).
+    /// Unicode word segmentation (UAX #29).
     Standard,
-    /// Runs of such characters.
+    /// Runs of characters that match the predicate.
     Runs(fn(char) -> bool),
     /// The whole text.
     Keyword,
-    /// Pieces of the runs of characters in these classes, or of the whole text if there is no class.
+    /// N-grams of the runs of characters in these classes, or of the whole text if there is no class.
     Grams(Grams, Vec<fn(char) -> bool>),
-    /// Every beginning that ends before this character, and the whole text.
+    /// Every prefix that ends before this delimiter, and the whole text.
     Path(char),
 }
 
-/// Pieces of a word, by their length in characters.
+/// N-gram settings, with lengths in characters.
 #[derive(Clone, Copy)]
 pub(super) struct Grams {
     least: usize,
     most: usize,
-    /// The number of characters at which pieces begin.
+    /// The number of leading positions at which n-grams may start.
     starts: usize,
 }
 
@@ -95,7 +95,7 @@ impl Tokenizer {
                 !letter.is_whitespace() || "\u{85}\u{a0}\u{2007}\u{202f}".contains(letter)
             }),
             "letter" => Tokenizer::Runs(char::is_alphabetic),
-            // Only with its default pattern, `\W+`.
+            // Only the default pattern, `\W+`, is supported.
             "pattern" => Tokenizer::Runs(|letter| letter.is_ascii_alphanumeric() || letter == '_'),
             "keyword" => Tokenizer::Keyword,
             "ngram" | "edge_ngram" => {
@@ -119,7 +119,7 @@ impl Tokenizer {
     }
 
     pub fn cut(&self, text: &str) -> Tokens {
-        // Terms are pieces of a copy of the text until a filter replaces them.
+        // Terms are slices of a copy of the text until a filter replaces them.
         let mut tokens = Tokens {
             terms: text.to_owned(),
             list: Vec::with_capacity(text.len() / 5 + 1),

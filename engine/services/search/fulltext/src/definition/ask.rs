@@ -1,4 +1,4 @@
-//! Makes queries for the fields of an index out of what people write.
+//! Builds queries on the fields of an index from user input.
 
 use super::{Definition, Field, Kind, field::real};
 use crate::{
@@ -11,23 +11,23 @@ use holdfast_lucene::{
 };
 use std::sync::Arc;
 
-/// The circumstances in which the values of a query are read.
+/// The context in which the values of a query are parsed.
 #[derive(Clone)]
 pub struct Context {
-    /// The date that `now` stands for.
+    /// The value of `now`.
     pub now: i64,
     /// The zone of dates without an offset.
     pub zone: Zone,
-    /// Replaces the date formats of fields.
+    /// Overrides the date formats of fields.
     pub format: Option<DateFormat>,
-    /// Replaces the analyzers of text fields.
+    /// Overrides the analyzers of text fields.
     pub analyzer: Option<Arc<Analyzer>>,
-    /// The meaning of words side by side.
+    /// The default operator between terms.
     pub operator: Operator,
 }
 
 impl Context {
-    /// The usual circumstances at this date.
+    /// Returns the default context at this time.
     pub fn at(now: i64) -> Context {
         Context {
             now,
@@ -46,39 +46,39 @@ impl Context {
     }
 }
 
-/// The way in which words are looked for in several fields.
+/// The strategy for searching several fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spread {
-    /// All words in one field, then all in the next.
+    /// Field-centric: all terms in one field, then all in the next.
     ByField,
-    /// Each word in all fields that have the same analyzer.
+    /// Term-centric: each term in all fields that have the same analyzer.
     ByWord,
 }
 
-/// The treatment of queries that do not fit the fields.
+/// The handling of queries that do not match the mapping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mismatch {
     /// Unknown fields and values of the wrong type are errors.
     Refused,
     /// Unknown fields match nothing, and values of the wrong type are errors.
     FieldsForgiven,
-    /// Both match nothing.
+    /// Unknown fields and values of the wrong type both match nothing.
     Forgiven,
 }
 
 /// Resolves the leaves of a query.
 pub struct Asking<'a> {
-    /// The index.
+    /// The index definition.
     pub definition: &'a Definition,
-    /// The circumstances.
+    /// The parsing context.
     pub context: Context,
-    /// The fields for leaves that name none. They may have `*` and a boost, as in `title^2`.
+    /// The default fields, for leaves that name none. They may contain `*` and a boost, as in `title^2`.
     pub fields: Vec<String>,
-    /// The way to use several fields.
+    /// The strategy for searching several fields.
     pub spread: Spread,
-    /// The share of the score that fields other than the best one add.
+    /// The tie breaker: the fraction of their score that fields other than the best one contribute.
     pub others: f32,
-    /// The treatment of queries that do not fit.
+    /// The handling of queries that do not match the mapping.
     pub mismatch: Mismatch,
 }
 
@@ -91,7 +91,8 @@ struct Target<'a> {
 }
 
 impl<'a> Asking<'a> {
-    /// Looks for each word in the default fields, or in all text fields and keywords, and refuses unknown fields.
+    /// Creates a resolver that searches each term in the default fields, or in all text and keyword fields, and rejects
+    /// unknown fields.
     pub fn new(definition: &'a Definition, now: i64) -> Asking<'a> {
         let mut fields = definition.default_fields();
         if fields.is_empty() {
@@ -116,7 +117,7 @@ impl<'a> Asking<'a> {
         }
     }
 
-    /// Reads a query. It may also use `_exists_:field`, `field:*` and `field:>=5`, as in Elasticsearch.
+    /// Parses a query. It may also use `_exists_:field`, `field:*` and `field:>=5`, as in Elasticsearch.
     pub fn parse(&self, syntax: Syntax, text: &str) -> Result<Parsed, ParseError> {
         let parser = Parser {
             syntax,
@@ -146,7 +147,8 @@ impl<'a> Asking<'a> {
         Ok(parsed)
     }
 
-    /// Makes the query for a leaf in the default fields. `adjust` changes the query of each field, or of each group of fields.
+    /// Builds the query for a leaf in the default fields. `adjust` transforms the query of each field or group of
+    /// fields.
     pub fn leaf(
         &self,
         leaf: &Leaf,
@@ -197,7 +199,7 @@ impl<'a> Asking<'a> {
             Query::check_clauses(clauses)?;
             queries.extend(query);
         }
-        // Otherwise a stop word would have to be a keyword of the document.
+        // Otherwise a stop word would be required to match a keyword field.
         if is_dropped && !has_text && (queries.is_empty() || self.spread == Spread::ByWord) {
             return Ok(None);
         }
@@ -296,12 +298,12 @@ impl Definition {
 }
 
 impl Field {
-    /// Makes the query that applies a test to this field.
+    /// Builds the query that applies a test to this field.
     pub fn test(&self, test: Test) -> Query {
         Query::Field(self.name.clone(), test)
     }
 
-    /// Makes the query for a leaf in this field. `None`: analysis has left no term.
+    /// Builds the query for a leaf in this field. Returns `None` if analysis leaves no term.
     pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
         let ranges = match leaf {
             _ if !self.is_indexed => {
@@ -340,7 +342,7 @@ impl Field {
         Ok(Some(self.test(Test::Numbers(ranges.into_iter().collect()))))
     }
 
-    /// Matches any of these exact values. A date without a time stands for its whole day.
+    /// Matches any of these exact values. A date without a time matches its whole day.
     pub fn any_of(&self, values: &[String], context: &Context) -> Result<Query, String> {
         let range = |text: &String| {
             let rounded = self.extension.scaling_factor.and_then(|_| real(text).ok());
@@ -359,7 +361,7 @@ impl Field {
         }))
     }
 
-    /// Returns the least and the greatest number of a range, unless it is empty.
+    /// Returns the inclusive bounds of a range, or `None` if it is empty.
     fn range(
         &self,
         lower: &End,
@@ -407,7 +409,8 @@ impl Field {
         Ok((from <= to).then_some((Number::Whole(from as i64), Number::Whole(to as i64))))
     }
 
-    /// Returns the first or the last whole number that a text stands for. For a fraction, the first is after the last.
+    /// Returns the first or last integer that a value covers. For a fractional value, the first is greater than the
+    /// last.
     fn whole(&self, text: &str, rounding: Rounding, context: &Context) -> Result<i128, String> {
         Ok(match (self.kind, text.parse(), rounding) {
             (Kind::Date, ..) => context

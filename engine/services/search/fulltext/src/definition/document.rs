@@ -1,4 +1,4 @@
-//! Checks and analyses a document, so that indexing it cannot fail.
+//! Validates and analyses a document, so that indexing it cannot fail.
 
 use super::{Definition, Field, Kind};
 use crate::{
@@ -12,14 +12,14 @@ use serde_json::Value;
 use std::{borrow::Cow, collections::BTreeSet};
 use tantivy::TantivyDocument;
 
-/// The longest term, as in Lucene.
+/// The maximum term length in bytes, as in Lucene.
 const MAX_TERM_BYTES: usize = 32_766;
-/// The most bytes of terms in a document.
+/// The maximum total size of a document's terms, in bytes.
 const MAX_TERMS_BYTES: usize = 64 << 20;
-/// The number of positions between two values of a field, which keeps phrases within one.
+/// The position gap between two values of a field, which stops phrases from matching across values.
 const GAP: u32 = 100;
 
-/// The values of a document as tantivy takes them.
+/// The values of a document in tantivy's input form.
 pub(crate) struct Prepared {
     pub values: TantivyDocument,
     /// The size of its terms and its source.
@@ -33,11 +33,11 @@ impl Prepared {
     }
 }
 
-/// The text of a value for the field in a slot, and its weight as a completion.
+/// A value to index: the field's slot, the text, and its completion weight.
 type Entry<'a> = (usize, Cow<'a, str>, u32);
 
 impl Definition {
-    /// The field for the values at this path of a document.
+    /// Returns the field for the values at this path of a document.
     pub(super) fn field_at(&self, path: &str) -> Option<&Field> {
         self.field(path)
             .filter(|field| field.slot > 0 && field.path == path)
@@ -206,7 +206,7 @@ fn add_text(
     Ok(())
 }
 
-/// The text that a completion is found by.
+/// Returns the lookup key of a completion.
 pub(crate) fn completion_key(analyzer: &Analyzer, text: &str) -> String {
     analyzer
         .tokens(text)

@@ -1,4 +1,4 @@
-//! Adds fields for values that the mappings do not name, by Elasticsearch's rules.
+//! Dynamic mapping: adds fields for unmapped values, following Elasticsearch's rules.
 
 use super::{Definition, Kind, check_name};
 use crate::{
@@ -11,7 +11,7 @@ use std::borrow::Cow;
 
 const SLASHED: &str = "yyyy/MM/dd HH:mm:ss||yyyy/MM/dd";
 
-/// Checks the mapping of an object.
+/// Validates the mapping of an object.
 pub(super) fn check(options: &Options<'_>) -> Result<(), String> {
     options.choice("type", &[("object", ())])?;
     options.choice("dynamic", &[("true", ()), ("false", ()), ("strict", ())])?;
@@ -37,7 +37,7 @@ pub(super) fn check(options: &Options<'_>) -> Result<(), String> {
     options.finish()
 }
 
-/// The path itself, then those of the objects around it.
+/// Returns the path itself, then the paths of its enclosing objects.
 fn outwards(path: &str) -> impl Iterator<Item = &str> {
     [path]
         .into_iter()
@@ -65,7 +65,7 @@ impl Definition {
         Ok(next)
     }
 
-    /// The setting of the innermost object around a path that has it.
+    /// Returns a setting from the innermost enclosing object that defines it.
     fn inherited(&self, path: &str, key: &str) -> Option<String> {
         outwards(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
     }

@@ -13,11 +13,11 @@ use std::sync::Arc;
 /// The kind of a field's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Text that is cut into terms.
+    /// Tokenized text.
     Text,
-    /// A string that is kept in one piece.
+    /// An untokenized string.
     Keyword,
-    /// A signed integer of so many bits.
+    /// A signed integer with this many bits.
     Whole(u8),
     /// A 64-bit floating-point number.
     Real,
@@ -25,7 +25,7 @@ pub enum Kind {
     Date,
     /// True or false.
     Boolean,
-    /// Weighted texts that complete what somebody types.
+    /// Weighted strings for autocompletion.
     Completion,
 }
 
@@ -49,12 +49,12 @@ const KINDS: [(&str, Kind); 16] = [
 ];
 
 impl Kind {
-    /// True if values are numbers, and not terms.
+    /// Returns whether values are stored as numbers rather than terms.
     pub fn is_numeric(self) -> bool {
         !matches!(self, Kind::Text | Kind::Keyword | Kind::Completion)
     }
 
-    /// Its name in mappings.
+    /// Returns the type name used in mappings.
     pub fn name(self) -> &'static str {
         KINDS
             .iter()
@@ -63,25 +63,25 @@ impl Kind {
     }
 }
 
-/// The options that only fields of [`Format::Extended`](super::Format::Extended) are indexed with.
+/// The indexing options that apply only to fields of [`Format::Extended`](super::Format::Extended).
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(super) struct Extension {
-    /// Numbers are rounded to multiples of its inverse.
+    /// The scaling factor. Numbers are rounded to multiples of its inverse.
     pub scaling_factor: Option<f64>,
-    /// Each term of a text counts once.
+    /// Whether each term is indexed only once, without frequencies.
     pub omits_frequencies: bool,
-    /// It has the subfields `_2gram` and `_3gram`.
+    /// Whether the field has the subfields `_2gram` and `_3gram`.
     pub has_shingles: bool,
-    /// As a subfield of a completion, it gets the inputs that have a weight.
+    /// Whether the field, as a subfield of a completion field, receives weighted inputs.
     pub takes_weighted: bool,
 }
 
 /// A field that can be searched.
 #[derive(Clone)]
 pub struct Field {
-    /// Its full name.
+    /// The full field name.
     pub name: String,
-    /// The path of its values in documents. That of `title.keyword` is `title`.
+    /// The path of the field's values in documents. For `title.keyword` it is `title`.
     pub path: String,
     /// The kind of its values.
     pub kind: Kind,
@@ -91,19 +91,19 @@ pub struct Field {
     pub search_analyzer: Arc<Analyzer>,
     /// The formats of its dates.
     pub format: DateFormat,
-    /// Its number in the index, which never changes.
+    /// The field's number in the index, which never changes.
     pub(crate) slot: usize,
     pub(crate) is_indexed: bool,
-    /// Longer keywords are left out.
+    /// Keywords longer than this are not indexed.
     pub(super) ignore_above: usize,
     pub(super) ignores_malformed: bool,
     pub(super) coerces: bool,
     pub(super) null_value: Option<String>,
-    /// Other fields that get its values.
+    /// The fields to which values are copied.
     pub(crate) copy_to: Vec<String>,
-    /// The slots of other ways to index its values.
+    /// The slots of the subfields (multi-fields).
     pub(super) subfields: Vec<usize>,
-    /// The length of its text counts in scores.
+    /// Whether the field length affects scores.
     pub(crate) has_norms: bool,
     pub(super) extension: Extension,
 }
@@ -147,7 +147,8 @@ impl Field {
         };
         // Read by `extend` and by the definition.
         options.ignore(&["scaling_factor", "index_options", "fields"]);
-        // These choose data structures, and every field is stored, sortable and can be highlighted without them.
+        // These options select data structures. They are ignored, because every field is already stored, sortable and
+        // can be highlighted.
         options.ignore(&[
             "store",
             "doc_values",
@@ -157,7 +158,7 @@ impl Field {
             "fielddata",
             "eager_global_ordinals",
         ]);
-        // A note for people, and a bound on memory: completions are indexed in full.
+        // Ignored: `meta` is informational, and completions are indexed in full.
         options.ignore(&["meta", "max_input_length"]);
         options.finish().map(|()| field)
     }
@@ -197,7 +198,7 @@ impl Field {
         })
     }
 
-    /// Reads a value of a numeric field as documents have it. An integer loses its fraction.
+    /// Parses a document's value for a numeric field. Integer fields truncate fractions.
     pub fn number(&self, text: &str) -> Result<Number, String> {
         let is_not = |what: &str| format!("[{}] is not {what}", excerpt(text));
         let whole = match (self.kind, text) {
@@ -237,7 +238,7 @@ pub(super) fn real(text: &str) -> Result<f64, String> {
         .parse::<f64>()
         .ok()
         .filter(|number| number.is_finite());
-    // The sum turns -0 into 0.
+    // Adding 0 normalizes -0 to 0.
     number
         .map(|number| number + 0.0)
         .ok_or_else(|| format!("[{}] is not a number", excerpt(text)))

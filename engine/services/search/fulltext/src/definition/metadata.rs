@@ -1,4 +1,4 @@
-//! Fields that describe a document, and are not part of its source.
+//! Metadata fields, which describe a document but are not part of its source.
 
 use super::{Definition, Field};
 use crate::analysis::Analyzers;
@@ -6,7 +6,8 @@ use serde_json::json;
 use std::sync::LazyLock;
 
 pub(crate) const ROUTING: &str = "_routing";
-/// A query on one of these is answered or rejected, and never treated as one on an unknown field.
+/// The metadata fields. A query on one is either supported or rejected, and never treated as a query on an unknown
+/// field.
 pub(crate) const METADATA: [&str; 8] = [
     "_index",
     "_seq_no",
@@ -18,7 +19,7 @@ pub(crate) const METADATA: [&str; 8] = [
     "_ignored",
 ];
 
-/// Their slots are beyond those of any index.
+/// The metadata fields' slots are above those of any index field.
 static FIELDS: LazyLock<Vec<Field>> = LazyLock::new(|| {
     let numbered = METADATA.iter().enumerate();
     numbered
@@ -47,13 +48,13 @@ impl Field {
 }
 
 impl Definition {
-    /// The field that a query of this name tests: one of the index, or a metadata field such as `_index`.
+    /// Returns the field that a query with this name targets: an index field, or a metadata field such as `_index`.
     pub fn queried(&self, name: &str) -> Option<&Field> {
         self.field(name)
             .or_else(|| FIELDS.iter().find(|field| field.name == name))
     }
 
-    /// The slot of `_routing`, once a document was written with a routing.
+    /// Returns the slot of `_routing`, if a document has been written with a routing value.
     pub(crate) fn routing_slot(&self) -> Option<usize> {
         let is_in_source = self
             .mappings

@@ -1,4 +1,4 @@
-//! The settings and fields of an index, in Elasticsearch's words, so that an index can move there.
+//! The settings and fields of an index, in Elasticsearch's format, so that an index can be migrated there.
 
 mod ask;
 mod document;
@@ -22,22 +22,22 @@ pub(crate) use metadata::{METADATA, ROUTING};
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The most fields and objects of an index.
+/// The maximum number of fields and objects in an index.
 const MAX_FIELDS: usize = 2000;
-/// The time for which earlier versions stay readable, unless `history` says otherwise.
+/// The default for the setting `history`: how long earlier versions stay readable.
 const HISTORY: &str = "15m";
-/// The name of the field with the ids of documents. It has the slot 0.
+/// The name of the document id field, which has slot 0.
 pub const ID: &str = "_id";
 
-/// The key of `extended_from` among the saved settings. Earlier versions reject it, and so do not open the index.
+/// The key of `extended_from` in the saved settings. Earlier releases reject it, and therefore do not open the index.
 const EXTENDED_FROM: &str = "extended_from";
 
-/// The way in which new fields are indexed.
+/// The indexing format of new fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Format {
-    /// As before data version 17, unless the index has extended fields already.
+    /// The format from before data version 17, unless the index already has extended fields.
     Original,
-    /// With all options of their mappings.
+    /// The format that applies all mapping options.
     Extended,
 }
 
@@ -45,25 +45,25 @@ pub(crate) enum Format {
 #[derive(Clone)]
 pub struct Definition {
     settings: Value,
-    /// The mapping of each field and object by its path, without `properties`. The document itself has the empty path.
+    /// The mapping of each field and object by path, without `properties`. The document root has the empty path.
     mappings: BTreeMap<String, Value>,
     analyzers: Arc<Analyzers>,
     fields: Vec<Field>,
     slots: BTreeMap<String, usize>,
     pub(crate) schema: tantivy::schema::Schema,
-    /// Milliseconds for which earlier versions stay readable.
+    /// The retention of earlier versions, in milliseconds.
     pub(crate) history: i64,
     /// The first slot of [`Format::Extended`].
     pub(crate) extended_from: Option<usize>,
 }
 
 impl Definition {
-    /// Reads `settings` and `mappings` as Elasticsearch's API takes them. Both may be `null`.
+    /// Parses `settings` and `mappings` in the format of the Elasticsearch API. Both may be `null`.
     pub fn new(settings: &Value, mappings: &Value) -> Result<Definition, String> {
         Definition::empty().changed(settings, mappings)
     }
 
-    /// The state before the first change, which adds even the field of ids.
+    /// Returns the initial state, without even the id field, which the first change adds.
     pub(crate) fn empty() -> Definition {
         Definition {
             settings: json!({}),
@@ -77,7 +77,7 @@ impl Definition {
         }
     }
 
-    /// The settings that [`restore`](Self::restore) reads.
+    /// Returns the settings in the form that [`restore`](Self::restore) reads.
     pub(crate) fn saved_settings(&self) -> Value {
         let mut settings = self.settings.clone();
         if let Some(slot) = self.extended_from {
@@ -86,7 +86,7 @@ impl Definition {
         settings
     }
 
-    /// Reads a definition whose first slots have these fields.
+    /// Restores a definition whose first slots hold the fields in `order`.
     pub(crate) fn restore(
         mut settings: Value,
         mappings: &Value,
@@ -103,10 +103,10 @@ impl Definition {
         empty.changed(&settings, mappings)
     }
 
-    /// Returns the definition with more settings and mappings.
+    /// Returns the definition with additional settings and mappings.
     ///
     /// # Errors
-    /// If they are malformed, or change how the documents that are there would be indexed.
+    /// Fails if they are malformed, or would change how existing documents are indexed.
     pub fn changed(&self, settings: &Value, mappings: &Value) -> Result<Definition, String> {
         self.changed_in(Format::Original, settings, mappings)
     }
@@ -133,7 +133,8 @@ impl Definition {
         options.count("max_result_window")?;
         // Read elsewhere. `validate` checks their members.
         options.ignore(&["query", "mapping"]);
-        // These place, store and refresh shards. Every node has all documents, durable and searchable at once.
+        // These control shard placement, storage and refresh. They are ignored, because every node has all documents,
+        // and writes are durable and searchable immediately.
         options.ignore(&[
             "number_of_shards",
             "number_of_replicas",
@@ -151,7 +152,7 @@ impl Definition {
         next.read_fields().map(|()| next)
     }
 
-    /// Adds the mapping of a field or an object, with everything in it.
+    /// Recursively adds the mapping of a field or an object.
     fn map(&mut self, path: &str, mapping: &Value) -> Result<(), String> {
         let options = Options::of(if path.is_empty() { "mappings" } else { path }, mapping)?;
         let properties = Options::of("properties", options.value("properties"))?.others();
@@ -201,7 +202,7 @@ impl Definition {
         Ok(())
     }
 
-    /// Returns the slot of a field, which is the next one if the field is new.
+    /// Returns the slot of a field, allocating the next one if the field is new.
     fn slot(&mut self, name: &str) -> Result<usize, String> {
         let next = self.slots.len();
         check_count(next)?;
@@ -253,7 +254,7 @@ impl Definition {
         Ok(fields)
     }
 
-    /// Reads all fields from their mappings, and gives slots to the new ones.
+    /// Rebuilds all fields from their mappings, and allocates slots for new ones.
     fn read_fields(&mut self) -> Result<(), String> {
         let mut fields = vec![self.read_field(ID, &json!({"type": "keyword"}))?];
         let mappings = std::mem::take(&mut self.mappings);
@@ -284,15 +285,15 @@ impl Definition {
         Ok(())
     }
 
-    /// The settings, without `index.` before their names.
+    /// Returns the settings, without the `index.` prefix.
     pub fn settings(&self) -> &Value {
         &self.settings
     }
 
-    /// The mappings, with the fields that documents have added.
+    /// Returns the mappings, including dynamically added fields.
     pub fn mappings(&self) -> Value {
         let mut whole = Value::Null;
-        // An object comes before what is in it.
+        // An object sorts before its members.
         for (path, mapping) in &self.mappings {
             let names = path.split('.').filter(|name| !name.is_empty());
             let place = names.fold(&mut whole, |outer, name| &mut outer["properties"][name]);
@@ -304,24 +305,24 @@ impl Definition {
         whole
     }
 
-    /// All fields, by slot.
+    /// Returns all fields, indexed by slot.
     pub fn fields(&self) -> &[Field] {
         &self.fields
     }
 
-    /// The field of this name.
+    /// Returns the field with this name.
     pub fn field(&self, name: &str) -> Option<&Field> {
         self.fields.get(*self.slots.get(name)?)
     }
 
-    /// The field of this name, or a message with the names that exist.
+    /// Returns the field with this name, or an error that suggests known names.
     pub fn known(&self, name: &str) -> Result<&Field, String> {
         let names = || self.slots.keys().map(String::as_str).collect::<Vec<_>>();
         self.field(name)
             .ok_or_else(|| format!("unknown field [{name}]{}", instead(name, &names())))
     }
 
-    /// The analyzer with this name or definition.
+    /// Returns the analyzer with this name or definition.
     pub fn analyzer(&self, definition: &Value) -> Result<Arc<Analyzer>, String> {
         match definition.as_str() {
             Some(name) => self.analyzers.named(name),
@@ -329,7 +330,7 @@ impl Definition {
         }
     }
 
-    /// The setting `query.default_field`.
+    /// Returns the setting `query.default_field`.
     pub fn default_fields(&self) -> Vec<String> {
         listed(&self.settings["query"]["default_field"])
             .iter()
@@ -381,7 +382,7 @@ fn check_name(path: &str) -> Result<(), String> {
     }
 }
 
-/// Sets or removes a setting. Dots in names stand for objects.
+/// Sets or removes a setting. Dots in names denote nested objects.
 fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Result<(), String> {
     check_depth(value, depth)?;
     match (path, value) {

@@ -1,12 +1,13 @@
-//! Checks settings and mappings before they enter the log.
+//! Validates settings and mappings before they enter the log.
 //!
-//! Stored definitions and logged commands do not pass here, so what earlier versions accepted still loads and replays alike.
+//! Stored definitions and logged commands bypass these checks, so anything that earlier versions accepted still loads
+//! and replays identically.
 
 use super::{Definition, Format};
 use crate::options::{Options, listed, text_of};
 use serde_json::Value;
 
-/// Mapping options that decide what a stored value means, with their defaults.
+/// Mapping options that determine the meaning of a stored value, with their defaults.
 const IMMUTABLE: [(&str, &str); 4] = [
     ("format", "strict_date_optional_time||epoch_millis"),
     ("null_value", ""),
@@ -17,7 +18,8 @@ const IMMUTABLE: [(&str, &str); 4] = [
 const FIELD_DEFAULTS: [(&str, &str); 2] = [("ignore_malformed", "false"), ("coerce", "true")];
 
 impl Definition {
-    /// Checks the settings and mappings of a new index. Returns true if they need an [`ExtendedCommand`](crate::ExtendedCommand).
+    /// Validates the settings and mappings of a new index. Returns whether they need an
+    /// [`ExtendedCommand`](crate::ExtendedCommand).
     pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
         let empty = Definition::empty();
         let next = empty.changed_in(Format::Extended, settings, mappings)?;
@@ -39,7 +41,7 @@ impl Definition {
         self.validate(&next)
     }
 
-    /// Checks only what differs, so that an index with an option that is now rejected can still be changed.
+    /// Validates only what changed, so that an index with an option that is now rejected can still be updated.
     fn validate(&self, next: &Definition) -> Result<bool, String> {
         if next.settings["query"] != self.settings["query"] {
             let query = Options::of("index.query", &next.settings["query"])?;
@@ -51,7 +53,7 @@ impl Definition {
             for (key, _) in FIELD_DEFAULTS {
                 mapping.flag(key)?;
             }
-            // Limits that protect a cluster's memory. Fixed ones apply here.
+            // These limits protect a cluster's memory. They are ignored, because fixed limits apply here.
             mapping.ignore(&[
                 "total_fields",
                 "depth",
@@ -136,7 +138,7 @@ fn check_unchanged(
         let is_same_number = old
             .parse::<f64>()
             .is_ok_and(|number| new.parse() == Ok(number));
-        // Formats are tried in order, so one more at the end changes no stored date.
+        // Formats are tried in order, so appending one changes no stored date.
         let is_appended = *key == "format" && new.starts_with(&format!("{old}||"));
         if old != new && !is_same_number && !is_appended {
             return Err(format!(

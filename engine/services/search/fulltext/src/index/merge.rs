@@ -1,4 +1,5 @@
-//! Joins neighbouring parts, and drops documents that no readable version has. Writes and searches go on meanwhile.
+//! Merges adjacent parts, and drops documents that no readable version contains. Writes and searches continue
+//! concurrently.
 
 use super::{Held, Index};
 use crate::{
@@ -11,23 +12,23 @@ use holdfast_planted::planted;
 use holdfast_segments::{Segment, Writer};
 use std::{ops::Range, sync::Arc};
 
-/// A part is rewritten by itself when one in so many of its documents can be dropped.
+/// A part is rewritten on its own when one in this many of its documents can be dropped.
 const WASTE: usize = 5;
 
-/// A merge that has begun. It can run on any thread.
+/// A merge in progress. It can run on any thread.
 pub struct Merge {
     pub(crate) index: u64,
     pub(crate) writer: Option<Writer>,
     definition: Arc<Definition>,
-    /// The parts, and their documents to drop.
+    /// The input parts, each with the documents to drop.
     inputs: Vec<(Arc<Part>, Bits)>,
-    /// The version of the index at the beginning.
+    /// The index version when the merge began.
     began: u64,
-    /// Marks the parts as taken.
+    /// Marks the input parts as claimed by this merge.
     claim: Arc<()>,
 }
 
-/// A merge that has run, for [`Store::finish_merge`](crate::Store::finish_merge).
+/// A completed merge, for [`Store::finish_merge`](crate::Store::finish_merge).
 pub struct Merged {
     pub(crate) merge: Merge,
     pub(crate) result: Result<Packed, Error>,
@@ -54,7 +55,8 @@ impl Merge {
     }
 }
 
-/// Finds runs of `fan` neighbours of similar size, or of fewer if those fill a part. Small parts between larger ones go with them.
+/// Finds runs of `fan` adjacent parts of similar size, or fewer if they reach the maximum part size. Small parts
+/// between larger ones are included.
 fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
     let (mut runs, mut begin) = (Vec::new(), 0);
     while let Some(largest) = sizes[begin..].iter().max() {
@@ -82,7 +84,7 @@ fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
 }
 
 impl Index {
-    /// Chooses the cheapest merge that is due. Returns its bytes and its parts.
+    /// Chooses the cheapest merge that is due. Returns its size in bytes and its parts.
     pub fn due_merge(&self, options: &StoreOptions) -> Option<(usize, Range<usize>)> {
         let sizes: Vec<usize> = self
             .parts
@@ -135,7 +137,7 @@ impl Index {
         }
     }
 
-    /// The parts of a merge, if they are this index's.
+    /// Returns the input parts of a merge, if they belong to this index.
     pub fn inputs_of(&self, merge: &Merge) -> Option<Range<usize>> {
         self.parts
             .iter()
@@ -143,7 +145,7 @@ impl Index {
             .map(|first| first..first + merge.inputs.len())
     }
 
-    /// Replaces the parts of a merge by its result, which gets their deletions. Returns their files.
+    /// Replaces the inputs of a merge with its result, which inherits their deletions. Returns their files.
     pub fn end_merge(
         &mut self,
         merge: &Merge,

@@ -1,7 +1,7 @@
-//! One index: its parts, the documents that are in no part yet, and its versions.
+//! One index: its parts, its buffered documents, and its versions.
 //!
-//! A document knows the version that wrote it, and a deletion the version that made it. So every version can be read from the same
-//! parts, until a merge drops what only versions before the horizon have.
+//! Each document and each deletion records the version that made it. Every version can therefore be read from the same
+//! parts, until a merge drops data that is visible only before the horizon (the oldest readable version).
 
 mod merge;
 mod write;
@@ -24,56 +24,56 @@ use std::{
 /// The number of steps in which the history of an index expires.
 const MARKS: i64 = 16;
 
-/// The state of an index beside its definition and documents. It is the same on all replicas.
+/// The metadata of an index, apart from its definition and documents. It is identical on all replicas.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Head {
-    /// Tells it from earlier indexes of the same name.
+    /// Distinguishes the index from earlier indexes with the same name.
     pub id: u64,
     pub name: String,
-    /// Each with whether it takes the writes.
+    /// The aliases, each with whether this is its write index.
     pub aliases: BTreeMap<String, Option<bool>>,
-    /// The number of changes of documents.
+    /// The number of document changes.
     pub version: u64,
-    /// The oldest version that its history keeps.
+    /// The oldest version within the history retention.
     remembered: u64,
-    /// The oldest version that its history or a pin keeps.
+    /// The oldest version retained by the history or by a pin.
     pub horizon: u64,
-    /// Times, each with the version that was reached then.
+    /// Timestamps, each with the version reached at that time.
     marks: VecDeque<(i64, u64)>,
 }
 
 /// A description of an index.
 #[derive(Clone)]
 pub struct IndexInfo {
-    /// Tells it from earlier indexes of the same name.
+    /// Distinguishes the index from earlier indexes with the same name.
     pub id: u64,
-    /// Its name.
+    /// The index name.
     pub name: String,
-    /// Its other names, each with whether writes to that name go here.
+    /// The aliases, each with whether this is its write index.
     pub aliases: BTreeMap<String, Option<bool>>,
-    /// Its settings and fields.
+    /// The settings and fields.
     pub definition: Arc<Definition>,
-    /// Its newest version.
+    /// The latest version.
     pub version: u64,
     /// The oldest version that can be read.
     pub oldest: u64,
-    /// The number of its documents.
+    /// The number of documents.
     pub documents: u64,
     /// The number of deleted documents that this node still stores.
     pub deleted: u64,
-    /// The number of its parts on this node.
+    /// The number of parts on this node.
     pub parts: usize,
-    /// Its size on this node.
+    /// The size on this node, in bytes.
     pub bytes: u64,
 }
 
 pub(crate) struct Index {
     pub head: Head,
     pub definition: Arc<Definition>,
-    /// From old to new.
+    /// The parts, oldest first.
     pub parts: Vec<Held>,
     pub buffer: Buffer,
-    /// The view that was asked for last.
+    /// The most recently requested view.
     view: Option<Arc<View>>,
     mutant: Option<Mutant>,
 }
@@ -81,22 +81,22 @@ pub(crate) struct Index {
 /// The version of a deletion, and the document.
 pub(crate) type Deletion = (u64, u32);
 
-/// A part, and what has happened to it.
+/// A part with its mutable state.
 pub(crate) struct Held {
     pub part: Arc<Part>,
-    /// `None` while it is only in memory.
+    /// `None` while the part is only in memory.
     pub file: Option<Segment>,
-    /// By rising version.
+    /// The deletions, in ascending version order.
     pub deletions: Vec<Deletion>,
     live: Arc<Live>,
-    /// Lives as long as a merge of this part.
+    /// Alive while a merge of this part is in progress.
     merge: Weak<()>,
 }
 
-/// Documents that are in no part yet.
+/// Documents that are not yet in a part.
 #[derive(Default)]
 pub(crate) struct Buffer {
-    /// Each with its version and revision.
+    /// The documents, each with its version and revision.
     documents: Vec<(Prepared, u64, u64)>,
     by_id: FnvHashMap<String, u32>,
     deletions: Vec<Deletion>,
@@ -126,7 +126,7 @@ impl Held {
         }
     }
 
-    /// The deletions up to a version, and those after it.
+    /// Splits the deletions into those up to a version and those after it.
     fn deletions_around(&self, version: u64) -> (&[Deletion], &[Deletion]) {
         self.deletions.split_at(
             self.deletions
@@ -167,7 +167,7 @@ impl Index {
         self.view = None;
     }
 
-    /// Turns the buffer into a part in memory.
+    /// Converts the buffer into an in-memory part.
     pub fn seal(&mut self) {
         let buffer = std::mem::take(&mut self.buffer);
         if !buffer.documents.is_empty() {
@@ -185,7 +185,7 @@ impl Index {
         }
     }
 
-    /// Returns a version, or the newest one. The buffer must be sealed.
+    /// Returns a view of a version, or of the latest one. The buffer must be sealed.
     pub fn view(&mut self, version: Option<u64>) -> Result<Arc<View>, Error> {
         let Head {
             ref name,
@@ -242,7 +242,7 @@ impl Index {
         head.version
     }
 
-    /// The time at which the history loses versions next.
+    /// Returns the time at which versions next expire from the history.
     pub fn next_expiry(&self) -> Option<i64> {
         self.head
             .marks
@@ -250,7 +250,7 @@ impl Index {
             .map(|(time, _)| time + self.definition.history)
     }
 
-    /// Moves the horizon, but not beyond the oldest pinned version.
+    /// Advances the horizon, but not beyond the oldest pinned version.
     pub fn expire(&mut self, now: i64, pinned: Option<u64>) {
         while let Some((_, version)) = self
             .head

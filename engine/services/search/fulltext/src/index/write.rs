@@ -8,14 +8,14 @@ use crate::{
 use holdfast_planted::planted;
 use std::{borrow::Cow, sync::Arc};
 
-/// The longest id.
+/// The maximum length of an id.
 const MAX_ID_BYTES: usize = 512;
-/// The largest document that updates may build up.
+/// The maximum document size, including growth through updates.
 const MAX_SOURCE_BYTES: usize = 16 << 20;
-/// The memory that a buffered document takes beside its values.
+/// The memory overhead of a buffered document, excluding its values.
 const OVERHEAD_BYTES: usize = 256;
 
-/// The newest document with an id.
+/// The location of the latest document with an id.
 #[derive(Clone, Copy)]
 struct Found {
     /// `None` for the buffer.
@@ -78,7 +78,7 @@ impl Index {
         self.find(id)?.map(|found| self.read(found)).transpose()
     }
 
-    /// Changes a document. Nothing has changed if that fails.
+    /// Writes a document. On failure, nothing is changed.
     pub fn write(
         &mut self,
         id: &str,
@@ -153,7 +153,7 @@ impl Index {
         )
     }
 
-    /// Analyses a document, and adds its new fields to the definition if it is good.
+    /// Analyses a document and, if it is valid, adds its new fields to the definition.
     fn prepare(
         &mut self,
         id: &str,

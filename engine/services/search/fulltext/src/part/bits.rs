@@ -1,4 +1,4 @@
-//! Sets of documents of a part.
+//! Bit sets of the documents in a part.
 
 /// A set of numbers below a bound.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ impl Bits {
         self.0.iter().map(|word| word.count_ones()).sum()
     }
 
-    /// The first member that is not below `doc`.
+    /// Returns the first member at or after `doc`.
     pub fn from(&self, doc: u32) -> Option<u32> {
         let mut place = doc as usize / 64;
         let mut word = self.0.get(place)? & u64::MAX << (doc % 64);

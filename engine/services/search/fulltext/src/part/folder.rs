@@ -1,4 +1,5 @@
-//! A directory for tantivy that holds exactly one part. Files are known by their extensions, so tantivy's random names reach nothing.
+//! A tantivy directory that holds exactly one part. Files are identified by extension, so tantivy's random file names
+//! have no effect.
 
 use std::{
     io::{self, BufWriter, Write},
@@ -11,7 +12,7 @@ use tantivy::directory::{
     error::{DeleteError, OpenReadError, OpenWriteError},
 };
 
-/// The files of a part, in their order on the disk.
+/// The files of a part, in on-disk order.
 const EXTENSIONS: [&str; 6] = ["term", "fieldnorm", "fast", "idx", "pos", "store"];
 
 pub(crate) type Pieces = [FileSlice; EXTENSIONS.len()];
@@ -68,7 +69,7 @@ impl Directory for Folder {
         Err(OpenReadError::FileDoesNotExist(path.into()))
     }
 
-    /// Drops tantivy's lists of segments and files: the store has its own.
+    /// Discards tantivy's lists of segments and files, because the store keeps its own.
     fn atomic_write(&self, _: &Path, _: &[u8]) -> io::Result<()> {
         Ok(())
     }

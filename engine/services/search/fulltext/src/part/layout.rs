@@ -1,4 +1,4 @@
-//! The place of fields in tantivy's schema.
+//! The layout of fields in tantivy's schema.
 
 use crate::{Field, Kind};
 use holdfast_lucene::Number;
@@ -14,7 +14,7 @@ use tantivy::{
 pub(crate) const STORED_FIELD: schema::Field = schema::Field::from_field_id(0);
 /// The version of the index that added a document.
 pub(crate) const VERSION: schema::Field = schema::Field::from_field_id(1);
-/// The number of times that it was written.
+/// The number of times that a document was written.
 pub(crate) const REVISION: schema::Field = schema::Field::from_field_id(2);
 /// The name of [`Unpack`].
 pub(super) const UNPACK: &str = "unpack";
@@ -24,17 +24,17 @@ pub(crate) fn routing(stored: &TantivyDocument) -> Option<String> {
     String::from_utf8(value.as_bytes()?.to_vec()).ok()
 }
 
-/// The terms of a slot. Those of keywords are a column, too.
+/// Returns the tantivy field for the terms of a slot. Keyword terms are also stored as a column.
 pub(crate) fn terms(slot: usize) -> schema::Field {
     schema::Field::from_field_id(3 + 2 * slot as u32)
 }
 
-/// The numbers of a slot, or the lengths of its texts.
+/// Returns the tantivy field for the numbers of a slot, or for its text lengths.
 pub(crate) fn column(slot: usize) -> schema::Field {
     schema::Field::from_field_id(4 + 2 * slot as u32)
 }
 
-/// Fields are named by their numbers.
+/// Returns the name of a tantivy field, which is its number.
 pub(super) fn name(field: schema::Field) -> String {
     field.field_id().to_string()
 }
@@ -68,7 +68,7 @@ pub(crate) fn schema(fields: &[Field]) -> Schema {
     schema.build()
 }
 
-/// Maps numbers to integers in the same order.
+/// Maps a number to an integer, preserving order.
 pub(crate) fn code(number: Number) -> u64 {
     match number {
         Number::Whole(whole) => tantivy::i64_to_u64(whole),
@@ -76,7 +76,8 @@ pub(crate) fn code(number: Number) -> u64 {
     }
 }
 
-/// Analysed terms in one string. Two characters before each hold its length and its distance from the term before.
+/// Analysed terms packed into one string. Each is prefixed by two characters that encode its length and its position
+/// increment.
 pub(crate) struct Terms {
     pub packed: String,
     pub count: u64,
@@ -103,7 +104,7 @@ impl Terms {
     }
 }
 
-/// Hands [`Terms`] to tantivy.
+/// A tokenizer that passes [`Terms`] to tantivy.
 #[derive(Clone, Default)]
 pub(super) struct Unpack(Token);
 

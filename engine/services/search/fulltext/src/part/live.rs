@@ -1,30 +1,30 @@
-//! The documents of a part that one version has, and their statistics.
+//! The documents of a part that are visible in one version, and their statistics.
 
 use super::{Bits, Part};
 use crate::Error;
 use std::{collections::BTreeMap, sync::Mutex};
 use tantivy::postings::TermInfo;
 
-/// The count of a term that is in more documents than this is remembered.
+/// The document frequency above which a term's count is cached.
 const COMMON: u32 = 128;
 
-/// The sums over a field that BM25 needs.
+/// The per-field totals that BM25 needs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Totals {
-    /// The documents with a term in the field.
+    /// The number of documents with a term in the field.
     pub documents: u64,
     pub terms: u64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Live {
-    /// Documents that are deleted, or younger than the version.
+    /// Documents that are deleted, or newer than the version.
     pub hidden: Bits,
-    /// The number of the others.
+    /// The number of visible documents.
     pub count: u32,
-    /// By slot.
+    /// The totals, indexed by slot.
     pub totals: Vec<Totals>,
-    /// The counts of common terms, by slot and place of their postings.
+    /// The cached counts of common terms, keyed by slot and postings offset.
     counted: Mutex<BTreeMap<(usize, usize), u32>>,
 }
 
@@ -40,7 +40,7 @@ impl Clone for Live {
 }
 
 impl Live {
-    /// All documents of a part.
+    /// Returns a set in which all documents of a part are visible.
     pub fn all(part: &Part) -> Live {
         let totals = vec![Totals::default(); part.fields.len()];
         let mut live = Live {
@@ -76,7 +76,7 @@ impl Live {
             .clear();
     }
 
-    /// Counts the documents with a term.
+    /// Counts the visible documents that contain a term.
     pub fn count_with(&self, part: &Part, slot: usize, term: &TermInfo) -> Result<u32, Error> {
         if self.count == part.documents() {
             return Ok(term.doc_freq);

@@ -1,4 +1,4 @@
-//! A part of an index: documents that were indexed together, in the order in which they were written. It never changes.
+//! A part: an immutable group of documents that were indexed together, in write order.
 
 mod bits;
 mod folder;
@@ -21,19 +21,19 @@ use tantivy::{
     store::StoreReader,
 };
 
-/// The number of blocks of sources that stay decompressed for each part.
+/// The number of decompressed source blocks cached for each part.
 const OPEN_BLOCKS: usize = 4;
 
 /// A document as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
-    /// Its id.
+    /// The document id.
     pub id: String,
-    /// Its JSON.
+    /// The JSON source.
     pub source: String,
-    /// The version of the index that brought it.
+    /// The index version that wrote the document.
     pub version: u64,
-    /// The number of times that it was written since it was created.
+    /// The number of writes to the document since it was created.
     pub revision: u64,
 }
 
@@ -61,7 +61,7 @@ impl Document {
 
 pub(crate) struct Part {
     pub packed: Packed,
-    /// By slot.
+    /// The fields, indexed by slot.
     fields: Vec<PartField>,
     versions: Column<u64>,
     revisions: Column<u64>,
@@ -80,13 +80,15 @@ pub(crate) struct PartField {
 /// The rounded lengths of a text field.
 pub(crate) struct Norms {
     pub reader: FieldNormReader,
-    /// Those of the common terms that were searched, by the place of their postings. They take a few percent of the postings' size.
+    /// The cached peaks of searched common terms, keyed by postings offset. They take a few percent of the postings'
+    /// size.
     pub peaks: Mutex<FnvHashMap<usize, Arc<Peaks>>>,
 }
 
-/// The highest densities of a term, which let a search skip blocks of postings without decoding them.
+/// The maximum densities (length-normalized frequencies) of a term, which let a search skip blocks of postings without
+/// decoding them.
 pub(crate) struct Peaks {
-    /// The average length of the field that they were measured with.
+    /// The average field length with which the peaks were computed.
     pub average: f32,
     pub highest: f32,
     /// The last document and the highest density of each block.
@@ -113,7 +115,7 @@ impl Part {
         self.packed.documents
     }
 
-    /// A field that is younger than the part is empty.
+    /// Returns the field in a slot. A field added after the part was built is empty.
     pub fn field(&self, slot: usize) -> &PartField {
         static EMPTY: PartField = PartField {
             terms: None,
@@ -132,7 +134,7 @@ impl Part {
         self.revisions.values.get_val(doc)
     }
 
-    /// The number of documents that were written up to a version. They come first.
+    /// Returns the number of documents written up to a version. They come first in the part.
     pub fn written_until(&self, version: u64) -> u32 {
         let (mut low, mut high) = (0, self.documents());
         while low < high {
@@ -200,7 +202,7 @@ impl PartField {
         })
     }
 
-    /// The number of terms that a document has in it.
+    /// Returns the number of terms that a document has in this field.
     fn length(&self, doc: u32) -> u64 {
         match &self.column {
             Some(lengths) if self.norms.is_some() => lengths.first(doc).unwrap_or(0),
@@ -220,12 +222,12 @@ impl PartField {
             .flatten())
     }
 
-    /// The reader for a term that was found here.
+    /// Returns the postings reader. A term must have been found in this field.
     pub fn postings(&self) -> &InvertedIndexReader {
         self.terms.as_ref().expect("a term was found in this field")
     }
 
-    /// Visits all documents with a term, also hidden ones.
+    /// Visits all documents that contain a term, including hidden ones.
     pub fn each_with(&self, term: &TermInfo, mut visit: impl FnMut(u32)) -> Result<(), Error> {
         let mut blocks = self
             .postings()

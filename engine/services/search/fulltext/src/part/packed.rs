@@ -17,10 +17,10 @@ use tantivy::{
     indexer::{AddOperation, SegmentWriter, merge_filtered_segments},
 };
 
-/// The bytes before the pieces: the index's id, the number of documents, and the length of each piece.
+/// The header size. The header holds the index id, the number of documents, and the length of each component file.
 const HEAD_BYTES: usize = 64;
 
-/// A segment of tantivy, in memory or in a file.
+/// A tantivy segment, in memory or in a file.
 #[derive(Clone)]
 pub(crate) struct Packed {
     pieces: Pieces,
@@ -42,14 +42,14 @@ fn segment(folder: Folder, definition: &Definition, documents: u32) -> Result<Se
 }
 
 impl Packed {
-    /// Indexes documents that have about so many bytes.
+    /// Indexes documents whose total size is about `bytes`.
     pub fn build(
         definition: &Definition,
         documents: impl Iterator<Item = Prepared>,
         bytes: usize,
     ) -> Result<Packed, Error> {
         let folder = Folder::empty();
-        // The budget only sizes the first table of terms.
+        // The budget only determines the initial size of the term table.
         let mut writer = SegmentWriter::for_segment(
             bytes.max(1 << 16),
             segment(folder.clone(), definition, 0)?,
@@ -67,7 +67,7 @@ impl Packed {
         })
     }
 
-    /// Joins parts in their order, without the documents that are marked.
+    /// Merges parts in order, omitting the marked documents.
     pub fn merge<'a>(
         definition: &Definition,
         parts: impl Iterator<Item = (&'a Part, &'a Bits)>,
@@ -102,7 +102,7 @@ impl Packed {
         self.pieces.iter().map(HasLen::len).sum()
     }
 
-    /// Writes a part that is in memory. With the index's id, no two indexes share a file.
+    /// Writes an in-memory part. The index id is included, so that no two indexes share a file.
     pub fn write(&self, disk: &mut dyn Disk, writer: &mut Writer, index: u64) -> Result<(), Error> {
         let lengths = self.pieces.iter().map(|piece| piece.len() as u64);
         for number in [index, self.documents.into()].into_iter().chain(lengths) {
@@ -114,7 +114,7 @@ impl Packed {
             .try_for_each(|piece| writer.write(disk, &piece.read_bytes()?))?)
     }
 
-    /// Finds the pieces in a file.
+    /// Locates the component files within a part's file.
     pub fn within(file: &FileSlice) -> Result<Packed, Error> {
         let head = file.read_bytes_slice(0..HEAD_BYTES.min(file.len()))?;
         let head: Vec<usize> = head
@@ -143,7 +143,8 @@ impl Packed {
     }
 }
 
-/// Returns a part with norms for all text fields. tantivy's merge needs them also for fields that are younger than the part.
+/// Returns a part with norms for all text fields. tantivy's merge needs them even for fields added after the part was
+/// built.
 fn with_all_norms(part: &Part, definition: &Definition) -> Result<Segment, Error> {
     let segment = part.packed.segment(definition)?;
     let mut norms = FieldNormsSerializer::from_write(

@@ -1,9 +1,10 @@
-//! Cursors that combine others. Scores are added in 64 bits, as in Lucene, so that their order does not change the sum.
+//! Cursors that combine other cursors. Scores are summed in 64 bits, as in Lucene, so that their order does not change
+//! the sum.
 
 use super::cursor::{Boxed, Cursor, END, drain_singly};
 use crate::part::Bits;
 
-/// Lowers a floor by more than rounding can add to a sum.
+/// Lowers a score threshold by more than the rounding error of a sum.
 fn safely(floor: f32) -> f64 {
     f64::from(floor) * 0.9999
 }
@@ -15,12 +16,12 @@ fn sum_of_bounds<'a, 'b: 'a>(cursors: impl IntoIterator<Item = &'a Boxed<'b>>) -
         .sum()
 }
 
-/// Matches what all required cursors match, and no excluded one.
+/// Matches the documents that all required cursors match and no excluded cursor matches.
 pub(super) struct Every<'a> {
     /// The required cursor with the fewest matches.
     lead: Boxed<'a>,
     others: Vec<Boxed<'a>>,
-    /// Only adds to the score.
+    /// Contributes only to the score.
     optional: Option<Boxed<'a>>,
     excluded: Vec<Boxed<'a>>,
 }
@@ -117,20 +118,21 @@ impl Cursor for Every<'_> {
     }
 }
 
-/// Matches what enough of its cursors match.
+/// Matches the documents that a minimum number of its cursors match.
 ///
-/// Cursors whose bounds together stay under the floor propose no documents, and are only asked about those of the others (MaxScore).
+/// Cursors whose combined bounds are below the score threshold are non-essential: they produce no candidates, and only
+/// score those of the other cursors (MaxScore).
 pub(super) struct Any<'a> {
-    /// By rising bound.
+    /// The cursors, in ascending order of bound.
     cursors: Vec<Boxed<'a>>,
-    /// The document of each.
+    /// The current document of each cursor.
     docs: Vec<u32>,
-    /// The sum of the bounds before each, and of all.
+    /// The prefix sums of the bounds, ending with the total.
     before: Vec<f64>,
-    /// The number of cursors that propose nothing.
+    /// The number of non-essential cursors.
     weak: usize,
     minimum: usize,
-    /// The share with which scores other than the best count.
+    /// The weight of scores other than the best.
     others: f64,
     floor: f64,
     doc: u32,
@@ -182,7 +184,7 @@ impl<'a> Any<'a> {
         }
     }
 
-    /// Scores the document. Returns false if it is no match, or cannot pass the floor.
+    /// Scores the current document. Returns false if it does not match or cannot exceed the threshold.
     fn rate(&mut self) -> bool {
         let (mut sum, mut best, mut count) = (0.0, 0.0, 0);
         for (place, (doc, cursor)) in self
@@ -215,7 +217,7 @@ impl<'a> Any<'a> {
         best + (sum - best) * self.others
     }
 
-    /// The highest score that the weakest `count` cursors can give.
+    /// Returns the maximum score that the weakest `count` cursors can contribute.
     fn bound_of(&self, count: usize) -> f64 {
         self.combined(
             self.before[count] - self.before[count - 1],

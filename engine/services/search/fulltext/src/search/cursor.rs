@@ -1,36 +1,36 @@
-//! Walks the matches in a part.
+//! Iterates over the matches in a part.
 
 use crate::part::Bits;
 
-/// The document after the last.
+/// The sentinel that follows the last document.
 pub(super) const END: u32 = tantivy::TERMINATED;
 
 pub(super) type Boxed<'a> = Box<dyn Cursor + 'a>;
 
-/// Stands on a matching document, or at the [`END`], and only moves forward.
+/// A forward-only iterator, positioned on a matching document or at [`END`].
 pub(super) trait Cursor {
     fn doc(&self) -> u32;
 
-    /// Moves to the first match that is not before `target`, which may be where it stands.
+    /// Moves to the first match at or after `target`, which may be the current one.
     fn seek(&mut self, target: u32) -> u32;
 
-    /// Moves to the next match. It must not be at the end.
+    /// Moves to the next match. The cursor must not be at the end.
     fn advance(&mut self) -> u32 {
         self.seek(self.doc() + 1)
     }
 
     fn score(&mut self) -> f32;
 
-    /// No score is higher than this.
+    /// Returns an upper bound on the score.
     fn bound(&self) -> f32;
 
     /// Estimates the number of matches.
     fn cost(&self) -> u64;
 
-    /// From now on it may skip or underrate documents whose score is at most `floor`.
+    /// Allows the cursor to skip or underestimate documents whose score is at most `floor`.
     fn raise(&mut self, _floor: f32) {}
 
-    /// The number of times that a term or a phrase is in the document.
+    /// Returns the frequency of the term or phrase in the current document.
     fn frequency(&mut self) -> f32 {
         1.0
     }
@@ -49,16 +49,16 @@ pub(super) fn drain_singly(cursor: &mut (impl Cursor + ?Sized), found: &mut Bits
     }
 }
 
-/// Documents that are known beforehand, all with one score.
+/// A precomputed set of documents with a constant score.
 pub(super) struct Listed<F> {
-    /// Finds the first from a document on.
+    /// Returns the first member at or after a document.
     from: F,
     doc: u32,
     count: u32,
     score: f32,
 }
 
-/// Walks a set, unless it is empty.
+/// Returns a cursor over a set, or `None` if it is empty.
 pub(super) fn of_set(set: Bits, score: f32) -> Option<Boxed<'static>> {
     Some(Box::new(Listed {
         doc: set.from(0)?,
@@ -68,7 +68,7 @@ pub(super) fn of_set(set: Bits, score: f32) -> Option<Boxed<'static>> {
     }))
 }
 
-/// Walks all of so many documents.
+/// Returns a cursor over all `count` documents.
 pub(super) fn of_all(count: u32, score: f32) -> Boxed<'static> {
     Box::new(Listed {
         from: move |doc| (doc < count).then_some(doc),
@@ -103,7 +103,7 @@ impl<F: Fn(u32) -> Option<u32>> Cursor for Listed<F> {
     }
 }
 
-/// The matches of another cursor, all with one score.
+/// The matches of another cursor, with a constant score.
 pub(super) struct Constant<'a>(pub Boxed<'a>, pub f32);
 
 impl Cursor for Constant<'_> {

@@ -1,4 +1,4 @@
-//! Tells how a score comes about.
+//! Explains how a score is computed.
 
 use super::{
     View,
@@ -10,14 +10,14 @@ use holdfast_lucene::{Occur, Query};
 use serde::Serialize;
 use tantivy::fieldnorm::FieldNormReader;
 
-/// A number, and the numbers that it is made of.
+/// A value, and the values from which it is computed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Explanation {
-    /// The number.
+    /// The value.
     pub value: f32,
-    /// Its meaning.
+    /// A description of the value.
     pub description: String,
-    /// Its parts.
+    /// The components of the value.
     pub details: Vec<Explanation>,
 }
 
@@ -30,7 +30,7 @@ fn told(value: f32, description: impl Into<String>, details: Vec<Explanation>) -
 }
 
 impl View {
-    /// Explains the score of a document. `None`: it is not there, or does not match.
+    /// Explains the score of a document. Returns `None` if it does not exist or does not match.
     pub fn explain(&self, query: &Query, id: &str) -> Result<Option<Explanation>, Error> {
         match self.find(id)? {
             Some((place, doc)) => {

@@ -1,26 +1,26 @@
-//! Marks the words that a query has matched. The text is analysed again, so the index needs no offsets.
+//! Highlights the words that a query matched. The text is analysed again, so the index needs no offsets.
 
 use super::{phrase::Matcher, selector::Selector};
 use crate::{Definition, Error, Field, Tokens, source::scalars};
 use holdfast_lucene::{Phrase, Query, Test};
 use std::{borrow::Cow, cmp::Reverse, collections::BTreeSet, ops::Range};
 
-/// The shape of highlighted fragments.
+/// Options for highlighted fragments.
 #[derive(Clone, Debug)]
 pub struct Fragments {
-    /// The most fragments of a field. With 0, whole values are returned.
+    /// The maximum number of fragments per field. With 0, whole values are returned.
     pub count: usize,
-    /// Their rough length in characters.
+    /// The approximate fragment length in characters.
     pub length: usize,
-    /// The texts before and after a match.
+    /// The tags before and after a match.
     pub tags: [String; 2],
-    /// Escapes the text for HTML.
+    /// Whether to escape the text for HTML.
     pub escapes: bool,
-    /// Puts the best fragment first, and not the first in the text.
+    /// Whether to order fragments by score rather than by position.
     pub is_best_first: bool,
-    /// Also marks words that the query looks for in other fields.
+    /// Whether to also highlight words that the query searches for in other fields.
     pub ignores_fields: bool,
-    /// The length of the beginning that is returned if nothing matches.
+    /// The length of the prefix that is returned if nothing matches.
     pub fallback: usize,
 }
 
@@ -46,7 +46,7 @@ pub struct Highlighter<'a> {
 }
 
 impl Definition {
-    /// Returns the texts that a document has for a field, those that are copied to it included.
+    /// Returns a document's values for a field, including those copied to it.
     pub fn texts<'a>(&self, field: &Field, source: &'a str) -> Vec<Cow<'a, str>> {
         let feeds = |path: &str| {
             path == field.path
@@ -63,7 +63,7 @@ impl Definition {
 }
 
 impl<'a> Highlighter<'a> {
-    /// Prepares for a query.
+    /// Creates a highlighter for a query.
     pub fn new(query: &'a Query) -> Result<Highlighter<'a>, Error> {
         let (mut tests, mut highlighter) = (
             Vec::new(),
@@ -144,7 +144,7 @@ impl<'a> Highlighter<'a> {
         found.into_iter().map(|(.., fragment)| fragment).collect()
     }
 
-    /// Returns the bytes that match, in order and without overlaps.
+    /// Returns the matching byte ranges, in order and without overlaps.
     fn marks(&self, tokens: &Tokens, applies: &dyn Fn(&str) -> bool) -> Vec<Range<usize>> {
         let mut positions = BTreeSet::new();
         for (_, phrase) in self.phrases.iter().filter(|(name, _)| applies(name)) {
@@ -189,7 +189,8 @@ impl<'a> Highlighter<'a> {
     }
 }
 
-/// Chooses about `length` characters around a match, not before `from`: from the beginning of a sentence if one is near, and whole words.
+/// Selects about `length` characters around a match, not before `from`. The range covers whole words, and starts at a
+/// sentence boundary if one is near.
 fn around(text: &str, from: usize, mark: &Range<usize>, length: usize) -> Range<usize> {
     let following = text[mark.start..].chars().take(length).count();
     let before = text[from..mark.start]

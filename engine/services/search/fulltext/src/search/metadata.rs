@@ -13,7 +13,7 @@ use crate::{
 use holdfast_lucene::{Number, Test};
 
 impl View {
-    /// Plans a test of a field that the index lacks. One that is not a metadata field matches nothing.
+    /// Plans a test on a field that is not in the index. Unless it is a metadata field, it matches nothing.
     pub(super) fn plan_metadata(
         &self,
         name: &str,
@@ -26,7 +26,7 @@ impl View {
             ("_index", _) if self.has_name(test)? => Ok(Plan::All(score)),
             ("_index", _) => Ok(Plan::Nothing),
             ("_seq_no", Test::Numbers(ranges)) => {
-                // The sequence number n is the version n + 1.
+                // Sequence number n corresponds to version n + 1.
                 let versions = ranges.iter().filter_map(|range| match *range {
                     (Number::Whole(from), Number::Whole(to @ 0..)) => Some(from.max(0) as u64 + 1..=to as u64 + 1),
                     _ => None,
@@ -42,7 +42,7 @@ impl View {
         }
     }
 
-    /// True if the name of the index or one of its aliases passes a test.
+    /// Returns whether the index name or one of its aliases passes a test.
     fn has_name(&self, test: &Test) -> Result<bool, Error> {
         let selector = Selector::of(test)?;
         let passes = |name: &String| match test {

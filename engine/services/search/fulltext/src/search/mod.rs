@@ -1,6 +1,7 @@
 //! Searches versions of indexes.
 //!
-//! A query becomes a [plan](plan) with the statistics of the whole version, and the plan a [cursor](cursor) for each part.
+//! A query is compiled into a [plan](plan) using the statistics of the whole version. The plan then creates a
+//! [cursor](cursor) for each part.
 
 mod boolean;
 mod cursor;
@@ -34,11 +35,11 @@ use term::Statistics;
 pub use top::{Hit, Hits, Page};
 pub use values::Key;
 
-/// One version of one index. It never changes, and keeps its files readable.
+/// An immutable snapshot of one version of one index. It keeps its files readable.
 pub struct View {
     /// The name of the index.
     pub name: String,
-    /// Tells the index from earlier ones of the same name.
+    /// Distinguishes the index from earlier ones with the same name.
     pub id: u64,
     /// The version.
     pub version: u64,
@@ -46,12 +47,12 @@ pub struct View {
     pub definition: Arc<Definition>,
     aliases: Vec<String>,
     pub(crate) parts: Vec<(Arc<Part>, Arc<Live>)>,
-    /// By slot.
+    /// The field statistics, indexed by slot.
     statistics: Vec<OnceLock<Box<Statistics>>>,
     mutant: Option<Mutant>,
 }
 
-/// The place of a document within a [`Search`]. Documents of one index are in the order in which they were written.
+/// The location of a document within a [`Search`]. Addresses within one index are in write order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
     view: u16,
@@ -60,7 +61,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// The number of its view.
+    /// Returns the number of the document's view.
     pub fn view(self) -> usize {
         self.view.into()
     }
@@ -91,7 +92,7 @@ impl View {
         }
     }
 
-    /// Finds a document by its id: its part, and its number there.
+    /// Finds a document by id. Returns its part and its number in that part.
     fn find(&self, id: &str) -> Result<Option<(usize, u32)>, Error> {
         let mut parts = self.parts.iter().enumerate();
         parts
@@ -111,7 +112,7 @@ impl View {
     }
 }
 
-/// Searches some views as one. Each has its own statistics, and its own query, since their fields may differ.
+/// A search across several views. Each has its own statistics, and its own query because their fields may differ.
 ///
 /// Its methods, and those of a [`View`], must be called within [`reading`](crate::reading).
 #[derive(Clone, Copy)]

@@ -1,4 +1,5 @@
-//! Finds phrases. With slop, words may move and swap as in Lucene, and a match counts less the further they have moved.
+//! Phrase matching. With slop, words may move and swap as in Lucene, and a match scores less the further they have
+//! moved.
 
 use super::{
     cursor::{Cursor, END},
@@ -17,12 +18,12 @@ use tantivy::{
 
 /// A word of a phrase within one text.
 pub(super) struct Word {
-    /// Its rising positions in the text.
+    /// The word's positions in the text, in ascending order.
     pub positions: Vec<u32>,
     at: usize,
-    /// Its position in the phrase.
+    /// The word's position in the phrase.
     offset: u32,
-    /// The next word with the same term. The two must not take the same position.
+    /// The next word with the same term. The two must not match the same position.
     twin: Option<usize>,
 }
 
@@ -31,7 +32,7 @@ impl Word {
         self.positions[self.at]
     }
 
-    /// The position at which the phrase would begin.
+    /// Returns the position at which the phrase would begin.
     fn begin(&self) -> i64 {
         i64::from(self.position()) - i64::from(self.offset)
     }
@@ -64,7 +65,8 @@ impl Matcher {
         }
     }
 
-    /// Calls `found` for each match, with the words on their positions and the distance that they have moved. Always ends with `None`.
+    /// Calls `found` for each match, with the words at their matched positions and the distance that they moved. Always
+    /// returns `None`.
     pub fn each(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
         for word in &mut self.words {
             word.at = word.positions.first().map(|_| 0)?;
@@ -74,7 +76,8 @@ impl Matcher {
         }
         (0..self.words.len()).try_for_each(|word| self.push_twins(word))?;
         loop {
-            // The word that is furthest behind moves up to the second. That is the closest match with the others where they are.
+            // Advance the earliest word up to the second earliest. This gives the closest match while the other words
+            // stay fixed.
             let last = (0..self.words.len()).min_by_key(|word| self.words[*word].begin())?;
             let others = self
                 .words
@@ -104,7 +107,7 @@ impl Matcher {
         }
     }
 
-    /// Moves the later twins of a word beyond it.
+    /// Advances the later repeats of a word past its position.
     fn push_twins(&mut self, mut word: usize) -> Option<()> {
         while let Some(twin) = self.words[word].twin {
             let (taken, next) = (self.words[word].position(), &mut self.words[twin]);
@@ -138,7 +141,7 @@ impl Matcher {
 /// The occurrences of the terms of one word.
 enum Source {
     One(SegmentPostings),
-    /// Documents and positions, the last first.
+    /// Documents and positions, in descending order.
     Many(Vec<(u32, u32)>),
 }
 
@@ -155,7 +158,7 @@ impl Source {
         }
     }
 
-    /// Gathers the occurrences of several terms in some documents.
+    /// Collects the occurrences of several terms in the `wanted` documents.
     fn many(field: &PartField, terms: &[TermInfo], wanted: &Bits) -> Result<Source, Error> {
         let (mut all, mut positions) = (Vec::new(), Vec::new());
         for term in terms {
@@ -181,7 +184,7 @@ fn with_positions(field: &PartField, term: &TermInfo) -> Result<SegmentPostings,
 }
 
 pub(super) struct PhraseCursor<'a> {
-    /// Each with the number of its word, the rarest first.
+    /// The sources, rarest first, each with the index of its word.
     sources: Vec<(usize, Source)>,
     matcher: Matcher,
     bm25: Bm25<'a>,
@@ -192,7 +195,7 @@ pub(super) struct PhraseCursor<'a> {
 }
 
 impl<'a> PhraseCursor<'a> {
-    /// `terms` has the terms of each word in a part with so many documents.
+    /// Creates a cursor. `terms` holds the terms of each word, and `documents` is the size of the part.
     pub fn new(
         field: &PartField,
         documents: u32,
@@ -252,7 +255,7 @@ impl<'a> PhraseCursor<'a> {
     }
 
     fn is_match(&mut self) -> bool {
-        // An exact phrase is not more frequent than its rarest word.
+        // An exact phrase cannot be more frequent than its rarest word.
         if let (0, Source::One(rarest)) = (self.matcher.slop, &self.sources[0].1)
             && self.bm25.score(self.doc, rarest.term_freq() as f32) <= self.floor
         {

@@ -15,9 +15,9 @@ use crate::{
 use holdfast_lucene::{Fuzzy, Occur, Phrase, Query, Test};
 use std::{borrow::Cow, ops::RangeInclusive};
 
-/// The most terms that the fuzzy words of a query may stand for.
+/// The maximum number of terms to which the fuzzy terms of a query may expand.
 const MAX_EXPANSIONS: usize = 8192;
-/// The largest product of boosts, which keeps scores finite.
+/// The maximum product of boosts, which keeps scores finite.
 const MAX_BOOST: f32 = 1e24;
 
 pub(super) enum Plan<'a> {
@@ -25,9 +25,9 @@ pub(super) enum Plan<'a> {
     All(f32),
     /// A term with its synonyms.
     Terms(Weight<'a>, Vec<Term>),
-    /// With the terms of each word, except for an open end.
+    /// A phrase with the terms of each word, except for a trailing prefix.
     Phrase(Weight<'a>, &'a Phrase, Vec<Vec<Term>>),
-    /// The documents that pass a test of the field in a slot, all with one score.
+    /// The documents that pass a test on the field in a slot, with a constant score.
     Set(usize, Condition, f32),
     Bool(Vec<(Occur, Plan<'a>)>, usize),
     Best(Vec<Plan<'a>>, f32),
@@ -36,9 +36,9 @@ pub(super) enum Plan<'a> {
 
 pub(super) enum Condition {
     Terms(Selector),
-    /// The column has a code in one of these rising, separate ranges.
+    /// The column has a code in one of these sorted, disjoint ranges.
     Codes(Vec<RangeInclusive<u64>>),
-    /// The document was written in one of these ranges of versions, which begin with 1 or later.
+    /// The document was written in one of these version ranges, which start at 1 or later.
     Versions(Vec<RangeInclusive<u64>>),
 }
 
@@ -101,7 +101,7 @@ impl<'a> Planner<'a> {
                     .collect::<Result<_, _>>()?,
                 others.clamp(0.0, 1.0),
             ),
-            // The sum turns -0 into 0.
+            // Adding 0 normalizes -0 to 0.
             Query::Boost(query, factor) => {
                 self.plan(query, boost.map(|boost| boost * factor + 0.0))?
             }
@@ -196,7 +196,8 @@ impl<'a> Planner<'a> {
         ))
     }
 
-    /// All similar terms get the idf of the commonest, as in Lucene, so that rare misspellings do not win.
+    /// Plans a fuzzy term. All expansions get the idf of the most frequent one, as in Lucene, so that rare misspellings
+    /// do not rank highest.
     fn fuzzy(&mut self, field: &'a Field, fuzzy: &Fuzzy, boost: f32) -> Result<Plan<'a>, Error> {
         let mut similar = self.view.similar(field, fuzzy)?;
         similar.truncate(fuzzy.closest.unwrap_or(usize::MAX));
@@ -220,7 +221,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// Sorts ranges, and joins those that overlap.
+/// Sorts ranges, and merges those that overlap.
 fn joined(mut ranges: Vec<(u64, u64)>) -> Vec<RangeInclusive<u64>> {
     ranges.sort_unstable();
     ranges.dedup_by(|next, kept| {
@@ -232,7 +233,7 @@ fn joined(mut ranges: Vec<(u64, u64)>) -> Vec<RangeInclusive<u64>> {
 }
 
 impl<'a> Plan<'a> {
-    /// Without a boost, all scores are 0.
+    /// Plans a query. Without a boost, all scores are 0.
     pub fn new(view: &'a View, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
         Query::check_clauses(query.clauses())?;
         Planner {
@@ -242,7 +243,8 @@ impl<'a> Plan<'a> {
         .plan(query, boost)
     }
 
-    /// Returns the matches in the part at this place of the view, hidden ones included. `None`: there are none.
+    /// Returns a cursor over the matches in the view's part at index `place`, including hidden ones, or `None` if there
+    /// are none.
     pub fn cursor<'b>(&'b self, place: usize, part: &'b Part) -> Result<Option<Boxed<'b>>, Error> {
         super::stop::check()?;
         let here = |terms: &'b [Term]| {

@@ -1,4 +1,4 @@
-//! Chooses terms from the dictionary of a field.
+//! Selects terms from the dictionary of a field.
 
 use super::View;
 use crate::{Error, Mutant, part::PartField};
@@ -14,7 +14,7 @@ use std::{
 use tantivy::postings::TermInfo;
 use tantivy_fst::Automaton;
 
-/// The longest word that is searched with edits, in characters.
+/// The maximum length of a fuzzy term, in characters.
 const MAX_FUZZY: usize = 255;
 
 type Between = (Bound<Vec<u8>>, Bound<Vec<u8>>);
@@ -34,7 +34,7 @@ pub(super) struct Term {
 }
 
 fn beginning_with(prefix: &str) -> Between {
-    // No text has this byte.
+    // The byte 0xff never occurs in UTF-8.
     (
         Bound::Included(prefix.into()),
         Bound::Excluded([prefix.as_bytes(), &[0xff]].concat()),
@@ -42,7 +42,7 @@ fn beginning_with(prefix: &str) -> Between {
 }
 
 impl Selector {
-    /// Selects the terms that pass a test, if it is one of single terms.
+    /// Selects the terms that pass a test, or returns `None` if the test does not apply to individual terms.
     pub fn of(test: &Test) -> Result<Option<Selector>, Error> {
         let bound = |end: &End| match end.text.clone() {
             None => Bound::Unbounded,
@@ -67,7 +67,7 @@ impl Selector {
         Selector::Between(beginning_with(prefix))
     }
 
-    /// `build` chooses between whole terms and their beginnings.
+    /// Selects the terms within an edit distance. `build` chooses between matching whole terms and prefixes.
     pub fn near(
         fuzzy: &Fuzzy,
         build: fn(&LevenshteinAutomatonBuilder, &str) -> DFA,
@@ -97,7 +97,7 @@ impl Selector {
         }
     }
 
-    /// Visits the chosen terms of a part, also those of hidden documents.
+    /// Visits the selected terms of a part, including those of hidden documents.
     pub fn each(&self, field: &PartField, visit: Visit<'_>) -> Result<(), Error> {
         super::stop::check()?;
         let (lower, upper) = match self {
@@ -136,7 +136,7 @@ impl Selector {
 pub(super) enum State {
     Any,
     Near(u32),
-    /// With the bits of a character that has begun, and the number of its bytes to come.
+    /// The pattern state, the bits of a partly decoded character, and the number of its remaining bytes.
     Pattern(PatternState, u32, u32),
 }
 
@@ -206,7 +206,7 @@ impl View {
         })
     }
 
-    /// Counts the documents of this version with a term.
+    /// Counts the documents of this version that contain a term.
     pub(super) fn count_with(&self, slot: usize, term: &Term) -> Result<u64, Error> {
         let counts = self
             .parts
@@ -220,7 +220,7 @@ impl View {
         counts.map(|count| count.map(u64::from)).sum()
     }
 
-    /// Returns the chosen terms that this version has, each with the number of its documents.
+    /// Returns the selected terms that occur in this version, each with its document count.
     pub(super) fn counted(
         &self,
         slot: usize,

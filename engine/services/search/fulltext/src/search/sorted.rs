@@ -13,12 +13,12 @@ use holdfast_lucene::Number;
 use std::{cmp::Ordering, collections::BinaryHeap};
 use tantivy::columnar::TermOrdHit;
 
-/// One level of an order.
+/// One sort key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sort {
-    /// The value.
+    /// The value to sort by.
     pub by: By,
-    /// True if the highest comes first.
+    /// Whether the order is descending.
     pub is_descending: bool,
 }
 
@@ -29,13 +29,13 @@ pub enum By {
     Score,
     /// The order in which documents were last written.
     Written,
-    /// The least value of a field.
+    /// The minimum value of a field.
     Least(String, Missing),
-    /// The greatest value of a field.
+    /// The maximum value of a field.
     Greatest(String, Missing),
 }
 
-/// The place of documents without a value.
+/// The position of documents without a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Missing {
     /// Before all others.
@@ -45,7 +45,7 @@ pub enum Missing {
 }
 
 impl Sort {
-    /// The name of its field, if it has one.
+    /// Returns the name of the sort field, if any.
     pub fn field(&self) -> Option<&str> {
         match &self.by {
             By::Least(name, _) | By::Greatest(name, _) => Some(name),
@@ -69,7 +69,7 @@ impl Sort {
     }
 }
 
-/// A level of the order within one part.
+/// A sort key resolved within one part.
 struct Level<'a> {
     sort: &'a Sort,
     field: Option<(&'a Field, &'a PartField)>,
@@ -93,7 +93,7 @@ impl<'a> Level<'a> {
         }
     }
 
-    /// Codes are doubled, which leaves room for keywords that the part lacks.
+    /// Returns the rank of a document. Codes are doubled, which leaves gaps for keywords that are not in the part.
     fn rank(&self, matches: &mut Matches<'_>, doc: u32) -> i128 {
         self.sort.rank(match self.sort.by {
             By::Score => Some(matches.cursor.score().to_bits().into()),
@@ -168,7 +168,7 @@ fn ranks_of(levels: &[Level<'_>], keys: &[Key]) -> Result<Vec<i128>, Error> {
         .collect()
 }
 
-/// The first hits so far.
+/// The top hits so far, in sort order.
 pub(super) struct Sorted<'a> {
     page: &'a Page<'a>,
     sorts: Vec<Sort>,
@@ -204,7 +204,7 @@ impl<'a> Sorted<'a> {
         let level = |sort| Level::new(sort, view, part);
         let levels: Vec<Level<'_>> = self.sorts.iter().map(level).collect();
         let after = ranks_of(&levels, &page.after)?;
-        // A further hit must come before this.
+        // A new hit must sort before this one.
         let mut last = self
             .hits
             .last()
@@ -267,7 +267,7 @@ impl<'a> Sorted<'a> {
         Ok(())
     }
 
-    /// Keeps the first hits of all parts so far.
+    /// Keeps only the top hits across all parts so far.
     fn cut(&mut self) {
         self.hits.sort_by(|one, other| {
             let levels = self.sorts.iter().zip(one.keys.iter().zip(&other.keys));

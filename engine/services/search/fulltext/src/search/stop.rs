@@ -1,4 +1,4 @@
-//! Ends searches whose answer nobody waits for.
+//! Cancels searches whose caller is no longer waiting.
 
 use crate::Error;
 use std::sync::Weak;

@@ -1,4 +1,4 @@
-//! Corrects and completes what people type, from the words that a version has.
+//! Spelling correction and autocompletion, based on the terms in an index version.
 
 use super::{View, selector::Selector};
 use crate::{Document, Error, Field, definition::completion_key};
@@ -6,21 +6,21 @@ use holdfast_lucene::{Analysis, Fuzziness, Fuzzy};
 use levenshtein_automata::LevenshteinAutomatonBuilder;
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
-/// The number of documents that are read to find how a term is written.
+/// The number of documents sampled to find the surface forms of a term.
 const SAMPLES: usize = 4;
 /// The number of similar terms whose spellings are compared with a word.
 const CANDIDATES: usize = 10;
-/// The most words of a text that are corrected.
+/// The maximum number of words corrected in a text.
 const MAX_WORDS: usize = 32;
 
-/// A term that is like another.
+/// A term that is similar to another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Similar {
     /// The term.
     pub term: String,
     /// The similarity, between 0 and 1.
     pub score: f32,
-    /// The number of documents with it.
+    /// The number of documents that contain the term.
     pub documents: u64,
 }
 
@@ -29,14 +29,14 @@ pub struct Similar {
 pub struct Completion {
     /// The text as it was written.
     pub text: String,
-    /// Its weight.
+    /// The weight.
     pub weight: u32,
-    /// The document that has it.
+    /// The document that contains the value.
     pub document: Document,
 }
 
 impl View {
-    /// Returns the terms of a field within some edits, the most similar first, and then the commonest.
+    /// Returns the terms of a field within an edit distance, ordered by similarity and then by frequency.
     pub fn similar(&self, field: &Field, fuzzy: &Fuzzy) -> Result<Vec<Similar>, Error> {
         let counted = self.counted(
             field.slot,
@@ -56,7 +56,7 @@ impl View {
         Ok(similar)
     }
 
-    /// Returns ways in which a term is written in its oldest documents, in lower case. For a stem, those are whole words.
+    /// Returns the lowercased surface forms of a term in its oldest documents. For a stem, these are whole words.
     fn spellings(&self, field: &Field, term: &str) -> Result<Vec<String>, Error> {
         let (mut spellings, mut left) = (Vec::new(), SAMPLES);
         for (part, live) in &self.parts {
@@ -83,7 +83,8 @@ impl View {
         Ok(spellings)
     }
 
-    /// Finds the words of a text that are meant, and that none of the fields has. Returns their bytes, and the closest words that are there.
+    /// Finds the words of a text that `is_meant` accepts and that occur in none of the fields. Returns their byte
+    /// ranges and the closest indexed words.
     pub fn corrections(
         &self,
         fields: &[&Field],
@@ -109,7 +110,7 @@ impl View {
     }
 
     fn correction(&self, fields: &[&Field], word: &str) -> Result<Option<String>, Error> {
-        // Two edits from five letters on, since stemming may add one: `retyr` must find `retri`.
+        // Allow two edits for five or more letters, because stemming may add one: `retyr` must find `retri`.
         let typed = Fuzziness::ByLength(3, 5).of(word.to_owned());
         let mut candidates = Vec::new();
         for field in fields {
@@ -121,7 +122,7 @@ impl View {
             else {
                 return Ok(None);
             };
-            // A slip in the ending keeps a word from being stemmed. Then the stem is one of its beginnings.
+            // A typo in the ending prevents stemming. The stem is then a prefix of the word.
             let similar = self.similar(
                 field,
                 &Fuzzy {
@@ -156,7 +157,7 @@ impl View {
             .map(|(.., spelling)| spelling))
     }
 
-    /// Counts the terms that are the beginning of a word, with at least half of it.
+    /// Counts the terms that are a prefix of a word and cover at least half of it.
     fn stems_within(&self, field: &Field, word: &str) -> Result<BTreeMap<String, u64>, Error> {
         let ends = word
             .char_indices()
@@ -169,7 +170,8 @@ impl View {
         )
     }
 
-    /// Returns the commonest words of some fields that begin like this, each with the number of its documents in one field.
+    /// Returns the most frequent words in the fields that start with a prefix, each with its document count in one
+    /// field.
     pub fn complete_word(
         &self,
         fields: &[&Field],
@@ -216,7 +218,8 @@ impl View {
         Ok(words)
     }
 
-    /// Returns the values of a completion field that begin with a text, the heaviest first. Documents are read as they are taken.
+    /// Returns the values of a completion field that start with a prefix, highest weight first. Documents are loaded
+    /// lazily.
     pub fn completions(
         &self,
         field: &Field,

@@ -1,4 +1,4 @@
-//! BM25 in Lucene's arithmetic, and the cursors of terms.
+//! BM25 with Lucene's arithmetic, and term cursors.
 
 use super::{
     View,
@@ -17,7 +17,7 @@ use tantivy::{
 
 pub(super) const K1: f32 = 1.2;
 pub(super) const B: f32 = 0.75;
-/// The number of documents in a block of postings. The last block is filled up with [`END`].
+/// The number of documents in a block of postings. The last block is padded with [`END`].
 const BLOCK: usize = 128;
 
 /// The statistics of a field in one version.
@@ -57,7 +57,7 @@ impl View {
 }
 
 impl Statistics {
-    /// The weight of a term that is in so many documents.
+    /// Returns the inverse document frequency of a term that occurs in `count` documents.
     pub fn idf(&self, count: u64) -> f32 {
         (1.0 + (self.documents.saturating_sub(count) as f64 + 0.5) / (count as f64 + 0.5)).ln()
             as f32
@@ -80,7 +80,7 @@ impl Bm25<'_> {
         self.norms.map_or(1, |norms| norms.reader.fieldnorm_id(doc))
     }
 
-    /// The score rises with this.
+    /// Returns the length-normalized frequency. The score increases monotonically with it.
     #[inline]
     fn density(&self, doc: u32, frequency: f32) -> f32 {
         frequency * self.statistics.inverse[usize::from(self.norm(doc))]
@@ -96,7 +96,8 @@ impl Bm25<'_> {
         self.weight - self.weight / (1.0 + density)
     }
 
-    /// Returns the peaks of a term. They are measured at first, and again when the average length has changed much.
+    /// Returns the peaks of a term. They are computed on first use, and again when the average length has changed
+    /// significantly.
     fn peaks(&self, norms: &Norms, term: &TermInfo, postings: &BlockSegmentPostings) -> Arc<Peaks> {
         let (known, average) = (
             || norms.peaks.lock().expect("no panic under this lock"),
@@ -128,17 +129,17 @@ impl Bm25<'_> {
     }
 }
 
-/// The documents with a term.
+/// A cursor over the documents that contain a term.
 pub(super) struct TermCursor<'a> {
     blocks: BlockSegmentPostings,
-    /// The place in the block.
+    /// The offset in the current block.
     at: usize,
     bm25: Bm25<'a>,
-    /// Only a term that fills a block has them.
+    /// The block maxima, present only for a term that fills at least one block.
     peaks: Option<Arc<Peaks>>,
-    /// No density is higher than its peak times this.
+    /// The factor by which a density can exceed its recorded peak.
     stretch: f32,
-    /// The number of a block that is not after the current one.
+    /// The index of a block at or before the current one.
     block: usize,
     /// Documents up to this density may be skipped.
     floor: f32,
@@ -163,7 +164,7 @@ impl<'a> TermCursor<'a> {
             .norms
             .filter(|_| is_worth_it)
             .map(|norms| bm25.peaks(norms, term, &blocks));
-        // A longer average raises densities by at most the ratio of the two. The rest is for rounding.
+        // A higher average length raises densities by at most the ratio of the averages. The constant covers rounding.
         let stretch = peaks.as_ref().map_or(1.0, |peaks| {
             (bm25.statistics.average / peaks.average).max(1.0) + 1e-5
         });
@@ -178,7 +179,7 @@ impl<'a> TermCursor<'a> {
         }))
     }
 
-    /// Moves to the first document from `target` on that may pass the floor.
+    /// Moves to the first document at or after `target` that may exceed the threshold.
     fn seek_strong(&mut self, mut target: u32) -> u32 {
         loop {
             if let Some(peaks) = &self.peaks {
@@ -207,7 +208,7 @@ impl<'a> TermCursor<'a> {
         }
     }
 
-    /// Moves to the first document from `target` on, which is ahead.
+    /// Moves to the first document at or after `target`, which must be past the current one.
     #[inline]
     fn step_to(&mut self, target: u32) -> u32 {
         self.at = match self.at + 1 {
@@ -276,7 +277,7 @@ impl Cursor for TermCursor<'_> {
     }
 }
 
-/// The documents with any of some terms, whose frequencies are added.
+/// A cursor over the documents that contain any of several terms, whose frequencies are summed.
 pub(super) struct SynonymCursor<'a>(pub Vec<TermCursor<'a>>, pub Bm25<'a>);
 
 impl Cursor for SynonymCursor<'_> {

@@ -15,23 +15,24 @@ use holdfast_lucene::Query;
 use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-/// The bits for the version in the key of [`By::Written`]. With the number of the view, it stays exact in JavaScript.
+/// The number of version bits in the key of [`By::Written`]. Together with the view number, the key stays exact in
+/// JavaScript.
 const VERSION_BITS: u32 = 43;
 
-/// The hits that are wanted.
+/// A request for a page of hits.
 #[derive(Clone, Debug, Default)]
 pub struct Page<'a> {
-    /// Their number.
+    /// The page size.
     pub size: usize,
-    /// Their order; by score if it is empty. Ties are in the order in which the documents were written.
+    /// The sort order; by score if empty. Ties are broken by write order.
     pub sort: Vec<Sort>,
-    /// The [keys](Hit::keys) of the last hit of the page before, or the first few of them.
+    /// The [keys](Hit::keys) of the last hit of the previous page, or a prefix of them.
     pub after: Vec<Key>,
     /// Counting may stop above this number of matches.
     pub counted: u64,
-    /// Leaves out matches with a lower score.
+    /// The minimum score of a match.
     pub least_score: Option<f32>,
-    /// Leaves out all but these documents, which are in order.
+    /// Restricts the search to these documents, which must be sorted.
     pub within: Option<&'a [Address]>,
 }
 
@@ -47,11 +48,11 @@ pub struct Hits {
 /// A document that matches.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Hit {
-    /// Its place.
+    /// The document's address.
     pub address: Address,
-    /// Its score.
+    /// The score.
     pub score: f32,
-    /// The values that it is sorted by, and last that of [`By::Written`].
+    /// The sort values, ending with that of [`By::Written`].
     pub keys: Vec<Key>,
 }
 
@@ -65,13 +66,13 @@ pub(super) struct Matches<'a> {
     pub cursor: Boxed<'a>,
 }
 
-/// The key of [`By::Written`].
+/// Returns the key of [`By::Written`].
 pub(super) fn written(part: &Part, address: Address) -> i64 {
     i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
 }
 
 impl Matches<'_> {
-    /// The first document that was written after the one with this key.
+    /// Returns the first document that was written after the one with this key.
     pub fn written_after(&self, key: i64) -> u32 {
         self.part.written_until(
             key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
@@ -91,7 +92,7 @@ impl Search<'_> {
             )
             .into());
         }
-        // Counting without scores is several times as fast, and lets the search for the best skip the rest.
+        // Counting without scoring is several times faster, and lets the top-k search prune the other matches.
         if page.least_score.is_none()
             && page.within.is_none()
             && (page.counted == u64::MAX || page.size == 0)
@@ -190,11 +191,11 @@ impl Search<'_> {
 /// The hits with the highest scores so far.
 struct Best<'a> {
     page: &'a Page<'a>,
-    /// The score and the key of [`By::Written`] to go on after.
+    /// The score and the key of [`By::Written`] after which to resume.
     after: Option<(f32, i64)>,
-    /// The worst is on top. Scores are not negative, so their bits have their order.
+    /// A heap with the worst hit on top. Scores are non-negative, so their bits sort in the same order.
     heap: BinaryHeap<(Reverse<u32>, Address)>,
-    /// The score that a further hit must pass.
+    /// The score that a new hit must exceed.
     floor: f32,
     total: u64,
 }

@@ -6,7 +6,7 @@ use holdfast_lucene::Number;
 use serde::{Deserialize, Serialize};
 use std::{cmp::Ordering, collections::BTreeMap, fmt};
 
-/// The most different values that documents are grouped by.
+/// The maximum number of distinct values to group by.
 const MAX_GROUPS: usize = 2_000_000;
 
 /// The value of a field.
@@ -23,7 +23,7 @@ pub enum Key {
 }
 
 impl Key {
-    /// The value, if it is a number.
+    /// Returns the value if it is a number.
     pub fn number(&self) -> Option<f64> {
         match self {
             Key::Whole(whole) => Some(*whole as f64),
@@ -45,7 +45,7 @@ impl Key {
         }
     }
 
-    /// Decodes rising codes of a column.
+    /// Decodes column codes, which must be in ascending order.
     pub(super) fn decode(
         field: &Field,
         here: &PartField,
@@ -122,10 +122,10 @@ impl fmt::Display for Key {
 }
 
 impl<'a> Search<'a> {
-    /// Finds a field whose values can be sorted and grouped. `None`: no index has it.
+    /// Finds a field whose values can be sorted and grouped. Returns `None` if no index has it.
     ///
     /// # Errors
-    /// If it is text, or has different types in the indexes.
+    /// Fails if it is a text field, or has different types in different indexes.
     pub fn valued(self, name: &str) -> Result<Option<&'a Field>, Error> {
         let mut fields = self.0.iter().filter_map(|view| view.definition.field(name));
         let Some(first) = fields.next() else {
@@ -156,7 +156,7 @@ impl<'a> Search<'a> {
         Err(format!("field [{name}] cannot be sorted or aggregated because it {fault}").into())
     }
 
-    /// Cuts ordered documents by part, and finds a field in each.
+    /// Splits sorted documents by part, and resolves a field in each part.
     fn by_part<'d>(
         self,
         name: &str,
@@ -173,7 +173,7 @@ impl<'a> Search<'a> {
             })
     }
 
-    /// Visits the values of a numeric field in ordered documents. A document without any has [`Key::Missing`].
+    /// Visits the values of a numeric field in sorted documents. A document without values yields [`Key::Missing`].
     pub fn numbers(
         self,
         name: &str,
@@ -203,7 +203,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Groups ordered documents by their values in a field. Those without any are under [`Key::Missing`].
+    /// Groups sorted documents by their values in a field. Documents without values are under [`Key::Missing`].
     pub fn groups(
         self,
         name: &str,

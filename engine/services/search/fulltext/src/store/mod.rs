@@ -21,36 +21,36 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-/// The most indexes.
+/// The maximum number of indexes.
 const MAX_INDEXES: usize = 1000;
-/// The most pins.
+/// The maximum number of pins.
 const MAX_PINS: usize = 500;
-/// The most bytes in the notes of all pins.
+/// The maximum total size of the notes of all pins.
 const MAX_NOTES_BYTES: usize = 64 << 20;
 
-/// The settings of a [`Store`]. They change no answer.
+/// The settings of a [`Store`]. They do not affect results.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// The folder, which nobody else uses.
+    /// The directory, which the store uses exclusively.
     pub directory: PathBuf,
-    /// A number that the replicas of one cluster have in common.
+    /// An identifier shared by the replicas of one cluster.
     pub identity: u64,
-    /// The memory for blocks of files.
+    /// The size of the block cache.
     pub cache_bytes: usize,
-    /// The memory for documents that are in no part yet, over all indexes.
+    /// The memory limit for buffered documents, across all indexes.
     pub buffer_bytes: usize,
-    /// Parts up to this size stay in memory until the store is saved, and are merged at once.
+    /// Parts up to this size stay in memory until the store is saved, and are merged immediately.
     pub small_bytes: usize,
-    /// The largest part that a merge makes. It is built in memory.
+    /// The maximum size of a merged part. It is built in memory.
     pub part_bytes: usize,
-    /// The number of parts that a merge joins.
+    /// The number of parts per merge.
     pub fan: usize,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
 impl StoreOptions {
-    /// Settings for production.
+    /// Returns the production settings.
     pub fn new(directory: PathBuf, identity: u64) -> StoreOptions {
         StoreOptions {
             directory,
@@ -65,7 +65,7 @@ impl StoreOptions {
     }
 }
 
-/// Indexes by name. Commands are a pure function of the state, and are durable after [`save`](Self::save).
+/// A set of named indexes. Commands are deterministic, and are durable after [`save`](Self::save).
 pub struct Store {
     options: StoreOptions,
     segments: Segments,
@@ -74,19 +74,19 @@ pub struct Store {
     common: Common,
 }
 
-/// The state that belongs to no index.
+/// The state that is not specific to an index.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Common {
-    /// The owner's number of the last command.
+    /// The caller's sequence number of the last applied command.
     applied: u64,
-    /// Its time, in milliseconds since 1970.
+    /// The time of the last command, in milliseconds since 1970.
     now: i64,
-    /// The last id that was made, for an index, a pin or a document.
+    /// The last id generated for an index, a pin or a document.
     last_id: u64,
     pins: BTreeMap<u64, Pin>,
 }
 
-/// Keeps versions readable.
+/// A pin, which keeps index versions readable.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Pin {
     /// The name, id and version of each index.
@@ -96,7 +96,7 @@ struct Pin {
 }
 
 impl Common {
-    /// Ids follow the time, so that those of two clusters are unlikely to meet.
+    /// Generates an id. Ids are derived from the time, so that those of two clusters are unlikely to collide.
     fn next_id(&mut self) -> u64 {
         self.last_id = (self.last_id + 1).max((self.now as u64) << 18);
         self.last_id
@@ -110,7 +110,7 @@ impl Common {
 }
 
 impl Done {
-    /// Adds the result of a write. A storage error ends the command.
+    /// Records the result of a write. A storage error aborts the command.
     fn record(&mut self, written: Result<Written, Error>) -> Result<(), Error> {
         match written {
             Err(error) if error.kind == ErrorKind::Storage => return Err(error),
@@ -126,15 +126,15 @@ fn parse(definition: &str) -> Result<Value, String> {
 }
 
 impl Store {
-    /// The number of the last command.
+    /// Returns the number of the last applied command.
     pub fn applied(&self) -> u64 {
         self.common.applied
     }
 
-    /// Carries out the command with this number at this time, in milliseconds since 1970.
+    /// Applies the command with this number at this time, in milliseconds since 1970.
     ///
     /// # Errors
-    /// After [`ErrorKind::Storage`], the store must be opened again. Other errors have changed nothing.
+    /// After [`ErrorKind::Storage`], the store must be reopened. Other errors leave it unchanged.
     pub fn apply(
         &mut self,
         disk: &mut dyn Disk,
@@ -144,7 +144,7 @@ impl Store {
     ) -> Result<Done, Error> {
         let done = self.step(disk, number, now, |store| store.carry_out(command))?;
         if let Command::Drop(_) = command {
-            // That frees the files.
+            // Saving frees the dropped indexes' files.
             self.save(disk)?;
         }
         Ok(done)
@@ -177,7 +177,8 @@ impl Store {
         })
     }
 
-    /// True if an [`ExtendedCommand`] has changed an index, which proves that all replicas know such commands.
+    /// Returns whether an [`ExtendedCommand`] has changed an index, which proves that all replicas support such
+    /// commands.
     pub fn is_extended(&self) -> bool {
         let mut indexes = self.indexes.values();
         indexes.any(|index| index.definition.extended_from.is_some())
@@ -338,7 +339,7 @@ impl Store {
     fn expire(&mut self) {
         let now = self.common.now;
         self.common.pins.retain(|_, pin| pin.until > now);
-        // Later pins have later versions, and the last entry counts.
+        // Later pins have later versions. In reverse order, the oldest version is inserted last and wins.
         let pins = self
             .common
             .pins
@@ -355,7 +356,7 @@ impl Store {
         }
     }
 
-    /// The time from which a [`Command::Tick`] would end something.
+    /// Returns the earliest time at which a [`Command::Tick`] would expire something.
     pub fn next_expiry(&self) -> Option<i64> {
         self.indexes
             .values()
@@ -379,7 +380,7 @@ impl Store {
             .collect())
     }
 
-    /// Returns the name of the one index that `name` stands for, and its newest document with this id.
+    /// Returns the name of the single index that `name` resolves to, and its latest document with this id.
     pub fn get(
         &self,
         disk: &mut dyn Disk,
@@ -415,7 +416,7 @@ impl Store {
             .collect()
     }
 
-    /// Returns the versions that a pin keeps, and its owner's note.
+    /// Returns the versions that a pin retains, and its owner's note.
     pub fn pinned(
         &mut self,
         disk: &mut dyn Disk,

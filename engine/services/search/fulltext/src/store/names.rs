@@ -8,20 +8,20 @@ use crate::{
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most aliases of one index.
+/// The maximum number of aliases per index.
 const MAX_ALIASES: usize = 1000;
 
-/// The treatment of a name that no index has. A pattern may always match nothing.
+/// The handling of a name that matches no index. A wildcard pattern is always allowed to match nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Absent {
-    /// It is an error.
+    /// The name is an error.
     Refused,
-    /// It is left out.
+    /// The name is skipped.
     Skipped,
 }
 
 impl Absent {
-    /// Judges a list of names of which none was found.
+    /// Applies this policy to a list of names that matched no index.
     pub fn check(self, names: &str) -> Result<(), Error> {
         let mut exact = names
             .split(',')
@@ -33,7 +33,7 @@ impl Absent {
 }
 
 impl Error {
-    /// Says that there is no such index.
+    /// Returns the error for a missing index.
     pub fn no_index(name: &str) -> Error {
         Error {
             index: Some(name.to_owned()),
@@ -83,7 +83,7 @@ pub(super) fn first_aliases(index: &str, aliases: &Value) -> Result<Vec<AliasCha
 }
 
 impl Store {
-    /// Returns the names of the indexes that a list stands for, in order.
+    /// Resolves a list of names and patterns to sorted index names.
     pub(super) fn resolve(&self, names: &str, absent: Absent) -> Result<Vec<String>, Error> {
         if self.indexes.contains_key(names) {
             return Ok(vec![names.to_owned()]);
@@ -113,7 +113,7 @@ impl Store {
         Ok(found.into_iter().cloned().collect())
     }
 
-    /// Returns the one index that a name stands for.
+    /// Resolves a name to exactly one index.
     pub(super) fn only(&self, name: &str) -> Result<String, Error> {
         let mut names = self.resolve(name, Absent::Refused)?;
         match names.len() {
@@ -126,7 +126,7 @@ impl Store {
         }
     }
 
-    /// Returns the index that takes the writes to an alias. `None`: the name is no alias.
+    /// Returns the write index of an alias, or `None` if the name is not an alias.
     pub(super) fn behind_alias(&self, alias: &str) -> Result<Option<String>, Error> {
         if self.indexes.contains_key(alias) {
             return Ok(None);

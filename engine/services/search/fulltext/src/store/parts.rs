@@ -11,7 +11,7 @@ use holdfast_segments::{Segment, SegmentsError};
 use std::sync::Arc;
 
 impl Store {
-    /// Keeps the memory within its bounds.
+    /// Enforces the memory limits.
     pub(super) fn tidy(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
         while self
             .indexes
@@ -30,7 +30,8 @@ impl Store {
         self.write_parts(disk, self.options.small_bytes)
     }
 
-    /// Makes the buffer of an index searchable. Small merges are done at once, so that tiny parts do not pile up behind a large merge.
+    /// Makes the buffer of an index searchable. Small merges run immediately, so that tiny parts do not accumulate
+    /// behind a large merge.
     pub(super) fn seal(&mut self, disk: &mut dyn Disk, name: &str) -> Result<(), Error> {
         if self.index(name)?.buffer.bytes == 0 {
             return Ok(());
@@ -90,7 +91,7 @@ impl Store {
         part.map_err(|error| self.cause(&error))
     }
 
-    /// Tells the damaged file behind an error of storage, if there is one.
+    /// Returns the underlying cause of a storage error, identifying the corrupt file if there is one.
     pub fn cause(&self, error: &Error) -> SegmentsError {
         self.files
             .damage()
@@ -98,7 +99,7 @@ impl Store {
             .unwrap_or_else(|| std::io::Error::other(error.clone()).into())
     }
 
-    /// True if [`begin_merge`](Self::begin_merge) would find work.
+    /// Returns whether [`begin_merge`](Self::begin_merge) would find work.
     pub fn wants_merge(&self) -> bool {
         self.indexes
             .values()
@@ -120,10 +121,11 @@ impl Store {
         Ok(Some(index.begin_merge(run, writer)))
     }
 
-    /// Puts the result of a merge in the place of its parts. Files that the saved state names stay until the next one.
+    /// Replaces the inputs of a merge with its result. Files referenced by the saved state are kept until the next
+    /// save.
     ///
     /// # Errors
-    /// If the merge has failed. The parts stay as they were.
+    /// Fails if the merge failed. The parts are then unchanged.
     pub fn finish_merge(&mut self, disk: &mut dyn Disk, merged: Merged) -> Result<(), Error> {
         let Merged { mut merge, result } = merged;
         let index = self
@@ -153,7 +155,7 @@ impl Store {
         Ok(())
     }
 
-    /// The bytes of files that only the saved state still needs.
+    /// Returns the size of the files that only the saved state still references.
     pub fn obsolete_bytes(&self) -> u64 {
         let used: std::collections::BTreeSet<Segment> = self.part_files().collect();
         self.segments

@@ -1,4 +1,4 @@
-//! The store on the disk: a version of segments, of which the first describes the others.
+//! The on-disk form of the store: a set of segments, the first of which describes the others.
 
 use super::{Common, Store, StoreOptions};
 use crate::{
@@ -14,7 +14,7 @@ use holdfast_segments::{Manifest, Options, Segments, SegmentsError};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, hash::Hasher};
 
-/// The note of the manifest, which names the format.
+/// The manifest note that identifies the format.
 const FORMAT: &[u8] = b"HFTEXT1";
 
 #[derive(Serialize, Deserialize)]
@@ -63,7 +63,7 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 impl Store {
-    /// Opens the store as it was saved last, or an empty one.
+    /// Opens the store in its last saved state, or an empty one.
     pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store, SegmentsError> {
         let segments = Segments::open(
             disk,
@@ -152,12 +152,12 @@ impl Store {
         Ok(())
     }
 
-    /// The files, for sending them to another replica and for receiving its files.
+    /// Returns the segment files, for transfer to or from another replica.
     pub fn segments(&mut self) -> &mut Segments {
         &mut self.segments
     }
 
-    /// Gives up everything for what another store has saved. Its files must have been copied.
+    /// Replaces the whole state with that saved by another store. Its files must already have been copied.
     pub fn replace(&mut self, disk: &mut dyn Disk, saved: Manifest) -> Result<(), SegmentsError> {
         let old: Vec<_> = self.part_files().collect();
         self.segments.commit(disk, saved.segments, saved.note)?;
@@ -166,7 +166,7 @@ impl Store {
         self.load(disk)
     }
 
-    /// Hashes what replicas have in common, with all documents of the newest versions.
+    /// Hashes the state that must be identical on all replicas, including all documents of the latest versions.
     pub fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, Error> {
         let mut hash = FnvHasher::default();
         hash.write(&encode(&self.common));

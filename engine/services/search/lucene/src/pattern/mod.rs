@@ -1,4 +1,4 @@
-//! Wildcards and Lucene's regular expressions, as automata that are built while they run.
+//! Wildcards and Lucene's regular expressions, as lazily built automata.
 //!
 //! A state is the expression that the rest of a term must match (Brzozowski's derivative). That covers intersection and complement,
 //! which Lucene's dialect has and libraries lack, and it never backtracks.
@@ -7,21 +7,21 @@ mod read;
 
 use std::collections::BTreeMap;
 
-/// The most states, and parts of states, that a pattern may need.
+/// The maximum number of states, including subexpressions, that a pattern may need.
 pub const MAX_STATES: usize = 50_000;
-/// The longest pattern, in characters.
+/// The maximum pattern length, in characters.
 const MAX_LENGTH: usize = 1000;
-/// The most alternatives in all states together.
+/// The maximum total number of alternatives across all states.
 const MAX_PARTS: usize = 20 * MAX_STATES;
-/// The most levels of an expression.
+/// The maximum depth of an expression.
 const MAX_LEVELS: usize = 1200;
 
-/// The treatment of capitals.
+/// Case sensitivity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
-    /// They differ from small letters.
+    /// Case-sensitive.
     Exact,
-    /// They equal small letters.
+    /// Case-insensitive.
     Ignored,
 }
 
@@ -40,7 +40,7 @@ enum Node {
     Empty,
     Letters(char, char),
     Then(Id, Id),
-    /// At least so many times, and at most so many.
+    /// A repetition with a minimum and an optional maximum count.
     Repeat(Id, u32, Option<u32>),
     Either(Vec<Id>),
     Not(Id),
@@ -50,13 +50,13 @@ enum Node {
 struct State {
     node: Node,
     accepts: bool,
-    /// The depth of recursion that a step from here takes.
+    /// The recursion depth of a transition from this state.
     levels: usize,
-    /// The steps that were taken from here, by character.
+    /// The cached transitions from this state, sorted by character.
     steps: Vec<(char, Id)>,
 }
 
-/// Matches whole terms.
+/// A pattern that matches whole terms.
 #[derive(Debug)]
 pub struct Pattern {
     states: Vec<State>,
@@ -93,7 +93,7 @@ impl Pattern {
         Ok(pattern)
     }
 
-    /// Reads a pattern in which `*` is any text, `?` is any character, and a backslash escapes.
+    /// Parses a pattern in which `*` matches any text, `?` matches any character, and a backslash escapes.
     pub fn wildcard(text: &str, case: Case) -> Result<Pattern, String> {
         let (mut pattern, mut letters, mut parts) =
             (Pattern::new(text, case)?, text.chars(), Vec::new());
@@ -109,7 +109,7 @@ impl Pattern {
         Ok(pattern)
     }
 
-    /// Reads a regular expression in Lucene's dialect.
+    /// Parses a regular expression in Lucene's dialect.
     pub fn regexp(text: &str, case: Case) -> Result<Pattern, String> {
         let mut pattern = Pattern::new(text, case)?;
         let start = read::expression(&mut pattern, text);
@@ -118,22 +118,22 @@ impl Pattern {
         pattern.check().map(|()| pattern)
     }
 
-    /// The state before the first character.
+    /// Returns the start state.
     pub fn start(&self) -> PatternState {
         self.start
     }
 
-    /// True if a term may end here.
+    /// Returns whether the state is accepting.
     pub fn accepts(&self, state: PatternState) -> bool {
         self.states[state.0 as usize].accepts
     }
 
-    /// False if no further characters lead to a match.
+    /// Returns whether the state can still lead to a match.
     pub fn can_accept(&self, state: PatternState) -> bool {
         state != NEVER && !self.is_exhausted
     }
 
-    /// True if the whole term matches.
+    /// Returns whether the whole term matches.
     pub fn matches(&mut self, term: &str) -> bool {
         let state = term
             .chars()
@@ -141,7 +141,7 @@ impl Pattern {
         self.accepts(state)
     }
 
-    /// Fails if the pattern has outgrown its bounds. Its answers are void then.
+    /// Fails if the pattern has exceeded its limits, in which case its results are invalid.
     pub fn check(&self) -> Result<(), String> {
         match self.is_exhausted {
             true => Err(format!(
@@ -151,7 +151,7 @@ impl Pattern {
         }
     }
 
-    /// The state after one more character.
+    /// Returns the state after one more character.
     pub fn step(&mut self, from: PatternState, letter: char) -> PatternState {
         let state = &self.states[from.0 as usize];
         let place = match state

@@ -1,4 +1,4 @@
-//! The syntax of Lucene's regular expressions. An operator in a place where it cannot stand is a plain character.
+//! The parser for Lucene's regular expressions. An operator in a position where it is not valid is a literal character.
 
 use super::{ANY_LETTER, ANYTHING, EMPTY, Id, NEVER, Node, Pattern};
 use crate::MAX_DEPTH;
@@ -161,7 +161,7 @@ impl<'a> Reader<'a> {
         Ok(letter)
     }
 
-    /// Reads `\d`, `\s`, `\w` or their opposites.
+    /// Parses `\d`, `\s`, `\w` or their negations.
     fn named_class(&mut self) -> Result<Option<Id>, String> {
         let [b'\\', name, ..] = *self.rest.as_bytes() else {
             return Ok(None);
@@ -214,7 +214,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Reads `<1-100>`. If both numbers are written with equally many digits, a match has as many. Otherwise it may begin with zeros.
+    /// Parses `<1-100>`. If both bounds have the same number of digits, a match must have that many. Otherwise it may
+    /// have leading zeros.
     fn interval(&mut self) -> Read {
         let (one, other) = self
             .until(|letter| letter == '>')
@@ -238,7 +239,7 @@ impl<'a> Reader<'a> {
         Ok(self.pattern.then(zeros, ways))
     }
 
-    /// Matches the numbers of a range that can be written with so many digits, padded with zeros.
+    /// Matches the numbers of a range that fit in `digits` digits, padded with zeros.
     fn numbers(&mut self, from: u64, to: u64, digits: u32) -> Id {
         if from == 0 && to >= 10_u64.pow(digits) - 1 {
             let digit = self.pattern.add(Node::Letters('0', '9'));

@@ -1,4 +1,4 @@
-//! Buckets of equal width, or of one unit of the calendar.
+//! Histogram buckets of equal width or of one calendar unit.
 
 use super::{Aggregation, Source, add_once};
 use crate::elastic::hits::MAX_BUCKETS;
@@ -10,10 +10,10 @@ use holdfast_fulltext::{
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The width of buckets. A bucket of numbers is known by its ordinal, and one of dates by its first millisecond.
+/// The bucket width. A numeric bucket is identified by its ordinal, and a date bucket by its first millisecond.
 #[derive(Clone, Copy)]
 enum Interval {
-    /// With the offset of the bucket 0.
+    /// A numeric width, with the offset of bucket 0.
     Numbers(f64, f64),
     Fixed(i64),
     Calendar(Unit),
@@ -60,7 +60,7 @@ impl Interval {
     }
 
     fn after(self, bucket: i64, zone: &Zone) -> Option<i64> {
-        // Where clocks are set back, one step may end in the same bucket.
+        // When clocks are set back, one step may end in the same bucket.
         let ahead = |steps: i64| match self {
             Interval::Numbers(..) => Some(bucket + 1),
             Interval::Fixed(length) => zone.floor_to(bucket + steps * length, length),
@@ -110,7 +110,7 @@ impl Aggregation<'_> {
             buckets.keys().next().copied().filter(|_| least == 0),
             buckets.keys().next_back().copied(),
         );
-        // One bucket too many is enough to be refused.
+        // One bucket over the limit is enough to trigger the error.
         for bucket in std::iter::successors(first, |bucket| interval.after(*bucket, zone))
             .take_while(|bucket| Some(*bucket) < last)
             .take(MAX_BUCKETS)

@@ -1,10 +1,10 @@
-//! Aggregations that compute numbers.
+//! Metric aggregations.
 
 use super::{Aggregation, Source};
 use holdfast_fulltext::Error;
 use serde_json::{Value, json};
 
-/// Adds with Kahan's compensation.
+/// Sums using Kahan summation.
 fn sum(numbers: impl Iterator<Item = f64>) -> f64 {
     let add = |(sum, lost): (f64, f64), number: f64| {
         let next = sum + (number - lost);
@@ -52,7 +52,7 @@ impl Aggregation<'_> {
             }
         }
         if self.kind == "extended_stats" {
-            // Without values these are not numbers, which JSON has as null.
+            // Without values these are NaN, which is serialized as JSON null.
             let (average, sigma) = (
                 average.unwrap_or(f64::NAN),
                 self.options.number("sigma")?.unwrap_or(2.0),
@@ -76,7 +76,7 @@ impl Aggregation<'_> {
         Ok(answer)
     }
 
-    /// Interpolates between the two nearest values.
+    /// Computes percentiles by interpolating between the two nearest values.
     fn percentiles(&self, source: &Source<'_>, mut numbers: Vec<f64>) -> Result<Value, Error> {
         let read = |percent: &Value| {
             percent
@@ -99,7 +99,7 @@ impl Aggregation<'_> {
             source.tell(&mut keyed, &format!("{percent:?}"), value);
             listed.push(json!({"key": percent, "value": value}));
         }
-        // These tune an approximation, and percentiles are exact.
+        // Ignored: these tune an approximation, but percentiles are exact here.
         self.options.ignore(&["tdigest", "hdr"]);
         Ok(
             json!({"values": if self.options.flag("keyed")? == Some(false) { listed.into() } else { keyed }}),

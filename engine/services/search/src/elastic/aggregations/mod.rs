@@ -1,4 +1,4 @@
-//! Aggregations. Each gets a list of documents, and hands shorter lists to those inside it. All counts are exact.
+//! Aggregations. Each receives a list of documents, and passes subsets to its sub-aggregations. All counts are exact.
 
 mod histogram;
 mod metrics;
@@ -18,7 +18,7 @@ use holdfast_fulltext::{
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, rc::Rc};
 
-/// The number of filters whose matches are kept during a search.
+/// The number of filters whose matches are cached during a search.
 const KEPT_FILTERS: usize = 8;
 
 const KNOWN: [&str; 19] = [
@@ -43,24 +43,24 @@ const KNOWN: [&str; 19] = [
     "value_count",
 ];
 
-/// One aggregation over some documents.
+/// One aggregation over a set of documents.
 struct Aggregation<'a> {
     scope: &'a Scope<'a>,
     kind: &'a str,
     options: Options<'a>,
-    /// The aggregations for each of its buckets.
+    /// The sub-aggregations for each bucket.
     inner: &'a Value,
-    /// In order.
+    /// The documents, sorted by address.
     documents: &'a [Address],
 }
 
 /// The field that an aggregation reads.
 struct Source<'a> {
     name: String,
-    /// `None` if no index has it.
+    /// `None` if no index has the field.
     field: Option<&'a Field>,
     context: Context,
-    /// The value of documents that have none.
+    /// The value used for documents that have none.
     missing: Option<Key>,
 }
 
@@ -108,13 +108,14 @@ impl<'a> Aggregation<'a> {
         };
         self.options.finish()?;
         if answer["buckets"] == json!([]) || answer["buckets"] == json!({}) {
-            // No bucket has read the inner aggregations, and they must be valid whatever the documents.
+            // Without buckets the sub-aggregations were never parsed, but they must be validated regardless of the
+            // documents.
             of(self.scope, self.inner, &[])?;
         }
         Ok(answer)
     }
 
-    /// Its name for `typed_keys`.
+    /// Returns the type name used for `typed_keys`.
     fn type_name(&self) -> Result<&str, Error> {
         Ok(match self.kind {
             "terms" => match self.source()?.field.map(|field| field.kind) {
@@ -134,7 +135,7 @@ impl<'a> Aggregation<'a> {
         Ok(bucket)
     }
 
-    /// Writes buckets as a list, or by their keys if `keyed` says so.
+    /// Formats buckets as a list, or as an object by key if `keyed` is set.
     fn buckets(&self, buckets: Vec<Value>) -> Result<Value, Error> {
         let name = |bucket: &Value| {
             holdfast_fulltext::options::text_of(
@@ -150,7 +151,7 @@ impl<'a> Aggregation<'a> {
         })
     }
 
-    /// Those of its documents that match a query.
+    /// Returns the aggregation's documents that match a query.
     fn matching(&self, query: &Value) -> Result<Vec<Address>, Error> {
         let (search, mut kept) = (self.scope.search, self.scope.filters.borrow_mut());
         let matches = match kept.iter().find(|(known, _)| known == query) {
@@ -187,7 +188,7 @@ impl<'a> Aggregation<'a> {
     fn top_hits(&self) -> Result<Value, Error> {
         let mut wanted = Wanted::read(self.scope, &self.options, 3)?;
         wanted.page.within = Some(self.documents);
-        // Under `global`, the documents need not match.
+        // Under `global`, the documents need not match the query.
         let optional =
             |query: &Query| Query::Best(vec![query.clone(), Query::All.boosted(0.0)], 0.0);
         let found = self.scope.search.top(
@@ -233,14 +234,14 @@ impl<'a> Aggregation<'a> {
         })
     }
 
-    /// Visits the numbers of its documents.
+    /// Visits the numeric values of the aggregation's documents.
     fn numbers(
         &self,
         source: &Source<'_>,
         mut visit: impl FnMut(Address, f64),
     ) -> Result<(), Error> {
         let missing = match &source.missing {
-            // Without a field, its type was unknown.
+            // Without a field, the type of `missing` was unknown when it was parsed.
             Some(Key::Text(text)) if source.field.is_none() => Some(source.number(text)?),
             missing => missing.as_ref().and_then(Key::number),
         };
@@ -254,7 +255,7 @@ impl<'a> Aggregation<'a> {
             })
     }
 
-    /// Groups its documents by their values.
+    /// Groups the aggregation's documents by value.
     fn groups(&self, source: &Source<'_>) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
         let search = self.scope.search;
         if source.name == "_index" {
@@ -285,7 +286,7 @@ impl Source<'_> {
         self.field.filter(|field| field.kind == Kind::Date)
     }
 
-    /// Reads a value of the field.
+    /// Parses a value of the field.
     fn key(&self, text: String) -> Result<Key, String> {
         match self.field {
             Some(field) if field.kind == Kind::Date => Ok(Key::Whole(self.number(&text)? as i64)),
@@ -294,7 +295,7 @@ impl Source<'_> {
         }
     }
 
-    /// Reads a bound, which is a number or a date.
+    /// Parses a bound, which is a number or a date.
     fn number(&self, text: &str) -> Result<f64, String> {
         let number = text
             .parse()
@@ -317,7 +318,7 @@ impl Source<'_> {
             .or_else(|fault| number.map_err(|_| fault))
     }
 
-    /// Prints a number, if it is a date.
+    /// Formats a number as a date, if the field is a date field.
     fn date(&self, number: f64) -> Option<String> {
         self.date_field().map(|field| {
             self.context
@@ -328,7 +329,7 @@ impl Source<'_> {
         })
     }
 
-    /// Sets a member to a number, and for a date also the member with its text.
+    /// Sets a member to a number. For a date, also sets the `_as_string` member.
     fn tell(&self, answer: &mut Value, name: &str, number: Option<f64>) {
         answer[name] = number.into();
         if let Some(text) = number.and_then(|number| self.date(number)) {
@@ -337,7 +338,7 @@ impl Source<'_> {
     }
 }
 
-/// Adds a document to a bucket that is filled in order, unless another of its values has done so.
+/// Adds a document to a bucket that is filled in order, unless it was already added for another of its values.
 fn add_once(bucket: &mut Vec<Address>, address: Address) {
     if bucket.last() != Some(&address) {
         bucket.push(address);

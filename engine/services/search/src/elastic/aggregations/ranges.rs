@@ -1,4 +1,4 @@
-//! Buckets between given bounds. A bucket includes its lower bound only.
+//! Range buckets. The lower bound is inclusive and the upper bound exclusive.
 
 use super::{Aggregation, add_once};
 use holdfast_fulltext::{Error, options::Options};

@@ -1,4 +1,4 @@
-//! One bucket for each value, and the order of buckets.
+//! The terms aggregation, and bucket ordering.
 
 use super::{Aggregation, Source};
 use crate::elastic::hits::{key_json, key_text};
@@ -38,7 +38,7 @@ impl Aggregation<'_> {
         let groups = self.ordered(groups, &json!({"_count": "desc"}))?;
         let (shown, others) =
             groups.split_at(groups.len().min(self.options.count("size")?.unwrap_or(10)));
-        // These trade accuracy for memory, and counts are exact.
+        // Ignored: these trade accuracy for memory, but counts are exact here.
         self.options.ignore(&[
             "shard_size",
             "shard_min_doc_count",
@@ -106,7 +106,7 @@ impl Aggregation<'_> {
         groups.iter().map(bucket).collect()
     }
 
-    /// Sorts groups by `order`. They come by rising key, which decides ties.
+    /// Sorts groups by `order`. The input is in ascending key order, which breaks ties.
     pub(super) fn ordered(
         &self,
         mut groups: Vec<Group>,
@@ -139,7 +139,7 @@ impl Aggregation<'_> {
         Ok(groups)
     }
 
-    /// The value by which a group is ordered. A path such as `sold>price.max` names an inner aggregation.
+    /// Returns the value by which a group is ordered. A path such as `sold>price.max` names a sub-aggregation.
     fn rate(&self, path: &str, (key, documents): &Group) -> Result<Key, Error> {
         let names = match path {
             "_key" => return Ok(key.clone()),

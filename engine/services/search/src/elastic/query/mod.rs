@@ -1,4 +1,4 @@
-//! Reads Elasticsearch's query language: compound queries and those for exact values.
+//! Parses the Elasticsearch query DSL: compound and term-level queries.
 
 mod text;
 
@@ -35,10 +35,10 @@ const KNOWN: [&str; 21] = [
     "terms",
     "wildcard",
 ];
-/// The most values of a `terms` query.
+/// The maximum number of values in a `terms` query.
 const MAX_TERMS: usize = 65_536;
 
-/// Reads a query for an index. `null` matches everything.
+/// Parses a query for an index. `null` matches everything.
 pub(super) fn read(view: &View, query: &Value, now: i64) -> Result<Query, Error> {
     let reader = Reader {
         definition: &view.definition,
@@ -101,7 +101,7 @@ pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, S
 struct Reader<'a> {
     definition: &'a Definition,
     now: i64,
-    /// The leaves that were read.
+    /// The number of leaves parsed so far.
     clauses: Cell<usize>,
 }
 
@@ -202,7 +202,7 @@ impl Reader<'_> {
             return Ok(Query::Nothing);
         }
 
-        // As in OpenSearch, a group that only excludes has no minimum.
+        // As in OpenSearch, a purely negative group has no minimum.
         clauses.push((Occur::Filter, Query::All));
         Ok(Query::of(clauses))
     }
@@ -246,7 +246,7 @@ impl Reader<'_> {
             .unwrap_or(Query::Nothing))
     }
 
-    /// Reads a query with one value, which is not analysed.
+    /// Parses a term-level query with one value, which is not analysed.
     fn single(&self, kind: &str, name: &str, options: &Options<'_>) -> Result<Query, String> {
         let key = if kind == "wildcard" && options.get("value").is_none() {
             "wildcard"

@@ -1,4 +1,4 @@
-//! Reads the queries whose text is analysed.
+//! Parses full-text queries, whose text is analysed.
 
 use super::{Reader, read_context};
 use holdfast_fulltext::{
@@ -34,20 +34,20 @@ pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzz
         .transpose()
 }
 
-/// Accepts the ways to match a pattern that give all matches one score.
+/// Accepts only the constant-score rewrite methods.
 pub(super) fn check_rewrite(options: &Options<'_>) -> Result<(), String> {
     options.choice("rewrite", &CONSTANT_REWRITES)?;
-    // A bound on memory. A fixed one applies here.
+    // This memory limit is ignored, because a fixed one applies here.
     options.ignore(&["max_determinized_states"]);
     Ok(())
 }
 
-/// The misspellings that a query allows.
+/// The fuzzy matching options of a query.
 pub(super) struct Slips {
     fuzziness: Option<Fuzziness>,
     prefix: usize,
     closest: Option<usize>,
-    /// All similar terms get one score.
+    /// Whether all similar terms get a constant score.
     is_constant: bool,
 }
 
@@ -87,7 +87,8 @@ impl Slips {
     }
 }
 
-/// The rules of `minimum_should_match`: above a number of clauses, a count or a percentage, which may be negative.
+/// The rules of `minimum_should_match`. Each applies above a number of clauses, and gives a count or a percentage,
+/// which may be negative.
 pub(super) struct Minimum(Vec<(i64, i64, bool)>);
 
 impl Minimum {
@@ -136,7 +137,8 @@ impl Minimum {
                         if amount < 0 { optional + count } else { count }
                     },
                 );
-                // It may exceed the number of optional clauses, even if there is none. Then nothing matches.
+                // The minimum may exceed the number of optional clauses, even if there are none. Nothing matches in
+                // that case.
                 *minimum = wanted.max(0) as usize;
             }
             Query::Best(queries, _) => {
@@ -153,7 +155,8 @@ impl Minimum {
         query
     }
 
-    /// Below a boost or a choice of fields, a group of required words has no minimum, as in OpenSearch.
+    /// Applies the minimum inside a boost or a multi-field query, where a group of required words has none, as in
+    /// OpenSearch.
     fn apply_within(&self, query: Query) -> Query {
         match &query {
             Query::Bool { clauses, .. }
@@ -166,7 +169,7 @@ impl Minimum {
     }
 }
 
-/// The way in which the words of a text must match.
+/// The match type of a full-text query.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Way {
     BestFields,
@@ -186,7 +189,7 @@ const WAYS: [(&str, Way); 6] = [
     ("bool_prefix", Way::BoolPrefix),
 ];
 
-/// Lets the last word of a term or a phrase be a prefix.
+/// Makes the last word of a term or a phrase a prefix.
 fn open_end(query: &mut Query) {
     let Query::Field(field, test) = query else {
         return;
@@ -204,7 +207,7 @@ fn open_end(query: &mut Query) {
     }
 }
 
-/// Applies `analyze_wildcard`: a prefix in a text field is cut into terms like other words.
+/// Applies `analyze_wildcard`: a prefix in a text field is tokenized like other words.
 fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), String> {
     let Query::Field(name, Test::Prefix(prefix)) = query else {
         return Ok(());
@@ -222,7 +225,7 @@ fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Res
         context.operator = Operator::Or;
     }
     match (field.query(&Leaf::Words(prefix.clone()), &context)?, syntax) {
-        // The simple syntax opens all terms, and keeps a prefix that has none.
+        // The simple syntax makes every term a prefix, and keeps a prefix that yields no terms.
         (None, Syntax::Simple) => {}
         (None, _) => *query = Query::Nothing,
         (Some(words), Syntax::Simple) => {
@@ -237,7 +240,7 @@ fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Res
     Ok(())
 }
 
-/// Lets the last of some words be a prefix.
+/// Makes the last of several words a prefix.
 fn open_last(words: &mut Query) {
     match words {
         Query::Bool { clauses, .. } => {
@@ -250,7 +253,7 @@ fn open_last(words: &mut Query) {
 }
 
 impl Reader<'_> {
-    /// `operator` is the name of that option.
+    /// Builds the leaf resolver. `operator` is the name of the option that sets the default operator.
     fn asking(
         &self,
         options: &Options<'_>,
@@ -291,7 +294,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Reads `match`, its relatives, and `multi_match`.
+    /// Parses `match`, its variants, and `multi_match`.
     pub(super) fn matching(
         &self,
         kind: &str,
