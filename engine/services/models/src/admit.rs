@@ -1,4 +1,4 @@
-//! The checks that a file passes before it becomes a version.
+//! Validation of an uploaded file before it becomes a version.
 
 use crate::{
     Blob, Version,
@@ -11,20 +11,20 @@ use holdfast_host::contained;
 use holdfast_tensor::{Model, ModelError, Named, Runtime, Spec, Tensor};
 use std::sync::Arc;
 
-/// Golden outputs must be met within this, absolutely or relatively, unless the upload says otherwise.
+/// The default absolute or relative tolerance for golden outputs.
 pub(crate) const TOLERANCE: f64 = 1e-5;
-/// A row in a batch may differ by this from the row alone, where the runtime is not exact.
+/// The tolerance between a row's batched and unbatched outputs, for runtimes that are not exact.
 pub(crate) const BATCH_TOLERANCE: f64 = 1e-4;
 const MAX_SAMPLE_BYTES: usize = 16 << 20;
 const MAX_COLUMN_BYTES: usize = 256 << 10;
 
-/// A file, and what its owner says about it.
+/// An uploaded file and its options.
 #[derive(Default)]
 pub(crate) struct Upload {
     pub file: Bytes,
-    /// Without one, the first that can run the file.
+    /// The runtime to use; defaults to the first that can run the file.
     pub runtime: Option<String>,
-    /// Inputs, and the outputs that they must give.
+    /// Inputs and their expected outputs.
     pub golden: Option<(Vec<Named>, Vec<Named>)>,
     pub tolerance: Option<f64>,
     /// Rows of the training data.
@@ -32,7 +32,8 @@ pub(crate) struct Upload {
     pub columns: Vec<String>,
 }
 
-/// The live version with the inputs of its sample. A new version that takes the same inputs inherits what its upload does not say.
+/// The live version and its sample inputs. A new version with the same inputs inherits the columns and sample if its
+/// upload omits them.
 pub(crate) struct Heritage {
     pub version: Version,
     pub sample: Option<Vec<Tensor>>,
@@ -66,9 +67,9 @@ impl Upload {
     }
 }
 
-/// A file that has passed.
+/// A file that has passed validation.
 pub(crate) struct Admitted {
-    /// It has no number yet.
+    /// The version, with no number assigned yet.
     pub version: Version,
     pub model: Box<dyn Model>,
     pub sample: Option<Bytes>,
@@ -92,7 +93,7 @@ impl Runtimes {
     /// Loads the file of a version, and runs it once.
     pub fn warm(&self, version: &Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
         let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
-        // Some models take no made-up inputs, and are served all the same.
+        // Some models reject synthetic inputs, but are still served.
         let _ = try_made_up(&*model);
         Ok(model)
     }
@@ -120,7 +121,8 @@ impl Runtimes {
         ))
     }
 
-    /// Checks a file: that it is readable, that a runtime knows all its operators, and that it gives its golden outputs.
+    /// Checks that a file is readable, that a runtime supports all its operators, and that it reproduces its golden
+    /// outputs.
     pub fn admit(
         &self,
         mut upload: Upload,

@@ -1,4 +1,4 @@
-//! The commands, and what they do to the tables.
+//! The commands, and how they are applied to the tables.
 
 use crate::{Blob, Changed, Model, Mutant, Role, Share, Version, journal::Page, record::no_model};
 use bytes::Bytes;
@@ -7,22 +7,22 @@ use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// The most models, and the most versions and aliases of one.
+/// The maximum number of models. The next two limits are per model.
 const MAX_MODELS: i64 = 1_000;
 const MAX_VERSIONS: usize = 1_000;
 const MAX_ALIASES: usize = 20;
-/// The most rollbacks in a row.
+/// The maximum number of consecutive rollbacks.
 const MAX_EARLIER: usize = 100;
-/// The parts of an upload that was broken off are removed after so many seconds.
+/// The age in seconds after which the parts of an aborted upload are removed.
 const ORPHAN_SECONDS: i64 = 86_400;
 
-/// The tables of model serving.
+/// The state machine for the model serving tables.
 pub struct Models {
-    /// A planted bug.
+    /// The planted bug to enable, if any.
     pub mutant: Option<Mutant>,
 }
 
-/// A command of the log.
+/// A command in the Raft log.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Stores a part of a blob.
@@ -33,11 +33,11 @@ pub enum Command {
     },
     /// Appends predictions to the log of a model.
     Page(Page),
-    /// Changes a model by an [`Order`]. That is JSON, so that it can grow behind defaults.
+    /// Applies an [`Order`] to a model. The order is JSON, so that fields with defaults can be added later.
     Order { name: String, order: String },
 }
 
-/// A change of a model. Versions are named as clients name them.
+/// A change to a model. Versions are specified as the client gave them: by number, role or alias.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Order {
@@ -62,13 +62,13 @@ pub(crate) enum Order {
     },
 }
 
-/// The role that a version is to get.
+/// The role to assign to a version.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Placing {
     pub role: Role,
-    /// The share of a canary or a shadow; 0 ends it.
+    /// The traffic percentage of a canary or shadow; 0 removes the role.
     pub percent: f64,
-    /// Makes it live although the clients of the live version could not use it.
+    /// Whether to make the version live even if it is incompatible with clients of the live version.
     pub is_forced: bool,
 }
 
@@ -84,7 +84,7 @@ pub(crate) struct Retuning {
     pub log_bytes: Option<u64>,
 }
 
-/// The reason why a command has changed nothing.
+/// The reason why a command was rejected.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum RegistryError {
     Missing(String),
@@ -131,7 +131,7 @@ fn seconds(change: &Change<'_>) -> i64 {
 
 impl Service for Models {
     type Command = Command;
-    /// For an order, a [`Changed`] in JSON.
+    /// For an order, a JSON-encoded [`Changed`].
     type Outcome = String;
     type Refusal = RegistryError;
 
@@ -143,7 +143,7 @@ impl Service for Models {
             sql: include_str!("schema/001-models.sql"),
         }],
     };
-    // Only members that know the service found its group.
+    // Only members that support this service bootstrap its group.
     const SINCE: u32 = 1;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<String> {
@@ -236,7 +236,7 @@ impl Models {
     }
 }
 
-/// Removes the oldest pages of a log until about `bytes` are left.
+/// Removes the oldest pages of a prediction log until about `bytes` remain.
 fn trim(change: &Change<'_>, name: &str, bytes: u64) -> Result<(), SqlError> {
     change.execute(
         "DELETE FROM model_pages WHERE name = ?1 AND place <= (SELECT max(place) FROM model_pages WHERE name = ?1) - ?2",
@@ -245,7 +245,7 @@ fn trim(change: &Change<'_>, name: &str, bytes: u64) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// A model while an order changes it. Each step says what it has done.
+/// A model being changed by an order. Each operation returns a description of what it did.
 struct Edit<'a, 'b> {
     change: &'a Change<'b>,
     model: Model,
@@ -370,7 +370,7 @@ impl Edit<'_, '_> {
         }
     }
 
-    /// Makes a version live. That ends the canary, and a shadow that can no longer be compared.
+    /// Makes a version live. Ends the canary, and any shadow that is no longer comparable.
     fn switch_to(&mut self, version: &Version) -> Applied<String> {
         let mut done = format!("version {} is live", version.number);
         (self.model.live, self.model.is_unloaded) = (Some(version.number), false);

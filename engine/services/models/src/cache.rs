@@ -1,4 +1,4 @@
-//! The models that a node has in memory, and how it follows the tables.
+//! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
     Model, Mutant, Version, VersionStats, admit::Runtimes, lock, record::no_model, runner::Runner,
@@ -14,24 +14,25 @@ use std::{
 };
 use tokio::sync::{OnceCell, watch};
 
-/// The most versions without a role or an alias that stay in memory.
+/// The maximum number of cached versions that have no role or alias.
 const SPARE_VERSIONS: usize = 4;
-/// The pause after a failure to read the tables or to load a version. It doubles up to the second value.
+/// The initial and maximum exponential backoff after a failure to read the tables or to load a version.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 
-/// One revision of a model, with its routed versions loaded. A request uses one from its beginning to its end.
+/// One revision of a model, with its routed versions loaded. A request uses the same revision throughout.
 pub(crate) struct Served {
     pub model: Model,
     pub runners: BTreeMap<u64, Arc<Runner>>,
-    /// The routed versions that this node cannot load, and why.
+    /// The routed versions that this node cannot load, each with the error.
     pub faults: BTreeMap<u64, String>,
-    /// Place units for the canary and for the shadow. Each version draws anew, so the same units do not try them all.
+    /// The hashers that assign units to buckets for the canary and the shadow. Each version has its own salt, so the
+    /// same units are not picked for every version.
     pub salts: [Salted; 2],
 }
 
-/// Why a version is not in memory.
+/// The reason why a version could not be loaded.
 enum Unloaded {
-    /// This node lacks its runtime, or has a damaged copy.
+    /// This node lacks the version's runtime, or has a corrupt copy of its file.
     Unloadable(String),
     /// The tables could not be read, or the version was deleted.
     Unread(Problem),
@@ -50,7 +51,7 @@ fn unavailable(why: String) -> Problem {
 #[derive(Default)]
 struct Slot {
     runner: Arc<OnceCell<Arc<Runner>>>,
-    /// Orders the slots by their last use.
+    /// The sequence number of the last use, for LRU eviction.
     used: u64,
 }
 
@@ -60,10 +61,10 @@ struct State {
     slots: BTreeMap<(String, u64), Slot>,
     uses: u64,
     tallies: BTreeMap<(String, u64), Arc<Tally>>,
-    /// The revisions that are yet to be served, and why the last try has failed.
+    /// The revisions that are not served yet, each with the error from the last attempt.
     pending: BTreeMap<String, (u64, Option<String>)>,
     has_read: bool,
-    /// True once the models that were there at the start have been loaded.
+    /// Whether the models that existed at startup have been loaded.
     has_started: bool,
 }
 
@@ -91,12 +92,13 @@ impl ModelCache {
         }
     }
 
-    /// The revision of a model that this node serves.
+    /// Returns the revision of a model that this node serves.
     pub fn served(&self, name: &str) -> Option<Arc<Served>> {
         lock(&self.state).served.get(name).cloned()
     }
 
-    /// Finds a model in memory if `suffices` takes it. Otherwise it asks the cluster, since the client may know more than this node.
+    /// Returns the cached model if it satisfies `suffices`. Otherwise reads it from the cluster, since the client may
+    /// have seen a newer revision.
     pub async fn find(
         &self,
         name: &str,
@@ -115,7 +117,7 @@ impl ModelCache {
         }
     }
 
-    /// Returns a version of a served model. One without a role or an alias may have to be loaded.
+    /// Returns a version of a served model. A version with no role or alias is loaded on demand.
     pub async fn runner(&self, served: &Served, number: u64) -> Result<Arc<Runner>, Problem> {
         if let Some(runner) = served.runners.get(&number) {
             return Ok(runner.clone());
@@ -137,7 +139,7 @@ impl ModelCache {
         Err(unavailable(why))
     }
 
-    /// Loads a version, whatever its role. Returns `None` if this node lacks its runtime or has a damaged copy.
+    /// Loads a version, regardless of its role. Returns `None` if this node lacks its runtime or has a corrupt copy.
     pub async fn try_load(&self, name: &str, number: u64) -> Result<Option<Arc<Runner>>, Problem> {
         let loaded = Box::pin(self.load(name, number)).await;
         lock(&self.state).evict();
@@ -180,9 +182,9 @@ impl ModelCache {
         ))
     }
 
-    /// Keeps a version that this node has just checked, so that it need not load it again.
+    /// Caches a version that this node has just validated, to avoid loading it again.
     pub fn keep(&self, name: &str, version: Version, model: Box<dyn holdfast_tensor::Model>) {
-        // The follower may have been faster.
+        // The `follow` task may already have loaded it.
         let _ = self
             .slot(name, version.number)
             .set(self.ready(name, version, model));
@@ -212,9 +214,11 @@ impl ModelCache {
         loaded.await.cloned()
     }
 
-    /// Loads and warms up the versions that a revision routes to, and then switches to it in one step. Returns that revision or a newer one.
+    /// Loads and warms up a revision's routed versions, then switches to it atomically. Returns that revision or a
+    /// newer one.
     ///
-    /// It switches without the versions that this node cannot load, unless that would end a live version that still exists.
+    /// Versions that this node cannot load are skipped, unless switching would stop serving a working live version that
+    /// still exists.
     pub async fn adopt(&self, model: Model) -> Result<Arc<Served>, Problem> {
         let old = self.served(&model.name);
         let is_done = |old: &&Arc<Served>| {
@@ -281,7 +285,7 @@ impl ModelCache {
         Ok(served)
     }
 
-    /// Serves each change of the tables. The future completes when the replica stops.
+    /// Applies each table change to the cache. Completes when the replica stops.
     pub async fn follow(self: &Arc<Self>, mut changed: watch::Receiver<u64>) {
         let (host, mut seen) = (&self.store.backend.host, 0);
         let mut consistency = Consistency::Stale;
@@ -294,7 +298,7 @@ impl ModelCache {
                 host.sleep(RETRY.0).await;
                 continue;
             };
-            // A replica without any model may have an empty disk, so it asks the others.
+            // A replica with no models may have started from an empty disk, so confirm with a linearizable read.
             if seen == 0
                 && models.is_empty()
                 && consistency == Consistency::Stale
@@ -315,13 +319,13 @@ impl ModelCache {
                 lock(&self.state)
                     .pending
                     .insert(model.name.clone(), (seen, None));
-                // A large file of one model must not hold up the rollback of another.
+                // Loading one model's large file must not delay the rollback of another.
                 host.spawn("model-loading", self.clone().pursue(model, changed.clone()));
             }
         }
     }
 
-    /// Tries to serve a revision until it is served, a newer one has come, or the replica has stopped.
+    /// Retries adopting a revision until it is served, a newer one supersedes it, or the replica stops.
     async fn pursue(self: Arc<Self>, model: Model, replica: watch::Receiver<u64>) {
         let mut pause = RETRY.0;
         while replica.has_changed().is_ok() {
@@ -346,7 +350,7 @@ impl ModelCache {
         }
     }
 
-    /// Says why models are not served here as the cluster wants.
+    /// Returns the errors that keep this node from serving the cluster's current model revisions.
     pub fn warnings(&self) -> Vec<String> {
         let pending = &lock(&self.state).pending;
         pending
@@ -355,7 +359,7 @@ impl ModelCache {
             .collect()
     }
 
-    /// Tells whether each model can be answered for. `None` until the node knows which there are.
+    /// Returns whether this node can serve every model, or `None` until it has read the model list.
     pub fn is_ready(&self) -> Option<bool> {
         let mut state = lock(&self.state);
         let has_live = |served: &Arc<Served>| {
@@ -364,7 +368,7 @@ impl ModelCache {
                 .live
                 .is_none_or(|live| !served.faults.contains_key(&live))
         };
-        // A new model that all nodes load at once must not take them all out of service.
+        // A new model that all nodes load at once must not make them all unready.
         state.has_started |= state.has_read
             && state
                 .pending
@@ -383,7 +387,7 @@ impl ModelCache {
             .collect()
     }
 
-    /// The counters of the versions that this node has loaded since its start.
+    /// Returns the counters of the versions that this node has loaded since it started.
     pub fn stats(&self) -> Vec<(VersionStats, Arc<Tally>)> {
         let state = lock(&self.state);
         let all = state.tallies.iter().map(|(key, tally)| {
@@ -405,7 +409,7 @@ impl ModelCache {
 }
 
 impl State {
-    /// Forgets deleted versions, and unloads the spare ones that have not been used for longest.
+    /// Drops deleted versions, and evicts the least recently used unrouted ones.
     fn evict(&mut self) {
         let model = |name: &String| self.served.get(name).map(|served| &served.model);
         let is_deleted = |(name, number): &(String, u64)| {

@@ -45,7 +45,7 @@ impl Default for ModelsSection {
 }
 
 impl ModelsSection {
-    /// Describes what is wrong with it.
+    /// Returns an error message if the configuration is invalid.
     pub fn fault(&self) -> Option<String> {
         let sizes = [self.file_bytes, self.request_bytes];
         let fault = if !(1..=256).contains(&self.threads) {

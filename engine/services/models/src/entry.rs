@@ -1,10 +1,10 @@
-//! The bytes of a prediction in the log, and of a training sample.
+//! The binary encoding of logged predictions and training samples.
 
 use bytes::Bytes;
 use holdfast_tensor::{Data, DataType, Tensor};
 use serde::{Deserialize, Serialize};
 
-/// Tensors in the order of a signature, in their raw form.
+/// Raw-encoded tensors, in signature order.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Packed(Vec<(DataType, Vec<usize>, Bytes)>);
 
@@ -18,7 +18,7 @@ impl Packed {
         Packed(tensors.iter().map(pack).collect())
     }
 
-    /// Returns the tensors, or none at all if the bytes are damaged.
+    /// Decodes the tensors. Returns an empty list if the bytes are corrupt.
     pub fn tensors(&self) -> Vec<Tensor> {
         let unpack = |(datatype, shape, raw): &(_, Vec<usize>, Bytes)| {
             Tensor::new(shape.clone(), Data::from_raw(*datatype, raw)?).ok()
@@ -34,7 +34,7 @@ impl Packed {
         self.0.iter().map(|(.., raw)| raw.len()).sum()
     }
 
-    /// The size of the first tensor's first dimension.
+    /// Returns the size of the first tensor's first dimension.
     pub fn rows(&self) -> usize {
         let first = self.0.first().and_then(|(_, shape, _)| shape.first());
         first.copied().unwrap_or(1)
@@ -44,16 +44,16 @@ impl Packed {
 /// One prediction.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    /// Counts the predictions of its writer.
+    /// The sequence number among its writer's predictions.
     pub number: u64,
-    /// Nanoseconds since 1970.
+    /// Nanoseconds since the Unix epoch.
     pub time: u64,
     pub version: u64,
-    /// The id that the client gave its request.
+    /// The client's request id.
     pub request: String,
     pub inputs: Packed,
     pub outputs: Packed,
-    /// For the run of a shadow: the version that has answered the client, and its outputs.
+    /// For a shadow run, the version that served the client and its outputs.
     pub beside: Option<(u64, Packed)>,
 }
 

@@ -1,4 +1,4 @@
-//! The log of predictions. A node gathers them in pages, and proposes those behind its replies.
+//! The prediction log. Each node buffers predictions in pages, and proposes them asynchronously, off the response path.
 
 use crate::{apply::Command, entry::Entry, lock, store::Store};
 use bytes::Bytes;
@@ -15,32 +15,32 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The time for which predictions gather.
+/// The interval for which predictions are buffered.
 const GATHERING: Duration = Duration::from_millis(250);
 /// A page is closed at this size.
 const PAGE_BYTES: usize = 512 << 10;
-/// The largest prediction that is logged.
+/// The maximum size of a logged prediction.
 pub(crate) const MAX_ENTRY_BYTES: usize = 1 << 20;
-/// The most bytes that wait. Further predictions are not logged, which bounds the log's share of the disk's time.
+/// The maximum number of buffered bytes. Further predictions are not logged, which bounds the log's disk bandwidth.
 const MAX_WAITING_BYTES: usize = 4 << 20;
-/// The bytes of pages in one read, and in one search.
+/// The bytes of pages fetched per read. The next constant limits a whole search.
 const READ_BYTES: i64 = 1 << 20;
 const SEARCH_BYTES: usize = 256 << 20;
 
-/// Predictions of one writer with one model.
+/// A batch of one writer's predictions for one model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Page {
     pub(crate) name: String,
     pub(crate) writer: u64,
-    /// The number of its first entry.
+    /// The sequence number of the first entry.
     pub(crate) first: u64,
     pub(crate) entries: Bytes,
 }
 
-/// Names a prediction.
+/// A prediction ID.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Id {
-    /// Drawn at each start of a node.
+    /// A random id, generated each time the node starts.
     pub writer: u64,
     pub number: u64,
 }
@@ -77,9 +77,9 @@ impl FromStr for Id {
 #[derive(Default)]
 struct Gathered {
     last_number: u64,
-    /// For each model, the number of the first entry and the bytes.
+    /// The open page of each model: its first sequence number and its bytes.
     open: BTreeMap<String, (u64, Vec<u8>)>,
-    /// A closed page never changes, so it can be proposed again.
+    /// Closed pages are immutable, so their proposals can be retried.
     closed: VecDeque<Page>,
     bytes: usize,
 }
@@ -87,7 +87,7 @@ struct Gathered {
 pub(crate) struct Journal {
     writer: u64,
     gathered: Mutex<Gathered>,
-    /// Wakes the task when something waits.
+    /// Wakes the flush task when predictions are buffered.
     written: Notify,
     /// Held while pages are proposed.
     turn: tokio::sync::Mutex<()>,
@@ -112,7 +112,7 @@ impl Journal {
         }
     }
 
-    /// Takes a prediction, and gives it its number. Returns `None` if too many wait.
+    /// Buffers a prediction and assigns its ID. Returns `None` if the buffer is full.
     pub fn write(&self, name: &str, mut entry: Entry) -> Option<Id> {
         let gathered = &mut *lock(&self.gathered);
         if gathered.bytes >= MAX_WAITING_BYTES {
@@ -144,7 +144,7 @@ impl Journal {
         })
     }
 
-    /// Proposes the predictions that wait now.
+    /// Proposes the currently buffered predictions.
     pub async fn flush(&self, store: &Store) -> Result<(), Problem> {
         let _turn = self.turn.lock().await;
         let pages = {
@@ -165,7 +165,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Proposes predictions as they come. The future never completes.
+    /// Flushes predictions as they arrive. Never completes.
     pub async fn keep(&self, store: &Store) {
         loop {
             self.written.notified().await;
@@ -180,7 +180,7 @@ impl Journal {
 }
 
 impl Store {
-    /// Finds a prediction and the place of its page. It waits a moment for one that another node still gathers.
+    /// Finds a prediction and the position of its page. Retries briefly, in case another node still buffers it.
     pub async fn prediction(&self, name: &str, id: Id) -> Result<(i64, Entry), Problem> {
         for attempt in 0..4 {
             self.backend.host.sleep(GATHERING * attempt.min(1)).await;
@@ -206,7 +206,7 @@ impl Store {
         ))
     }
 
-    /// Visits the predictions of a model that this replica has, from the page at `place` back, until `visit` has seen enough.
+    /// Visits a model's predictions on this replica, backwards from the page at `place`, until `visit` breaks.
     pub async fn search(
         &self,
         name: &str,

@@ -1,11 +1,12 @@
 //! Serves machine-learning models.
 //!
-//! - [`Models`] is a service of tables, in a Raft group of its own: files, versions, routes, and the log of predictions.
-//! - A [`Server`] on each node keeps the routed versions in memory, and answers without asking other nodes. Each version has a
-//!   queue of its own, so a batch never mixes versions.
-//! - [`api`] has the operations of the repository, and the Open Inference Protocol beside them.
+//! - [`Models`] is a table service in its own Raft group. It stores files, versions, routes and the prediction log.
+//! - A [`Server`] on each node keeps the routed versions in memory, and serves requests without contacting other nodes.
+//!   Each version has its own queue, so a batch never mixes versions.
+//! - [`api`] has the model repository operations and the Open Inference Protocol.
 //!
-//! A version never changes, and its number is never given again. So a model's name and a number say what has computed a reply.
+//! Versions are immutable and their numbers are never reused, so a model name and a version number identify what
+//! computed a response.
 
 mod admit;
 pub mod api;

@@ -5,7 +5,7 @@ use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
 use holdfast_host::BoxFuture;
 use std::time::Duration;
 
-/// The longest time that a stopping node takes to store its last predictions.
+/// The timeout for the final flush of predictions at shutdown.
 const LAST_FLUSH: Duration = Duration::from_secs(2);
 
 impl Lifecycle for Server {

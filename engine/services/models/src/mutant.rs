@@ -1,26 +1,26 @@
-/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+/// A planted bug for testing the simulator. Has an effect only if debug assertions are enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// N1: the rows of a batch go back to its requests in the order of arrival, though priorities have changed the order.
+    /// N1: a batch's output rows are distributed to its requests in arrival order, although priorities reordered them.
     ScatteredByArrival,
-    /// N2: the request that no longer fits into a batch is taken from the queue all the same.
+    /// N2: a request that does not fit in a batch is still removed from the queue.
     OverflowLost,
-    /// N3: a request that the model refuses makes its whole batch fail.
+    /// N3: a request that the model rejects fails its whole batch.
     BatchFailsTogether,
-    /// N4: a reply names the version that is live when it is sent, not the one that has computed it.
+    /// N4: a response reports the version that is live when it is sent, not the one that computed it.
     NamedAfterwards,
-    /// N5: chance decides who gets the canary, also for a request that names its unit.
+    /// N5: canary routing is random, even for a request that specifies its unit.
     CanaryByChance,
-    /// N6: a rollback leaves the canary its traffic.
+    /// N6: the canary keeps its traffic after a rollback.
     CanaryKept,
     /// N7: a version is published before its file is stored.
     PublishedFirst,
-    /// N8: the number of a deleted version is given again.
+    /// N8: the number of a deleted version is reused.
     NumberReused,
-    /// N9: a node answers a client that has seen a newer revision from an older one.
+    /// N9: a node serves an older revision to a client that has seen a newer one.
     RevisionIgnored,
-    /// N10: a page of the log is stored again when its proposal is repeated.
+    /// N10: a log page is stored twice when its proposal is retried.
     PageStoredTwice,
-    /// N11: routes whose versions were slow to load replace newer ones.
+    /// N11: routes whose versions loaded slowly overwrite newer routes.
     OlderRoutesInstalled,
 }

@@ -1,39 +1,39 @@
-//! The requests that wait for one version, and how they are joined into batches. It has no clock and no task.
+//! The request queue of one version, and its batching policy. It owns no clock or task.
 
 use crate::{Mutant, Tuning};
 use holdfast_host::Moment;
 use holdfast_planted::planted;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The most bytes of inputs that wait for one version.
+/// The maximum total size of one version's queued inputs, in bytes.
 const MAX_BYTES: usize = 256 << 20;
 
 /// A request in the queue.
 pub(crate) struct Waiting<T> {
     pub item: T,
-    /// The lowest goes first.
+    /// The priority; lower values run first.
     pub priority: u64,
     pub rows: usize,
     pub bytes: usize,
-    /// The shapes of its rows. Requests with the same can be joined; one without runs alone.
+    /// The row shapes. Requests with equal shapes can be batched; a request with `None` runs alone.
     pub kind: Option<Vec<usize>>,
     pub arrived: Moment,
-    /// It does not run from then on.
+    /// The time from which the request is dropped instead of run.
     pub deadline: Moment,
 }
 
-/// What to do next.
+/// The next action for a worker.
 pub(crate) enum Step<T> {
-    /// Run these together.
+    /// Run these requests as one batch.
     Run(Vec<Waiting<T>>),
-    /// Wait for more requests, until then at most.
+    /// Wait for more requests, until this time at the latest.
     Wait(Moment),
-    /// Nothing waits.
+    /// The queue is empty.
     Rest,
 }
 
 pub(crate) struct Queue<T> {
-    /// By priority, then by arrival.
+    /// The queued requests, ordered by priority and then by arrival.
     waiting: BTreeMap<(u64, u64), Waiting<T>>,
     arrivals: u64,
     bytes: usize,
@@ -54,7 +54,7 @@ impl<T> Queue<T> {
         self.waiting.len()
     }
 
-    /// Adds a request. Returns those for which there is no room: the least urgent ones, and of them the newest.
+    /// Adds a request. Returns the requests shed on overflow: the lowest-priority ones, newest first.
     pub fn push(
         &mut self,
         one: Waiting<T>,
@@ -90,7 +90,7 @@ impl<T> Queue<T> {
         one
     }
 
-    /// Takes the most urgent batch that is full or has waited long enough. Drops requests that are too late or no longer wanted.
+    /// Takes the highest-priority batch that is full or has waited long enough. Drops expired and cancelled requests.
     pub fn next(
         &mut self,
         now: Moment,
@@ -104,7 +104,7 @@ impl<T> Queue<T> {
                 dead.push(*key);
                 continue;
             }
-            // A request waits for others for at most half of the time that it has.
+            // A request waits for its batch to fill for at most half of its timeout.
             let due = one
                 .arrived
                 .saturating_add(delay.min(one.deadline.since(one.arrived) / 2));
@@ -149,7 +149,7 @@ impl<T> Queue<T> {
     }
 }
 
-/// The requests of one kind that would run together now.
+/// A batch being assembled from requests with the same row shapes.
 struct Forming<'a> {
     kind: Option<&'a [usize]>,
     keys: Vec<(u64, u64)>,

@@ -1,4 +1,4 @@
-//! Models and their versions, as the tables keep them and clients see them.
+//! Model and version records, as stored in the tables and returned to clients.
 
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_tables::{Reader, Row, SqlError, params};
@@ -7,9 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Units are placed in so many buckets, which is a hundredth of a percent each.
+/// The number of buckets that units are hashed into. Each is 0.01 % of the traffic.
 pub(crate) const BUCKETS: u32 = 10_000;
-/// The words that stand for a version by its role.
+/// The reserved names that refer to a version by role.
 const ROLES: [&str; 4] = ["live", "canary", "shadow", "latest"];
 
 /// A model: its versions and the routing of requests to them.
@@ -83,18 +83,18 @@ impl Default for Tuning {
     }
 }
 
-/// What a new version does at first.
+/// The initial role of a new version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// It answers the requests that name no version.
+    /// Serves requests that do not specify a version.
     #[default]
     Live,
-    /// It answers a share of them.
+    /// Serves a percentage of those requests.
     Canary,
-    /// It runs a share of them beside the live one.
+    /// Runs alongside the live version on a percentage of those requests.
     Shadow,
-    /// It answers only requests that name it.
+    /// Serves only requests that specify this version.
     None,
 }
 
@@ -153,7 +153,7 @@ pub struct Changed {
     pub notes: Vec<String>,
 }
 
-/// Tells whether a bucket belongs to a share. A share that grows keeps its buckets.
+/// Returns whether a bucket is within a percentage. Raising the percentage keeps the buckets already included.
 pub(crate) fn is_within(bucket: u32, percent: f64) -> bool {
     f64::from(bucket) < (percent * f64::from(BUCKETS / 100)).round()
 }
@@ -175,7 +175,7 @@ pub(crate) fn check_name(what: &str, name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Checks that an alias cannot be taken for a number or a role.
+/// Checks that an alias cannot be mistaken for a version number or a role.
 pub(crate) fn check_alias(alias: &str) -> Result<(), Problem> {
     check_name("an alias", alias)?;
     match number(alias).is_some() || ROLES.contains(&alias) {
@@ -196,7 +196,7 @@ fn json<T: DeserializeOwned>(row: &Row<'_>) -> Result<T, SqlError> {
 }
 
 impl Model {
-    /// Reads a model, also a deleted one.
+    /// Reads a model, even if it is deleted.
     pub(crate) fn find(reader: Reader<'_>, name: &str) -> Result<Option<Model>, SqlError> {
         reader.first("SELECT record FROM models WHERE name = ?1", [name], json)
     }
@@ -207,7 +207,7 @@ impl Model {
         reader.all(sql, [revision as i64], json)
     }
 
-    /// Reads models in the order of their names.
+    /// Reads models in name order.
     pub(crate) fn after(
         reader: Reader<'_>,
         name: &str,
@@ -224,20 +224,21 @@ impl Model {
         self.versions.is_empty()
     }
 
-    /// The versions that have a role or an alias.
+    /// Returns the versions that have a role or an alias.
     pub(crate) fn routed(&self) -> BTreeSet<u64> {
         let shares = [self.canary, self.shadow].into_iter().flatten();
         let named = self.aliases.values().copied().chain(self.live);
         named.chain(shares.map(|share| share.version)).collect()
     }
 
-    /// Returns the version that a rollback would make live. With a canary, it only ends that.
+    /// Returns the version that a rollback would make live. Returns `None` if there is a canary, which a rollback only
+    /// ends.
     pub(crate) fn rollback_target(&self) -> Option<u64> {
         let mut earlier = self.earlier.iter().rev().copied();
         earlier.find(|version| self.canary.is_none() && Some(*version) != self.live)
     }
 
-    /// The roles and aliases of a version, for people.
+    /// Returns the roles and aliases of a version, for display.
     pub fn roles(&self, version: u64) -> Vec<String> {
         let mut roles = Vec::from_iter((self.live == Some(version)).then(|| "live".to_owned()));
         for (role, share) in [("canary", self.canary), ("shadow", self.shadow)] {
@@ -249,7 +250,7 @@ impl Model {
         roles
     }
 
-    /// Finds a version by its number, its role or an alias. The empty text stands for the live one.
+    /// Resolves a version by number, role or alias. The empty string means the live version.
     pub fn resolve(&self, version: &str) -> Result<u64, String> {
         let found = match version {
             "" | "live" => self.live,
@@ -280,13 +281,13 @@ impl Version {
         reader.first(sql, params![name, number as i64], json)
     }
 
-    /// Reads the versions of a model, the newest first.
+    /// Reads the versions of a model, newest first.
     pub(crate) fn all(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
         let sql = "SELECT record FROM model_versions WHERE name = ?1 ORDER BY number DESC";
         reader.all(sql, [name], json)
     }
 
-    /// Says why the clients of this version could not use `next`.
+    /// Returns the reason why `next` is incompatible with clients of this version, if it is.
     pub(crate) fn break_by(&self, next: &Version) -> Option<String> {
         let (old, new) = (&self.signature, &next.signature);
         let list = |specs: &[Spec]| Vec::from_iter(specs.iter().map(Spec::to_string)).join(", ");

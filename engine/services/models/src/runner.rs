@@ -15,9 +15,11 @@ use std::{
 };
 use tokio::sync::{Notify, oneshot};
 
-/// A run that is expected to take fewer nanoseconds than this is done by its request's task: a queue would cost more.
+/// A run estimated at fewer nanoseconds than this executes inline in the request's task, because queueing would cost
+/// more.
 const SHORT_RUN: u64 = 40_000;
-/// That holds only for rows that take fewer than this. Dearer ones gain more from a batch, which reads the weights once.
+/// The per-row cost limit for inline runs, in nanoseconds. Costlier rows gain more from a batch, which reads the
+/// weights once.
 const CHEAP_ROW: u64 = 5_000;
 
 type Outputs = Result<Vec<Tensor>, Problem>;
@@ -35,9 +37,9 @@ pub(crate) struct Runner {
 
 struct State {
     queue: Queue<Job>,
-    /// The tasks that take batches from the queue. They end when it is empty.
+    /// The number of tasks that take batches from the queue. They exit when it is empty.
     workers: usize,
-    /// That of the latest request.
+    /// The settings passed with the most recent request.
     tuning: Tuning,
 }
 
@@ -46,27 +48,27 @@ struct Job {
     reply: oneshot::Sender<Outputs>,
 }
 
-/// How urgent a request is.
+/// The priority and timeout of a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Urgency {
-    /// The lowest goes first.
+    /// The priority; lower values run first.
     pub priority: u64,
     pub timeout: Duration,
 }
 
-/// Runs a model. A panic of its library fails this run, not the node.
+/// Runs a model. A panic in its library fails only this run, not the node.
 pub(crate) fn run(model: &dyn Model, inputs: &[Tensor]) -> Result<Vec<Tensor>, String> {
     contained(|| model.run(inputs))?.map_err(|failed| failed.0)
 }
 
-/// The number of rows, if all tensors have the same.
+/// Returns the row count, if it is the same for all tensors.
 pub(crate) fn rows_of(tensors: &[Tensor]) -> Option<usize> {
     let rows = *tensors.first()?.shape().first()?;
     let is_same = |tensor: &Tensor| tensor.shape().first() == Some(&rows);
     tensors.iter().all(is_same).then_some(rows)
 }
 
-/// Joins the tensors of several requests.
+/// Concatenates the tensors of several requests.
 pub(crate) fn join<'a>(
     requests: impl Iterator<Item = &'a [Tensor]> + Clone,
 ) -> Option<Vec<Tensor>> {
@@ -104,12 +106,12 @@ impl Runner {
         }
     }
 
-    /// The number of requests that wait.
+    /// Returns the number of queued requests.
     pub fn waiting(&self) -> usize {
         lock(&self.state).queue.len()
     }
 
-    /// Computes the outputs for inputs that the signature has arranged.
+    /// Computes the outputs for inputs that are validated and in signature order.
     pub async fn predict(
         self: &Arc<Self>,
         inputs: &Arc<Vec<Tensor>>,
@@ -141,7 +143,7 @@ impl Runner {
         self.enqueue(waiting, tuning);
         match self.host.timeout(urgency.timeout, outputs).await {
             Ok(Ok(outputs)) => outputs,
-            // The queue drops requests whose time is over.
+            // The queue drops expired requests.
             Ok(Err(_)) | Err(_) => Err(Problem::new(
                 ProblemKind::ReadTimeout,
                 format!(
@@ -157,7 +159,7 @@ impl Runner {
             &self.version.signature.inputs,
             inputs.iter().map(Tensor::rows).max(),
         );
-        // The model's estimate holds only for rows of a known size.
+        // The model's cost estimate is valid only for rows of a known size.
         let mut sizes = specs.iter().map(|spec| spec.shape.as_ref());
         let is_known = sizes
             .all(|shape| shape.is_some_and(|shape| shape.iter().skip(1).all(|size| *size > 0)));
@@ -191,7 +193,7 @@ impl Runner {
         }
     }
 
-    /// Takes the next step. A worker that is told to rest is no longer counted.
+    /// Returns a worker's next step. A worker that gets `Step::Rest` is removed from the count.
     fn step(&self) -> Step<Job> {
         let state = &mut *lock(&self.state);
         let step = match state.workers > state.tuning.instances {
@@ -213,7 +215,7 @@ impl Runner {
                 }
                 Step::Run(_) => {
                     let own = self.clone();
-                    // The thread goes on while batches are ready, so the model's weights stay in its cache.
+                    // Stay on this thread while batches are ready, so that the model's weights stay in the CPU cache.
                     let run = self.host.blocking(move |_| {
                         while let Step::Run(batch) = step {
                             own.run_batch(batch);
@@ -261,7 +263,7 @@ impl Runner {
                     .into_iter()
                     .for_each(|one| drop(one.item.reply.send(Err(problem.clone()))));
             }
-            // One request must not make the others fail.
+            // Run the requests individually, so that one cannot fail the others.
             _ => {
                 for Waiting { item, .. } in batch {
                     let _ = item.reply.send(self.run_counted(&item.inputs));

@@ -1,4 +1,4 @@
-//! What a node does for models: predictions, changes, and the tasks behind them.
+//! A node's model server: predictions, changes and background tasks.
 
 use crate::{
     Changed, Model, ModelsSection, Mutant, Share, Version,
@@ -30,19 +30,19 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The priority of a request that names none.
+/// The default request priority.
 pub(crate) const PRIORITY: u64 = 5;
 const MAX_ID_BYTES: usize = 256;
-/// Bounds the other dimensions of an empty input, which cost its sender nothing.
+/// The limit on the other dimensions of an empty input, which the request size does not bound.
 const MAX_EMPTY_SIZE: usize = 1 << 20;
 
-/// The parameters of a request that have an effect.
+/// The supported request parameters.
 const PARAMETERS: [&str; 5] = ["unit", "min_revision", "priority", "timeout", "log"];
 
-/// Returns true for a parameter that cannot change a result.
+/// Returns whether a parameter cannot affect the result.
 fn is_without_effect(name: &str, value: &Parameter) -> bool {
     match name {
-        // Each request gets exactly one response, and `headers` are MLServer's copy of the transport's.
+        // Each request gets exactly one response, and `headers` is MLServer's copy of the transport headers.
         "triton_enable_empty_final_response" | "headers" => true,
         // These values mean that the request belongs to no sequence.
         "sequence_id" => value.as_u64() == Some(0) || value.as_str() == Some(""),
@@ -51,19 +51,19 @@ fn is_without_effect(name: &str, value: &Parameter) -> bool {
     }
 }
 
-/// What a node brings to its [`Server`].
+/// The settings for a [`Server`].
 pub struct Settings {
-    /// Its configuration.
+    /// The `[models]` configuration.
     pub section: ModelsSection,
-    /// The runtimes for the files that our own cannot run, in the order in which they are tried.
+    /// The fallback runtimes for files that the exact runtime cannot run, in the order in which they are tried.
     pub runtimes: Vec<Arc<dyn Runtime>>,
-    /// Our own runtime.
+    /// The exact runtime.
     pub exact: Exact,
-    /// A planted bug.
+    /// The planted bug to enable, if any.
     pub mutant: Option<Mutant>,
 }
 
-/// Serves the models at one node.
+/// The model server of one node.
 pub struct Server {
     pub(crate) host: Host,
     pub(crate) section: ModelsSection,
@@ -74,7 +74,7 @@ pub struct Server {
 
 /// The parameters of a request.
 struct RequestOptions {
-    /// Decides between the live version and the canary. Without one, chance does.
+    /// The key for routing between the live version and the canary. Without one, routing is random.
     unit: Option<String>,
     min_revision: u64,
     urgency: Urgency,
@@ -86,7 +86,7 @@ impl RequestOptions {
         let wrong = |name: &str, what: &str| {
             Problem::bad_request(format!("parameter `{name}` must be {what}"))
         };
-        // As in Triton, 0 stands for the default.
+        // As in Triton, 0 means the default.
         let number = |name: &str| match request.parameter(name).map(Parameter::as_u64) {
             Some(None) => Err(wrong(name, "a non-negative integer")),
             number => Ok(number.flatten().filter(|number| *number > 0)),
@@ -131,7 +131,7 @@ fn mismatch(error: impl ToString) -> Problem {
     Problem::bad_request(error.to_string())
 }
 
-/// Picks the outputs that a request asks for.
+/// Selects the requested outputs.
 fn chosen(
     signature: &Signature,
     outputs: Vec<Tensor>,
@@ -168,7 +168,7 @@ fn chosen(
     wanted.iter().map(one).collect()
 }
 
-/// Finds the version that a client names, in a model that answers requests.
+/// Resolves the version that a client specified. Fails if the model is unloaded.
 pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
     if model.is_unloaded {
         let name = &model.name;
@@ -181,7 +181,7 @@ pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
 }
 
 impl Server {
-    /// Makes the server of a node. It has models once [`run`](Server::run) is given the replica.
+    /// Creates a node's server. It serves no models until [`run`](Server::run) is called with the replica.
     pub fn new(group: LateGroup, backend: Arc<Backend>, settings: Settings) -> Arc<Server> {
         let Settings {
             section,
@@ -224,7 +224,8 @@ impl Server {
         &self.cache.store
     }
 
-    /// Follows the tables, whose last index `changed` tells, keeps the log, and looks for drift, until the replica stops.
+    /// Follows the tables, flushes the prediction log and monitors drift until the replica stops. `changed` carries the
+    /// tables' last index.
     pub fn run(&self, changed: watch::Receiver<u64>) -> holdfast_host::BoxFuture<'_, ()> {
         Box::pin(async {
             let tasks = both(self.journal.keep(self.store()), self.look_for_drift());
@@ -232,7 +233,7 @@ impl Server {
         })
     }
 
-    /// Stores the predictions that wait for the log, if that is done within `timeout`.
+    /// Flushes the buffered predictions, giving up after `timeout`.
     pub fn flush(&self, timeout: Duration) -> holdfast_host::BoxFuture<'_, ()> {
         Box::pin(async move {
             drop(
@@ -243,12 +244,12 @@ impl Server {
         })
     }
 
-    /// Says why models are not served here as the cluster wants.
+    /// Returns the errors that keep this node from serving the cluster's current model revisions.
     pub fn warnings(&self) -> Vec<String> {
         self.cache.warnings()
     }
 
-    /// Changes a model, and returns when this node serves the change. Also tells whether it had been made before.
+    /// Changes a model, and returns once this node serves the change. Also returns whether the request was a replay.
     pub(crate) async fn change(
         &self,
         caller: Option<Caller>,
@@ -277,7 +278,8 @@ impl Server {
             });
     }
 
-    /// Returns the inputs of a version's sample. A damaged sample must not keep a new version out, so it counts as none.
+    /// Returns the inputs of a version's sample. A corrupt sample counts as absent, so that it cannot block a new
+    /// version.
     pub(crate) async fn sample_inputs(
         &self,
         version: &Version,
@@ -297,7 +299,7 @@ impl Server {
         Ok(Some(Heritage { version, sample }))
     }
 
-    /// Checks a file, and tries it unless its checks have run it.
+    /// Validates a file, and gives it a trial run unless validation has already run it.
     async fn admit(&self, name: &str, upload: Upload, place: Placing) -> Result<Admitted, Problem> {
         let heritage = self.heritage(name).await?;
         let live = heritage.as_ref().map(|heritage| heritage.version.number);
@@ -324,7 +326,8 @@ impl Server {
         Ok(admitted)
     }
 
-    /// Checks a file, stores it, and publishes it as a version. It gets `number` if no version has had that or a higher one.
+    /// Validates and stores a file, and publishes it as a version. The version gets `number` if that exceeds every
+    /// number used so far.
     pub(crate) async fn add(
         &self,
         caller: Caller,
@@ -373,7 +376,8 @@ impl Server {
         lock(&self.chance).next_u32() % BUCKETS
     }
 
-    /// Returns the version of the canary (0) or the shadow (1), if the request belongs to its share and this node can run it.
+    /// Returns the canary (role 0) or shadow (role 1) version, if the request falls within its percentage and this node
+    /// can run it.
     fn share(&self, served: &Served, role: usize, options: &RequestOptions) -> Option<u64> {
         let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
         let bucket = match &options.unit {
@@ -385,7 +389,7 @@ impl Server {
         (is_within(bucket, percent) && !served.faults.contains_key(&version)).then_some(version)
     }
 
-    /// Refuses a request that could not be read, and counts it for the version that it was meant for.
+    /// Rejects a malformed request, and counts it against the version that it targeted.
     pub(crate) fn unread(&self, name: &str, version: &str, malformed: Malformed) -> Problem {
         let served = self.cache.served(name);
         if let Some(runner) = served
@@ -397,7 +401,7 @@ impl Server {
         mismatch(malformed)
     }
 
-    /// Answers a request. An empty `version` leaves the choice to the model's routes.
+    /// Handles an inference request. If `version` is empty, the model's routes select the version.
     pub(crate) async fn infer(
         self: &Arc<Self>,
         name: &str,
@@ -549,7 +553,7 @@ impl Server {
         id
     }
 
-    /// Runs the shadow, after all requests of clients that wait for that version.
+    /// Runs the shadow, at a lower priority than all client requests queued for that version.
     async fn shadow(self: Arc<Self>, copy: Shadowed) {
         let Ok(runner) = self.cache.runner(&copy.served, copy.number).await else {
             return;
@@ -592,12 +596,12 @@ impl Server {
     }
 }
 
-/// A request that was answered, for the shadow.
+/// A copy of a served request, for the shadow.
 struct Shadowed {
     served: Arc<Served>,
     /// The shadow's version.
     number: u64,
-    /// The version that has answered.
+    /// The version that served the request.
     first: Arc<Runner>,
     request: String,
     inputs: Arc<Vec<Tensor>>,

@@ -1,4 +1,4 @@
-//! The way from a node to the tables and blobs.
+//! A node's access to the model tables and blobs.
 
 use crate::{
     Blob, Changed, Model, Models, Version,
@@ -11,7 +11,7 @@ use holdfast_tables::{Caller, Reader, SqlError, params};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
-/// Reaches the group from any node.
+/// A handle to the Raft group, usable from any node.
 pub(crate) struct Store {
     pub group: LateGroup,
     pub backend: Arc<Backend>,
@@ -28,7 +28,7 @@ impl Blob {
 }
 
 impl Store {
-    /// Reads the tables. Before the first model there are none, and the answer is the default one.
+    /// Reads the tables. Until the first model is added they do not exist, and the default value is returned.
     pub async fn read<T: Default + Send + 'static>(
         &self,
         consistency: Consistency,
@@ -39,7 +39,7 @@ impl Store {
             .await
     }
 
-    /// Reads a model as the cluster has it now, also a deleted one.
+    /// Reads a model linearizably, even if it is deleted.
     pub async fn model(&self, name: &str) -> Result<Model, Problem> {
         let own = name.to_owned();
         let read = self.read(Consistency::Linearizable, move |reader| {
@@ -48,7 +48,7 @@ impl Store {
         read.await?.ok_or_else(|| no_model(name))
     }
 
-    /// Reads a version that this replica has heard of.
+    /// Reads a version from the local replica.
     pub async fn version(&self, name: &str, number: u64) -> Result<Version, Problem> {
         let own = name.to_owned();
         let read = self.read(Consistency::Stale, move |reader| {
@@ -68,14 +68,15 @@ impl Store {
         Ok(proposed.await?.outcome.map(drop)?)
     }
 
-    /// Replicates an order. Also tells whether an earlier request with the same key had carried it out.
+    /// Replicates an order. Also returns whether an earlier request with the same idempotency key had already applied
+    /// it.
     pub async fn order(
         &self,
         caller: Option<Caller>,
         name: &str,
         order: &Order,
     ) -> Result<(Changed, bool), Problem> {
-        // An order for a model that cannot exist must not found the group.
+        // An order for a model that cannot exist yet must not bootstrap the group.
         if !matches!(order, Order::Publish { .. }) && !self.group.founder.is_founded().await? {
             return Err(no_model(name));
         }
@@ -103,7 +104,7 @@ impl Store {
         Ok((changed, proposed.replayed))
     }
 
-    /// Stores a blob. Parts that are there are written again, which mends a replica's damaged copy.
+    /// Stores a blob. Existing parts are rewritten, which repairs a replica's corrupt copy.
     pub async fn put(&self, blob: &Blob, bytes: &Bytes) -> Result<(), Problem> {
         for start in (0..bytes.len()).step_by(self.part_bytes) {
             let part = Command::Part {
@@ -116,7 +117,7 @@ impl Store {
         Ok(())
     }
 
-    /// Reads a blob from this replica, and checks its hash. Returns `None` if it is damaged.
+    /// Reads a blob from this replica, and verifies its hash. Returns `None` if it is corrupt.
     pub async fn get(&self, blob: &Blob) -> Result<Option<Vec<u8>>, Problem> {
         let mut all = Vec::with_capacity(blob.bytes as usize);
         let absent = || {

@@ -1,4 +1,4 @@
-//! What a node counts for each version since its start.
+//! Per-version counters since the node started.
 
 use crate::{Server, lock};
 use holdfast_api::{

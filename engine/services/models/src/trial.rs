@@ -1,7 +1,7 @@
-//! The trial run that a version passes before it gets traffic.
+//! The trial run that a version must pass before it receives traffic.
 //!
-//! A runtime may load a file and still fail on every request. But a sound model may also reject made-up inputs, so their failure
-//! counts only if the version to be replaced runs them, or if the inputs cannot be the cause.
+//! A runtime may load a file and still fail on every request. But a correct model may also reject synthetic inputs, so
+//! a failure on them counts only if the version being replaced accepts them, or if the inputs cannot be the cause.
 
 use crate::{
     Role, Server, Version,
@@ -12,14 +12,14 @@ use holdfast_api::{Problem, ProblemKind};
 use holdfast_tensor::{Data, DataType, Model, Spec, Tensor, bf16_from_f32, f16_from_f32};
 use std::{ops::ControlFlow, sync::Arc};
 
-/// The sizes that made-up inputs try for the open dimensions of a row.
+/// The sizes that synthetic inputs try for the dynamic dimensions of a row.
 const OPEN_SIZES: [usize; 3] = [4, 64, 224];
-/// The most elements of a made-up input.
+/// The maximum number of elements in a synthetic input.
 const MAX_MADE_UP: usize = 4 << 20;
 /// The number of logged requests that a trial uses.
 const LOGGED_REQUESTS: usize = 8;
 
-/// The version whose traffic is at stake, with real inputs of it.
+/// The version that currently serves the traffic, with real inputs for it.
 pub(crate) struct Baseline {
     runner: Arc<Runner>,
     inputs: Vec<Vec<Tensor>>,
@@ -35,7 +35,7 @@ pub(crate) enum Verdict {
 }
 
 impl Verdict {
-    /// Fails if the version must not get traffic.
+    /// Fails if the version must not receive traffic.
     pub fn check(&self) -> Result<(), Problem> {
         let Verdict::Failed(error) = self else {
             return Ok(());
@@ -58,20 +58,20 @@ impl Verdict {
 }
 
 impl Placing {
-    /// Returns true if clients get the version's responses without naming it.
+    /// Returns whether the version serves requests that do not specify it.
     pub fn gives_traffic(&self) -> bool {
         self.role == Role::Live || (self.role == Role::Canary && self.percent > 0.0)
     }
 }
 
 impl Version {
-    /// Returns true if its record shows that it ran when it was added.
+    /// Returns whether the record shows that the version ran successfully when it was added.
     pub(crate) fn has_run(&self) -> bool {
         self.is_batched || self.sample.is_some()
     }
 }
 
-/// Runs a model on made-up inputs, and on those that the baseline runs.
+/// Runs a model on synthetic inputs, and on the inputs that the baseline accepts.
 pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Baseline>) -> Verdict {
     let mut error = "synthetic inputs would be too large".to_owned();
     let mut has_failed = false;
@@ -85,7 +85,8 @@ pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Base
     if let Some(verdict) = baseline.and_then(|baseline| baseline.compare(model)) {
         return verdict;
     }
-    // The exact runtime rejects what it lacks when it loads a file, and its encoders reject unknown categories when they run.
+    // The exact runtime rejects unsupported features at load time, and its encoders reject unknown categories at run
+    // time.
     if has_failed && !version.is_exact && model.signature().inputs.iter().all(is_plain_data) {
         Verdict::Failed(error)
     } else {
@@ -93,7 +94,8 @@ pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Base
     }
 }
 
-/// Returns true for rows of floats with a fixed shape. Other inputs may be indexes, sizes or categories, or need a certain size.
+/// Returns whether an input has fixed-shape rows of floats. Other inputs may be indexes, sizes or categories, or
+/// require a specific size.
 fn is_plain_data(spec: &Spec) -> bool {
     let is_float = matches!(
         spec.datatype,
@@ -104,7 +106,8 @@ fn is_plain_data(spec: &Spec) -> bool {
 }
 
 impl Baseline {
-    /// Runs a model on the inputs that this version runs. Returns `None` if its signature accepts none of them.
+    /// Runs a model on the inputs that the baseline accepts. Returns `None` if none of them matches the model's
+    /// signature.
     fn compare(&self, model: &dyn Model) -> Option<Verdict> {
         let Runner {
             version,
@@ -138,7 +141,7 @@ impl Baseline {
 }
 
 impl Server {
-    /// Reads a model as the cluster has it now, if it exists.
+    /// Reads a model linearizably, if it exists.
     pub(crate) async fn find_model(&self, name: &str) -> Result<Option<crate::Model>, Problem> {
         match self.store().model(name).await {
             Err(problem) if problem.kind == ProblemKind::NotFound => Ok(None),
@@ -173,7 +176,8 @@ impl Server {
         Ok(Some(Baseline { runner, inputs }))
     }
 
-    /// Tries the stored version to which an order would move traffic. Invalid orders are left to the state machine.
+    /// Trial-runs the stored version to which an order would move traffic. Invalid orders are left to the state machine
+    /// to reject.
     pub(crate) async fn check_order(&self, name: &str, order: &Order) -> Result<(), Problem> {
         let (version, alias) = match order {
             Order::Place { version, place } if place.gives_traffic() => (Some(version), None),
@@ -202,7 +206,7 @@ impl Server {
             return Ok(());
         }
 
-        // A node that cannot load a version keeps its routes by itself.
+        // No trial is needed here: a node that cannot load a version keeps its current routes.
         let Some(runner) = self.cache.try_load(name, target).await? else {
             return Ok(());
         };
@@ -214,7 +218,7 @@ impl Server {
     }
 }
 
-/// Returns inputs and their first row alone, since some models take one row at a time.
+/// Yields the inputs, then their first row alone, since some models take only one row at a time.
 fn with_first_row(
     model: &dyn Model,
     inputs: Vec<Tensor>,
@@ -232,7 +236,7 @@ fn made_up_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
         .filter_map(move |open| specs.iter().map(|spec| made_up(spec, open)).collect())
 }
 
-/// Runs a model with made-up inputs, and returns those that it takes.
+/// Runs a model on synthetic inputs, and returns the first set that it accepts.
 pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
     let mut failure = "the inputs would be too large".to_owned();
     for inputs in made_up_inputs(model) {
@@ -244,7 +248,7 @@ pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
     Err(failure)
 }
 
-/// Makes up two different rows. Whole numbers are 0 or 1, since they may be indexes or masks.
+/// Generates two different synthetic rows. Integers are 0 or 1, since they may be indexes or masks.
 fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
     let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
     let shape = Vec::from_iter(

@@ -1,4 +1,4 @@
-//! What the log tells: single predictions, their repetition and explanation, drift, and how a shadow compares.
+//! Queries on the prediction log: lookups, reruns, explanations, drift and shadow comparison.
 
 use crate::{
     Server, Version,
@@ -25,14 +25,14 @@ use std::{
     time::Duration,
 };
 
-/// The newest rows that a look at drift takes, unless it is told otherwise, and the most bytes of them.
+/// The default number of recent rows in a drift check. The next constant limits their size in bytes.
 pub(crate) const ROWS: usize = 2_000;
 const MAX_BYTES: usize = 64 << 20;
-/// The time between two looks for the metrics.
+/// The interval between the drift checks that update the metrics.
 const LOOK: Duration = Duration::from_secs(60);
-/// The time that a read waits for the predictions that this node still gathers.
+/// The timeout for flushing this node's buffered predictions before a read.
 const FLUSH: Duration = Duration::from_secs(2);
-/// An explanation runs as many rows as take about so many nanoseconds, within the bounds beside it.
+/// The budget of an explanation: the target time in nanoseconds, and the minimum and maximum number of rows.
 const EXPLAINING: (u64, usize, usize) = (2_000_000_000, 4_000, 200_000);
 
 /// A prediction in the log.
@@ -100,7 +100,7 @@ pub struct Shadowing {
     pub outputs: Vec<OutputAgreement>,
 }
 
-/// Which predictions a list has.
+/// A filter for listing predictions.
 #[derive(Default)]
 pub(crate) struct Filter {
     pub version: Option<String>,
@@ -113,7 +113,7 @@ fn not_now(detail: String) -> Problem {
     Problem::new(ProblemKind::WrongStatus, detail)
 }
 
-/// Writes tensors with the names of their specs; with numbers if their version was deleted.
+/// Converts tensors to JSON, named after their specs, or by index if their version was deleted.
 fn shown(specs: &[Spec], tensors: &[Tensor]) -> Vec<Value> {
     let name = |at: usize| {
         specs
@@ -127,7 +127,7 @@ fn shown(specs: &[Spec], tensors: &[Tensor]) -> Vec<Value> {
         .collect()
 }
 
-/// Compares the outputs of two versions that have the same name.
+/// Compares the outputs of two versions, matching them by name.
 fn compared(
     first: (&Signature, &[Tensor]),
     second: (&Signature, &[Tensor]),
@@ -148,7 +148,7 @@ fn compared(
     holdfast_insight::agreement(&both, &firsts, &seconds)
 }
 
-/// The inputs of the rows whose outputs are all finite; all inputs if there are none.
+/// Returns the inputs of the rows whose outputs are all finite, or all inputs if there are no such rows.
 fn complete(rows: &Rows) -> Vec<Tensor> {
     let is_finite = |output: &Tensor, row: usize| {
         let mut places = row * output.row_len()..(row + 1) * output.row_len();
@@ -162,7 +162,7 @@ fn complete(rows: &Rows) -> Vec<Tensor> {
     join(kept.iter().map(Vec::as_slice)).unwrap_or_else(|| rows.inputs.clone())
 }
 
-/// Gathers pairs of tensor lists whose rows have the shapes of the first pair.
+/// A collector of tensor list pairs whose row shapes match those of the first pair.
 #[derive(Default)]
 struct Gathering {
     pairs: Vec<[Vec<Tensor>; 2]>,
@@ -202,7 +202,7 @@ impl Gathering {
 }
 
 impl Server {
-    /// Finds a model as the cluster has it now, after this node has stored what it gathers.
+    /// Flushes this node's buffered predictions, then reads the model linearizably.
     async fn current(&self, name: &str) -> Result<Arc<Served>, Problem> {
         self.flush(FLUSH).await;
         self.cache.find(name, |_| false).await
@@ -238,7 +238,7 @@ impl Server {
         Ok(self.view(name, id, entry, &mut BTreeMap::new()).await)
     }
 
-    /// Lists predictions, the newest page first.
+    /// Lists predictions, newest page first.
     pub(crate) async fn predictions(
         &self,
         name: &str,
@@ -289,7 +289,7 @@ impl Server {
             .await
     }
 
-    /// Makes a prediction again, with its own version or another.
+    /// Reruns a prediction with its original version or another one.
     pub(crate) async fn repeat(
         &self,
         name: &str,
@@ -356,7 +356,7 @@ impl Server {
         }))
     }
 
-    /// The newest rows of a version in the log.
+    /// Returns a version's most recent rows in the log.
     async fn observed(
         &self,
         name: &str,
@@ -377,7 +377,8 @@ impl Server {
             .map(|(inputs, outputs)| Rows { inputs, outputs }))
     }
 
-    /// Says how much each feature has added to an output of one row, counted from 1. Also tells whether the sample was the background.
+    /// Computes each feature's contribution to an output of the one-based `row`. Also returns whether the sample was
+    /// the background.
     pub(crate) async fn explain(
         &self,
         name: &str,
@@ -470,7 +471,7 @@ impl Server {
         })
     }
 
-    /// Compares the newest runs of the latest shadow with the answers of the version beside it.
+    /// Compares the latest shadow's most recent outputs with those of the version that served the clients.
     pub(crate) async fn shadowing(&self, name: &str, most: usize) -> Result<Shadowing, Problem> {
         let shadow = self.current(name).await?.model.shadow;
         let (mut gathering, mut versions) = (Gathering::default(), None);
@@ -508,7 +509,8 @@ impl Server {
         })
     }
 
-    /// Measures the drift of the versions that have answered here since the last look. The future never completes.
+    /// Periodically measures the drift of the versions that have served requests on this node since the last check.
+    /// Never completes.
     pub(crate) async fn look_for_drift(&self) {
         let mut seen = BTreeMap::new();
         loop {

@@ -1,4 +1,4 @@
-//! The commands of `engine models` that read files. The others are derived from the operations.
+//! The `engine models` commands that read files. The other commands are generated from the API operations.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 #[cfg(feature = "columns")]
@@ -26,7 +26,7 @@ use std::{
     process::ExitCode,
 };
 
-/// The most bytes of a file that a command reads.
+/// The maximum size of an input file, in bytes.
 const MAX_FILE_BYTES: u64 = 2 << 30;
 
 #[derive(Debug, Subcommand)]
@@ -97,7 +97,7 @@ fn examples(inputs: &[Named], outputs: &[Named]) -> Box<RawValue> {
 }
 
 impl Add {
-    /// Puts the file together with what belongs to it. `known` are the columns of the live version.
+    /// Packages the ONNX file with its golden examples, sample and columns. `known` lists the live version's columns.
     fn package(&self, onnx: &[u8], known: &[String]) -> Result<Package, Failure> {
         let mut package = Package {
             onnx: BASE64.encode(onnx),
@@ -133,7 +133,7 @@ impl Add {
         Ok(package)
     }
 
-    /// Reads the sample from a table, and notes which columns it has used.
+    /// Reads the sample from a tabular file, and stores the columns it used in `columns`.
     #[cfg(feature = "columns")]
     fn table(
         &self,
@@ -163,7 +163,7 @@ impl Add {
         ))
     }
 
-    /// Asks for the columns of the live version, if they can help to read the sample.
+    /// Fetches the live version's columns if a sample is given without `--columns`.
     async fn live_columns(
         &self,
         host: &Host,

@@ -1,4 +1,4 @@
-//! `engine models predict`: runs the rows of a file through one version at a server.
+//! `engine models predict`: runs the rows of a file through one model version on a server.
 
 use bytes::Bytes;
 use clap::Args;
@@ -24,9 +24,9 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-/// Requests of people go before those of a file.
+/// The request priority. Interactive requests take precedence over batch prediction.
 const PRIORITY: i64 = 100;
-/// The longest time that a node may take for one call.
+/// The timeout for one request to a node.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Run each row of a file through one model version exactly once. After a crash, rerun the command to resume
@@ -84,7 +84,7 @@ async fn ask(client: &Client, model: &Served, inputs: Vec<Tensor>) -> Result<Vec
             .map(|length| (HeaderName::from_static(HEADER_LENGTH), length.to_string())),
     );
     let body = client.send(&call).await?.body;
-    // The raw tensors begin where the JSON ends.
+    // The raw tensors start where the JSON ends.
     let mut json = serde_json::Deserializer::from_slice(&body).into_iter::<IgnoredAny>();
     let length = json.next().map(|_| json.byte_offset());
     let reply = read_reply(&body, length).map_err(|why| Failure::Incomplete(why.0))?;
@@ -118,7 +118,7 @@ impl Predict {
             .pinned()
             .map_err(failed)?
             .filter(|(name, _)| *name == self.name && !job.overwrite);
-        // An interrupted run keeps its version, also if the alias or the role has moved on.
+        // A resumed run keeps its version, even if the alias or role now points to another one.
         let is_number = self
             .version
             .as_ref()
@@ -136,7 +136,7 @@ impl Predict {
             .unwrap_or_default();
         job.rows = match (self.rows, version.is_batched, version.is_exact) {
             (Some(rows), ..) => rows as usize,
-            // The rows of such a model may influence each other.
+            // In a model that is not batched, rows may affect each other.
             (None, false, _) => 1,
             (None, true, true) => 4096,
             (None, true, false) => 32,
@@ -187,7 +187,7 @@ features: {features:.400}"
     }
 }
 
-/// Runs the job on another thread, and asks the server for it.
+/// Runs the job on a blocking thread, and sends its inference requests to the server.
 async fn drive(
     host: &Host,
     client: &Client,

@@ -4,9 +4,9 @@ use crate::Malformed;
 use holdfast_tensor::{Data, DataType, Tensor};
 use std::cmp::Ordering;
 
-/// Replaces the last dimension by its `count` best classes, each as the text `score:index` or `score:index:label`.
+/// Replaces the last dimension with its top `count` classes, each as a string `score:index` or `score:index:label`.
 ///
-/// Of equal scores the lower index comes first, and NaN comes last. If there are fewer classes, it returns them all.
+/// Ties go to the lower index, and NaN sorts last. Returns all classes if there are fewer than `count`.
 pub fn classify(tensor: &Tensor, count: usize, labels: &[String]) -> Result<Tensor, Malformed> {
     let (data, datatype) = (tensor.data(), tensor.datatype());
     if matches!(datatype, DataType::Bytes | DataType::Bool) {

@@ -21,7 +21,7 @@ use crate::{
 use holdfast_tensor::{Data, DataType, Tensor};
 use std::{collections::BTreeMap, fmt::Display, mem::take};
 
-/// Returns the number of a type in a [`ModelConfig`].
+/// Returns the enum value of a data type in a [`ModelConfig`].
 pub fn config_type(datatype: DataType) -> i32 {
     match datatype {
         DataType::Bool => 1,
@@ -41,9 +41,9 @@ pub fn config_type(datatype: DataType) -> i32 {
     }
 }
 
-/// Reads a request, and returns it after the model's name and version.
+/// Decodes a request. Returns the model name, the model version and the request.
 ///
-/// The request and the outputs that it wants are binary if it has raw contents.
+/// If the message has raw contents, the request and its requested outputs are marked as binary.
 pub fn read_request(message: ModelInferRequest) -> Result<(String, String, Request), Malformed> {
     let raw = message.raw_input_contents;
     let is_binary = !raw.is_empty();
@@ -141,7 +141,7 @@ fn read_input(input: &mut InferInputTensor, raw: Option<&[u8]>) -> Result<Tensor
     layout::shaped(&input.shape, data)
 }
 
-/// Takes the elements out of the field for their type. Returns the field's name too.
+/// Takes the elements from the field for their data type. Also returns the field's name.
 fn take_typed(
     from: &mut InferTensorContents,
     datatype: DataType,
@@ -189,7 +189,8 @@ fn narrow<A: Copy + Display, B: TryFrom<A>>(
     all.into_iter().enumerate().map(one).collect()
 }
 
-/// Writes a reply. All outputs are raw contents if one of them is binary or has no typed field, since the two cannot mix.
+/// Encodes a reply. Raw and typed contents cannot be mixed, so all outputs are raw if any is binary or has no typed
+/// field.
 pub fn write_reply(reply: &Reply) -> ModelInferResponse {
     let typed = |output: &Output| (!output.is_binary).then(|| write_typed(output.tensor.data()))?;
     let contents: Option<Vec<_>> = reply.outputs.iter().map(typed).collect();

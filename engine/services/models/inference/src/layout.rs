@@ -1,12 +1,12 @@
-//! Checks the type and the shape that a message claims for a tensor.
+//! Validates the data type and shape that a message declares for a tensor.
 
 use crate::{Malformed, message::excerpt};
 use holdfast_tensor::{Data, DataType, Tensor};
 
-/// The most dimensions that a tensor may have.
+/// The maximum number of dimensions of a tensor.
 pub(crate) const MAX_RANK: usize = 32;
 
-/// Finds a type by the protocol's name or numpy's, in any case.
+/// Looks up a data type by its protocol or numpy name, ignoring case.
 pub(crate) fn datatype(name: &str) -> Result<DataType, Malformed> {
     if let Some(found) = DataType::named(name) {
         return Ok(found);
@@ -31,12 +31,12 @@ pub(crate) fn datatype(name: &str) -> Result<DataType, Malformed> {
     })
 }
 
-/// The error for a tensor of more than [`MAX_RANK`] dimensions.
+/// Returns the error for a tensor with more than [`MAX_RANK`] dimensions.
 pub(crate) fn too_many_dimensions() -> Malformed {
     Malformed(format!("a tensor may have at most {MAX_RANK} dimensions"))
 }
 
-/// Gives elements their shape. One size may be -1, which stands for what the others leave.
+/// Builds a tensor from elements and a shape. One size may be -1, and is then inferred from the element count.
 pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
     if shape.len() > MAX_RANK {
         return Err(too_many_dimensions());

@@ -1,8 +1,8 @@
 //! The messages of the Open Inference Protocol, over REST and gRPC.
 //!
-//! This is version 2 of the protocol, with Triton's extensions for binary tensors and classification. Both [`rest`] and
-//! [`grpc`] read a [`Request`] and write a [`Reply`]. What they allocate is proportional to the message, whatever its
-//! shapes claim.
+//! Implements version 2 of the protocol, with Triton's binary tensor and classification extensions. Both [`rest`] and
+//! [`grpc`] read a [`Request`] and write a [`Reply`]. Allocation is proportional to the message size, regardless of the
+//! declared shapes.
 
 mod classify;
 pub mod grpc;

@@ -1,65 +1,66 @@
-//! Requests and replies, whichever way they travel.
+//! Transport-independent requests and replies.
 
 use holdfast_tensor::{Named, Tensor};
 use std::fmt::Display;
 
-/// The parameter of an output that names its classes.
+/// The output parameter that lists the class names.
 pub(crate) const LABELS: &str = "labels";
-/// The parameter of a wanted output that asks for its best classes.
+/// The parameter of a requested output that selects its top classes.
 pub(crate) const CLASSIFICATION: &str = "classification";
 
-/// The value of a parameter. An integer above `i64::MAX` is a text of its digits.
+/// A parameter value. An integer above `i64::MAX` is stored as a decimal string.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Parameter {
-    /// True or false.
+    /// A boolean.
     Bool(bool),
     /// An integer.
     Int(i64),
     /// Any other number.
     Float(f64),
-    /// A text.
+    /// A string.
     Text(String),
 }
 
-/// Parameters with their names.
+/// A list of named parameters.
 pub type Parameters = Vec<(String, Parameter)>;
 
-/// An output that a request asks for.
+/// A requested output.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Wanted {
-    /// Its name.
+    /// The output name.
     pub name: String,
-    /// Whether the client wants it as raw bytes.
+    /// Whether to return the output as raw bytes.
     pub is_binary: bool,
-    /// How many of its best classes the client wants in its place; 0 for the tensor itself.
+    /// The number of top classes to return instead of the tensor; 0 returns the tensor itself.
     pub classification: usize,
 }
 
 /// A request to run a model.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Request {
-    /// The client's id for it, or empty.
+    /// The client's request id, or empty.
     pub id: String,
-    /// Its parameters, without `binary_data_output` and `content_type`.
+    /// The request parameters, excluding `binary_data_output` and `content_type`.
     pub parameters: Parameters,
     /// The inputs.
     pub inputs: Vec<Named>,
     /// The outputs to return; empty for all.
     pub outputs: Vec<Wanted>,
-    /// Whether the client wants raw bytes for outputs of which it says nothing else.
+    /// Whether outputs are returned as raw bytes by default.
     pub is_binary: bool,
 }
 
 /// An output in a reply.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Output {
-    /// Its name.
+    /// The output name.
     pub name: String,
-    /// Its value.
+    /// The output value.
     pub tensor: Tensor,
-    /// Whether it travels as raw bytes.
+    /// Whether the output is encoded as raw bytes.
     pub is_binary: bool,
-    /// The classes along its last dimension, if any. They travel in the parameter `labels`, a text with a JSON array.
+    /// The class names along the last dimension, if any. Encoded in the `labels` parameter as a string containing a
+    /// JSON array.
     pub labels: Vec<String>,
 }
 
@@ -68,29 +69,29 @@ pub struct Output {
 pub struct Reply {
     /// The model that ran.
     pub model_name: String,
-    /// Its version.
+    /// The model version.
     pub model_version: String,
     /// The id of the request.
     pub id: String,
-    /// Its parameters.
+    /// The reply parameters.
     pub parameters: Parameters,
     /// The outputs.
     pub outputs: Vec<Output>,
 }
 
-/// A message that cannot be read. The text says what is wrong, where, and what is expected.
+/// The error for a malformed message. It states the problem, its location and what was expected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Malformed(pub String);
 
 impl Malformed {
-    /// Puts the place before the text.
+    /// Prefixes the error message with a location.
     pub(crate) fn within(self, place: impl Display) -> Malformed {
         Malformed(format!("{place}: {}", self.0))
     }
 }
 
-/// Shortens a client's text for use in an error.
+/// Truncates a client-supplied string for use in an error message.
 pub(crate) fn excerpt(text: &str) -> String {
     match text.char_indices().nth(60) {
         Some((end, _)) => format!("{}...", &text[..end]),
@@ -107,7 +108,7 @@ impl Parameter {
         }
     }
 
-    /// Returns a whole number that is not negative, also from a `Float` or a `Text` of digits.
+    /// Returns the value as a non-negative integer. Also accepts a whole `Float` or a `Text` of digits.
     pub fn as_u64(&self) -> Option<u64> {
         match self {
             Parameter::Int(value) => u64::try_from(*value).ok(),
@@ -128,7 +129,7 @@ impl Parameter {
         }
     }
 
-    /// Returns the value of the parameter `name`, which must be a count.
+    /// Returns the value of the parameter `name`, which must be a non-negative integer.
     pub(crate) fn count(&self, name: &str) -> Result<usize, Malformed> {
         let count = self.as_u64().and_then(|count| count.try_into().ok());
         count.ok_or_else(|| Malformed(format!("parameter `{name}` must be a non-negative integer")))
@@ -141,7 +142,7 @@ impl Parameter {
     }
 }
 
-/// Refuses the parameters of Triton's extension for shared memory.
+/// Rejects the parameters of Triton's shared memory extension.
 pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
     match name {
         "shared_memory_region" | "shared_memory_byte_size" | "shared_memory_offset" => {
@@ -153,7 +154,7 @@ pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
     }
 }
 
-/// Makes the error for a field or a parameter that would have no effect.
+/// Returns the error for a field or parameter that would have no effect.
 pub(crate) fn unsupported(what: &str, name: &str) -> Malformed {
     Malformed(format!(
         "the {what} `{}` is not supported; remove it",
@@ -161,9 +162,10 @@ pub(crate) fn unsupported(what: &str, name: &str) -> Malformed {
     ))
 }
 
-/// Rejects a parameter of a request's tensor, unless it cannot change a result.
+/// Rejects a tensor parameter in a request, unless it cannot affect the result.
 ///
-/// `content_type` and `headers` are hints for MLServer's codecs. The others describe the encoding, which gRPC has fields for.
+/// `content_type` and `headers` are hints for MLServer's codecs. The other accepted parameters describe the encoding,
+/// for which gRPC has its own fields.
 pub(crate) fn check_unused(name: &str) -> Result<(), Malformed> {
     refuse_shared_memory(name)?;
     match name {
@@ -172,7 +174,7 @@ pub(crate) fn check_unused(name: &str) -> Result<(), Malformed> {
     }
 }
 
-/// Rejects the codecs of MLServer that would decode the data before the model sees it.
+/// Rejects MLServer codecs that would decode the data before it reaches the model.
 pub(crate) fn check_content_type(codec: &str) -> Result<(), Malformed> {
     match codec {
         "base64" | "datetime" => Err(unsupported("`content_type`", codec)),
@@ -186,21 +188,21 @@ fn find<'a>(parameters: &'a Parameters, name: &str) -> Option<&'a Parameter> {
 }
 
 impl Request {
-    /// Finds a parameter. If it is given twice, the last one counts.
+    /// Looks up a parameter. If it occurs more than once, the last value wins.
     pub fn parameter(&self, name: &str) -> Option<&Parameter> {
         find(&self.parameters, name)
     }
 }
 
 impl Reply {
-    /// Finds a parameter. If it is given twice, the last one counts.
+    /// Looks up a parameter. If it occurs more than once, the last value wins.
     pub fn parameter(&self, name: &str) -> Option<&Parameter> {
         find(&self.parameters, name)
     }
 }
 
 impl Output {
-    /// The value of the parameter `labels`, if there are any.
+    /// Returns the value of the `labels` parameter, or `None` if there are no labels.
     pub(crate) fn labels_text(&self) -> Option<String> {
         (!self.labels.is_empty())
             .then(|| serde_json::to_string(&self.labels).expect("texts are valid JSON"))

@@ -1,6 +1,7 @@
-//! The bodies of the REST API: JSON, which raw tensors may follow.
+//! REST API bodies: JSON, optionally followed by raw tensors.
 //!
-//! The reader takes JSON as people and Python write it, which includes a bare `NaN`. The writer writes only valid JSON.
+//! The reader also accepts the bare `NaN` found in handwritten and Python-generated JSON. The writer emits only valid
+//! JSON.
 
 mod cursor;
 mod elements;
@@ -18,7 +19,7 @@ pub const HEADER_LENGTH: &str = "inference-header-content-length";
 /// The body of a request or a reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Body {
-    /// The JSON, and then the raw tensors.
+    /// The JSON, followed by the raw tensors.
     pub bytes: Vec<u8>,
     /// The value of [`HEADER_LENGTH`]; `None` if the body is all JSON.
     pub header_length: Option<usize>,

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// How far two floats may differ and count as equal: absolutely up to 1, and relatively beyond.
+/// The tolerance for float equality: absolute for magnitudes up to 1, relative above.
 const TOLERANCE: f64 = 1e-5;
 
 /// The agreement between two versions of a model on one output.
@@ -25,7 +25,7 @@ pub struct OutputAgreement {
     pub largest_difference: Option<f64>,
 }
 
-/// Compares the outputs that two versions gave for the same rows. It leaves out outputs that are absent or empty.
+/// Compares the outputs of two versions for the same rows. Omits outputs that are absent or empty.
 pub fn agreement(
     signature: &Signature,
     first: &[Tensor],

@@ -1,10 +1,10 @@
 //! Explains predictions, and measures how inputs and outputs drift.
 //!
-//! [`drift`] compares recent rows with a reference, [`explain`] divides one prediction among the features, and
+//! [`drift`] compares recent rows with a reference, [`explain`] attributes one prediction to the features, and
 //! [`agreement`] compares the outputs of two versions of a model.
 //!
-//! Tensors come in the order of the signature, and have rows along their first dimension. A *feature* is one element of a
-//! row of one tensor. The same input gives the same bits on every machine, and no result holds NaN or infinity.
+//! Tensors are in signature order, with rows along their first dimension. A *feature* is one element of a row of one
+//! tensor. Results are bit-identical on every machine, and never contain NaN or infinity.
 
 mod agreement;
 mod drift;

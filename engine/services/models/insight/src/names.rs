@@ -2,7 +2,7 @@
 
 use holdfast_tensor::{Spec, Tensor};
 
-/// Names the features of one tensor.
+/// The feature names of one tensor.
 pub(crate) struct Names<'a> {
     pub spec: &'a Spec,
     width: usize,
@@ -10,7 +10,7 @@ pub(crate) struct Names<'a> {
 }
 
 impl<'a> Names<'a> {
-    /// Returns the names for each tensor. `columns` count only if there is one for every feature of all tensors.
+    /// Returns the names for each tensor. `columns` is used only if it has one name for every feature of all tensors.
     pub fn of(specs: &'a [Spec], tensors: &[Tensor], columns: &'a [String]) -> Vec<Self> {
         let widths = tensors.iter().map(Tensor::row_len);
         let fits = widths.clone().try_fold(0, usize::checked_add) == Some(columns.len());
@@ -34,7 +34,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Returns the element of a row that has this label.
+    /// Returns the index of the row element with this label.
     pub fn labelled(&self, label: &str) -> Option<usize> {
         let labels = &self.spec.labels;
         let at = labels.iter().position(|one| one == label);

@@ -1,14 +1,14 @@
-//! Tables for a terminal.
+//! Table formatting for terminal output.
 
 use std::fmt;
 
-/// The most lines of a table, below its header.
+/// The maximum number of lines in a table, excluding the header.
 const MOST_LINES: usize = 30;
 
-/// The most characters of a text from a user.
+/// The maximum displayed length of a user-supplied string, in characters.
 const LONGEST_TEXT: usize = 48;
 
-/// Writes a table without a final line break. The first column is aligned to the left, the others to the right.
+/// Writes a table without a trailing newline. The first column is left-aligned, the others right-aligned.
 pub(crate) fn write<const N: usize>(
     f: &mut fmt::Formatter<'_>,
     header: [&str; N],
@@ -36,7 +36,7 @@ pub(crate) fn write<const N: usize>(
     }
 }
 
-/// Cuts a long text, and replaces control characters by spaces.
+/// Truncates a long string, and replaces control characters with spaces.
 pub(crate) fn shorten(text: &str) -> String {
     let mut characters = text.chars().map(|c| if c.is_control() { ' ' } else { c });
     let mut short: String = characters.by_ref().take(LONGEST_TEXT).collect();
@@ -44,7 +44,7 @@ pub(crate) fn shorten(text: &str) -> String {
     short
 }
 
-/// Writes a number with a few digits.
+/// Formats a number with limited precision.
 pub(crate) fn number(value: f64) -> String {
     match value.abs() {
         0.0 => "0".to_owned(),
@@ -54,7 +54,7 @@ pub(crate) fn number(value: f64) -> String {
     }
 }
 
-/// Writes a number, or a dash for none.
+/// Formats a number, or a dash for `None`.
 pub(crate) fn optional(value: Option<f64>) -> String {
     value.map_or_else(|| "-".to_owned(), number)
 }

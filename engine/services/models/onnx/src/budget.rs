@@ -1,38 +1,38 @@
-//! Bounds on the time and memory of a run, and the ways in which it fails.
+//! Time and memory limits for a run, and its error type.
 
 use holdfast_tensor::{Data, Tensor};
 use std::cell::Cell;
 
-/// The most elements of one tensor, and the most bytes of its texts.
+/// The maximum number of elements in a tensor, and the maximum total size of its strings in bytes.
 pub const MAX_ELEMENTS: usize = 1 << 28;
-/// The most dimensions of one tensor.
+/// The maximum number of dimensions of a tensor.
 pub const MAX_RANK: usize = 32;
-/// The most bytes of all tensors that a run holds at one time.
+/// The maximum total size of a run's live tensors, in bytes.
 const MAX_HELD_BYTES: usize = 1 << 31;
-/// The steps that every run may take. A step is about a nanosecond.
+/// The base step budget of every run. A step is about a nanosecond.
 const MIN_STEPS: usize = 1 << 24;
-/// The steps that no run may exceed.
+/// The maximum step budget of a run.
 const MAX_STEPS: u64 = 1 << 35;
-/// The steps that a run earns for each pair of a byte of the file and an element of the inputs.
+/// The additional steps that a run gets per file byte and per input element.
 const STEPS_EARNED: usize = 16;
 
-/// Why a step failed.
+/// An error in a step of a run.
 #[derive(Debug)]
 pub enum Fault {
-    /// The shapes do not fit, whatever the elements are.
+    /// The shapes are incompatible, regardless of the element values.
     Shape(String),
     /// An element is out of range, or a limit is reached.
     Value(String),
 }
 
 impl Fault {
-    /// The message.
+    /// Returns the error message.
     pub fn text(self) -> String {
         let (Fault::Shape(text) | Fault::Value(text)) = self;
         text
     }
 
-    /// Puts the place of the fault before its message.
+    /// Prefixes the error message with a location.
     pub fn at(self, place: &str) -> Fault {
         match self {
             Fault::Shape(text) => Fault::Shape(format!("{place}: {text}")),
@@ -41,7 +41,8 @@ impl Fault {
     }
 }
 
-/// Returns the number of elements of a shape within the limits. A dimension of zero does not excuse the others.
+/// Returns the element count of a shape, after checking the limits. The limits apply to the other dimensions even if
+/// one is zero.
 #[inline]
 pub fn count(shape: &[usize]) -> Result<usize, Fault> {
     if shape.len() > MAX_RANK {
@@ -56,14 +57,14 @@ pub fn count(shape: &[usize]) -> Result<usize, Fault> {
     Ok(if shape.contains(&0) { 0 } else { room })
 }
 
-/// What a run may still use.
+/// The remaining time and memory budget of a run.
 pub struct Budget {
     steps: Cell<u64>,
     held_bytes: Cell<usize>,
 }
 
 impl Budget {
-    /// Returns the budget of a run. It grows with the file and the inputs, so that small ones cannot cause much work.
+    /// Returns the budget of a run. It scales with the file and input sizes, so that small ones cannot cause much work.
     pub fn new(file_bytes: usize, input_elements: usize) -> Budget {
         let earned = (file_bytes.saturating_mul(STEPS_EARNED)).saturating_mul(input_elements);
         Budget {
@@ -72,7 +73,7 @@ impl Budget {
         }
     }
 
-    /// Pays for `times` pieces of work of `steps` each, before they are done.
+    /// Charges in advance for `times` operations of `steps` steps each.
     #[inline]
     pub fn spend(&self, times: usize, steps: usize) -> Result<(), Fault> {
         let price = (times as u64).saturating_mul(steps as u64);
@@ -85,14 +86,14 @@ impl Budget {
         Ok(())
     }
 
-    /// Pays for a tensor before it is made, and returns the number of its elements.
+    /// Charges for a tensor before it is allocated, and returns its element count.
     pub fn reserve(&self, shape: &[usize]) -> Result<usize, Fault> {
         let count = count(shape)?;
         self.spend(count, 4)?;
         Ok(count)
     }
 
-    /// Counts a tensor that the run keeps.
+    /// Counts a retained tensor against the memory limit.
     pub fn hold(&self, tensor: &Tensor) -> Result<(), Fault> {
         let bytes = weight(tensor);
         self.held_bytes.set(self.held_bytes.get() + bytes);
@@ -103,17 +104,17 @@ impl Budget {
         self.spend(1, bytes / 8)
     }
 
-    /// Stops counting a tensor.
+    /// Stops counting a tensor against the memory limit.
     pub fn release(&self, tensor: &Tensor) {
         let left = self.held_bytes.get().saturating_sub(weight(tensor));
         self.held_bytes.set(left);
     }
 }
 
-/// The bytes that a text takes beside its characters.
+/// The per-string memory overhead, in bytes.
 pub const TEXT_OVERHEAD: usize = 32;
 
-/// Returns roughly the bytes that a tensor's elements take in memory.
+/// Returns the approximate memory size of a tensor's elements, in bytes.
 #[inline]
 pub fn weight(tensor: &Tensor) -> usize {
     match tensor.data() {

@@ -1,7 +1,7 @@
-//! The product of rows of `f32` with a matrix of weights.
+//! Multiplication of `f32` rows by a weight matrix.
 //!
-//! Each output is a chain of exactly rounded multiply-adds, from the first input to the last, and then one addition of
-//! the bias. Vectors run across outputs and tiles across rows, so neither changes a bit.
+//! Each output is a chain of correctly rounded multiply-adds in input order, followed by one addition of the bias.
+//! Vectorization is across outputs and tiling across rows, so neither affects the result.
 
 use crate::{
     Mutant,
@@ -14,12 +14,12 @@ use holdfast_planted::planted;
 use holdfast_tensor::{Data, Tensor};
 use std::ops::Range;
 
-/// The outputs of one panel.
+/// The number of outputs per panel.
 const LANES: usize = 16;
-/// The rows that pass all panels before the next rows begin, so that they stay in the cache.
+/// The number of rows per block. Each block passes through all panels before the next, so that it stays in the cache.
 const BLOCK_ROWS: usize = 64;
 
-/// One value for each output of a panel, on a cache line of its own.
+/// One value per output of a panel, aligned to a cache line.
 #[derive(Clone, Copy)]
 #[repr(align(64))]
 struct Line([f32; LANES]);
@@ -28,12 +28,12 @@ struct Line([f32; LANES]);
 pub struct Dense {
     inputs: usize,
     outputs: usize,
-    /// Panel after panel, each with a line for each input.
+    /// The panels in order, each with one line per input.
     weights: Vec<Line>,
     /// A line for each panel; empty if there is no bias.
     bias: Vec<Line>,
     is_rectified: bool,
-    /// The fewest dimensions of the result; a bias may broadcast it to more than the input has.
+    /// The minimum rank of the result. Broadcasting a bias can raise it above the input's rank.
     least_rank: usize,
     setting: Setting,
 }
@@ -65,12 +65,12 @@ impl Dense {
         })
     }
 
-    /// The number of inputs.
+    /// Returns the number of inputs.
     pub fn inputs(&self) -> usize {
         self.inputs
     }
 
-    /// Nanoseconds a row.
+    /// Returns the estimated cost in nanoseconds per row.
     pub fn cost(&self) -> usize {
         self.weights.len()
     }
@@ -81,7 +81,7 @@ impl Dense {
         self.bias = bias.chunks(LANES).map(line).collect();
     }
 
-    /// Takes over the addition of a constant, if that is one row and nothing else follows the product yet.
+    /// Fuses the addition of a constant, if the constant is a single row and nothing has been fused yet.
     pub fn take_bias(&mut self, bias: &Tensor) -> Option<()> {
         let is_row = bias.shape().last() == Some(&self.outputs);
         match bias.data() {
@@ -95,7 +95,7 @@ impl Dense {
         }
     }
 
-    /// Takes over a ReLU.
+    /// Fuses a ReLU.
     pub fn rectify(&mut self) {
         self.is_rectified = true;
     }
@@ -129,7 +129,7 @@ impl Dense {
             self.multiply_backwards(x, &mut y);
             return Ok(y);
         }
-        // Tiles write whole lines, so rows are padded at first and moved together afterwards.
+        // Tiles write whole lines, so rows are padded first and compacted afterwards.
         let mut lines = vec![[0.0; LANES]; budget.reserve(&[rows, panels, LANES])? / LANES];
         dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut lines, rows));
         let (mut y, padded) = (lines.into_flattened(), panels * LANES);
@@ -160,7 +160,7 @@ impl Dense {
         }
     }
 
-    /// Covers the result with the largest tiles whose sums fit into the registers.
+    /// Splits the result into the largest tiles whose accumulators fit in registers.
     #[inline(always)]
     fn blocks<S: Simd>(&self, simd: S, x: &[f32], y: &mut [[f32; LANES]], rows: usize) {
         let panels = self.outputs.div_ceil(LANES);
@@ -181,7 +181,7 @@ impl Dense {
         }
     }
 
-    /// Computes tiles of `R` rows and `P` panels, and returns the rows that are left over.
+    /// Computes tiles of `R` rows and `P` panels, and returns the remaining rows.
     #[inline(always)]
     fn tiles<S: Simd, const R: usize, const P: usize>(
         &self,
@@ -235,7 +235,7 @@ impl Dense {
         sums
     }
 
-    /// Adds the bias and rectifies.
+    /// Applies the bias and the ReLU, if any.
     #[inline(always)]
     fn finish<S: Simd, const R: usize, const P: usize>(
         &self,

@@ -1,4 +1,4 @@
-//! What a file takes, gives and needs, read without running it.
+//! Reads a model's inputs, outputs and operators without running it.
 
 use crate::{
     file::{self, File, Graph, ML, Node},
@@ -11,18 +11,18 @@ use std::{
     rc::Rc,
 };
 
-/// The most dimensions that an input or output may declare.
+/// The maximum declared rank of an input or output.
 const MAX_DECLARED_RANK: usize = 32;
 
-/// What an ONNX file says about itself.
+/// A summary of an ONNX file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Description {
-    /// Its inputs and outputs. Where the operators contradict what the file declares, the operators win.
-    /// A loaded model may know the shapes of its outputs better, since it has been run.
+    /// The inputs and outputs. Types and shapes inferred from the operators override the declared ones. A loaded model
+    /// may have more accurate output shapes, because loading runs it.
     pub signature: Signature,
-    /// The program that wrote it, with its version.
+    /// The name and version of the program that wrote the file.
     pub producer: String,
-    /// Its `metadata_props`.
+    /// The file's `metadata_props`.
     pub metadata: BTreeMap<String, String>,
     /// The operator and the name of each node, subgraphs included, spelled as in [`ModelError::Operator`].
     pub operators: Vec<(String, String)>,
@@ -40,7 +40,7 @@ pub fn describe(file: &[u8]) -> Result<Description, ModelError> {
     })
 }
 
-/// What is known about a value.
+/// The known type, shape and labels of a value.
 #[derive(Clone, Default)]
 struct Known {
     datatype: Option<DataType>,
@@ -93,7 +93,7 @@ fn declared(value: Message) -> Result<Known, ModelError> {
     Ok(known)
 }
 
-/// Returns what a node's outputs are, for the operators that converters put at the end of a model.
+/// Infers a node's outputs, for the operators that converters put at the end of a model.
 ///
 /// `counts` has the number of elements of each initializer.
 fn infer(
@@ -187,7 +187,7 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     let (has_rows, mut label_bytes) = (signature.inputs.iter().any(Spec::has_rows), 0);
     for &(name, value) in &graph.outputs {
         let (mut said, found) = (declared(value)?, known.remove(name).unwrap_or_default());
-        // A converter that saw one row may declare one row.
+        // A converter given a one-row example may declare a fixed batch size of 1.
         if let Some([rows @ 1, rest @ ..]) = said.shape.as_deref_mut()
             && has_rows
             && !rest.contains(&-1)
@@ -209,7 +209,7 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, ModelError> {
     Ok(signature)
 }
 
-/// Returns the shape that was found, with the declared sizes where it leaves a row's dimensions open.
+/// Returns the inferred shape, filling unknown dimensions after the first with the declared sizes.
 fn sharpen(found: Option<Vec<i64>>, said: Option<Vec<i64>>) -> Option<Vec<i64>> {
     match (found, said) {
         (Some(mut found), Some(said)) if found.len() == said.len() => {

@@ -1,4 +1,4 @@
-//! The runtime, and its models.
+//! The exact runtime and its loaded models.
 
 use crate::{
     Mutant,
@@ -12,15 +12,15 @@ use crate::{
 use fearless_simd::Level;
 use holdfast_tensor::{Data, Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
 
-/// The most elements that the load makes up for the inputs of a trial run.
+/// The maximum number of input elements generated for a trial run at load time.
 const MAX_TRIAL_ELEMENTS: usize = 1 << 20;
-/// The load and each trial run get the budget of a run with this many elements.
+/// The input element count used to compute the budget for loading and for each trial run.
 const LOAD_ELEMENTS: usize = 4;
 
-/// The runtime whose results have the same bits on every machine, and in any batch.
+/// A runtime whose results are bit-identical on every machine and in any batch.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Exact {
-    /// A bug to plant in the models that it loads.
+    /// The planted bug to enable in loaded models.
     pub mutant: Option<Mutant>,
 }
 
@@ -65,7 +65,7 @@ struct Loaded {
 }
 
 impl Loaded {
-    /// Returns inputs full of zeros, if the signature leaves nothing open but the number of rows.
+    /// Returns zero-filled inputs, if the signature fixes every dimension except the row count.
     fn zeros(&self, rows: usize) -> Option<Vec<Tensor>> {
         let mut room = MAX_TRIAL_ELEMENTS;
         let zeros = |spec: &Spec| {
@@ -80,13 +80,14 @@ impl Loaded {
         self.signature.inputs.iter().map(zeros).collect()
     }
 
-    /// Runs the model on a few rows of zeros, to refuse shapes that never fit and to correct those of the outputs.
+    /// Runs the model on a few rows of zeros, to reject models whose shapes never match and to correct the output
+    /// shapes.
     fn try_out(&mut self) -> Result<(), ModelError> {
         let run = |rows| {
             let budget = Budget::new(self.file_bytes, LOAD_ELEMENTS);
             Some(self.plan.run(&self.zeros(rows)?, &budget))
         };
-        // Zeros say nothing about an input that may be a shape or an axis.
+        // A run on zeros is inconclusive if an input may be a shape or an axis.
         let is_table = |spec: &Spec| spec.shape.as_ref().is_some_and(|shape| shape.len() > 1);
         match (run(2), run(3)) {
             (Some(Ok(two)), Some(Ok(three))) => {
@@ -118,7 +119,7 @@ impl Loaded {
     }
 }
 
-/// Returns the narrowest declaration that both shapes fit.
+/// Returns the most specific shape declaration that matches both shapes.
 fn common_shape(a: &[usize], b: &[usize]) -> Option<Vec<i64>> {
     let size = |(a, b): (&usize, &usize)| if a == b { *a as i64 } else { -1 };
     (a.len() == b.len()).then(|| a.iter().zip(b).map(size).collect())

@@ -1,6 +1,6 @@
-//! The structure of an ONNX file. Weights stay where they are until somebody asks for them.
+//! The structure of an ONNX file. Weights are decoded only on demand.
 //!
-//! The numbers of fields are those of `onnx.proto`.
+//! Field numbers follow `onnx.proto`.
 
 use crate::{
     foreign, values,
@@ -9,49 +9,49 @@ use crate::{
 use holdfast_tensor::{Data, DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
-/// The domain of the classical operators.
+/// The domain of the classical machine learning operators.
 pub const ML: &str = "ai.onnx.ml";
-/// How deep graphs may lie within graphs.
+/// The maximum nesting depth of subgraphs.
 const MAX_NESTING: usize = 32;
-/// How many nodes, names, attributes and tensors a file may have together.
+/// The maximum total number of nodes, names, attributes and tensors in a file.
 const MAX_ENTRIES: usize = 1 << 21;
-/// The longest name of a node that messages show in full.
+/// The maximum length of a node name in messages. Longer names are truncated.
 const MAX_SHOWN_NAME: usize = 200;
 
 /// A model.
 pub struct File<'a> {
     pub producer: String,
     pub metadata: BTreeMap<String, String>,
-    /// The version of the default domain's operators.
+    /// The operator set version of the default domain.
     pub opset: i64,
     pub graph: Graph<'a>,
 }
 
-/// Nodes, and the values that enter and leave them.
+/// A graph's nodes, initializers, inputs and outputs.
 pub struct Graph<'a> {
     pub nodes: Vec<Node<'a>>,
     pub initializers: BTreeMap<&'a str, Message<'a>>,
     pub has_sparse_initializers: bool,
-    /// The declarations of the inputs that are no initializers.
+    /// The declared inputs, excluding initializers.
     pub inputs: Vec<(&'a str, Message<'a>)>,
     pub outputs: Vec<(&'a str, Message<'a>)>,
 }
 
-/// One use of an operator.
+/// A graph node: one application of an operator.
 pub struct Node<'a> {
     pub operator: &'a str,
     /// Empty for the default domain.
     pub domain: &'a str,
     name: &'a str,
     place: usize,
-    /// An empty name stands for an input or output that is left out.
+    /// An empty name denotes an omitted input or output.
     pub inputs: Vec<&'a str>,
     pub outputs: Vec<&'a str>,
     attributes: BTreeMap<&'a str, Message<'a>>,
     pub subgraphs: Vec<Graph<'a>>,
 }
 
-/// Returns the type with this number in ONNX.
+/// Returns the data type for an ONNX element type code.
 pub fn datatype(code: i64) -> Result<DataType, ModelError> {
     use DataType as T;
     Ok(match code {
@@ -99,7 +99,7 @@ pub fn tensor(stored: Message) -> Result<Tensor, ModelError> {
         .map_err(|why| ModelError::Malformed(format!("tensor `{name}` is corrupt: {why}")))
 }
 
-/// Reads graphs, and counts what they hold.
+/// Reads graphs, and counts their entries to enforce the limit.
 struct Reader {
     entries: usize,
 }
@@ -114,7 +114,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Reads a repeated field of messages, each with the name in its field `name`.
+    /// Reads a repeated message field, pairing each message with the string in its field number `name`.
     fn named<'a>(
         &mut self,
         parent: Message<'a>,
@@ -202,7 +202,7 @@ fn refuse_external(stored: Message) -> Result<(), ModelError> {
 }
 
 impl<'a> File<'a> {
-    /// Reads the structure of a model, or says what else the bytes seem to be.
+    /// Parses a model. If the file is malformed, the error identifies its likely format.
     pub fn read(bytes: &'a [u8]) -> Result<File<'a>, ModelError> {
         File::parse(bytes).map_err(|error| match error {
             ModelError::Malformed(_) => foreign::explain(bytes),
@@ -214,7 +214,7 @@ impl<'a> File<'a> {
         let (model, mut reader) = (Message::new(bytes)?, Reader { entries: 0 });
         let graph = model.message(7)?.ok_or_else(broken)?;
         let opsets = reader.named(model, 8, 1)?;
-        // Only the first two versions of the format name no operator set.
+        // Only the first two versions of the format may omit the operator set.
         if opsets.is_empty() && !matches!(model.int(1), Some(1 | 2)) {
             return Err(broken());
         }
@@ -249,7 +249,7 @@ impl<'a> Graph<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// The operator's name, with its domain unless that is the default one.
+    /// Returns the operator name, qualified by its domain unless that is the default.
     pub fn full_operator(&self) -> String {
         match self.domain {
             "" => self.operator.to_owned(),
@@ -257,7 +257,7 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// The node's name in backticks, or its place in its graph, counted from 0.
+    /// Returns the node's name in backticks, or its zero-based index in the graph if it has no name.
     pub fn title(&self) -> String {
         match self.name {
             "" => self.place.to_string(),
@@ -274,17 +274,17 @@ impl<'a> Node<'a> {
         self.attributes.get(name).copied().unwrap_or_default()
     }
 
-    /// Returns an attribute that is an integer. Some writers leave out a value of zero.
+    /// Returns an integer attribute. Some writers omit a value of zero.
     pub fn int(&self, name: &str) -> Option<i64> {
         Some(self.attributes.get(name)?.int(3).unwrap_or(0))
     }
 
-    /// Returns an attribute that is 0 or 1; false if it is absent.
+    /// Returns a 0-or-1 attribute as a boolean; false if it is absent.
     pub fn flag(&self, name: &str) -> bool {
         self.int(name).is_some_and(|value| value != 0)
     }
 
-    /// Returns an attribute that is a float.
+    /// Returns a float attribute.
     pub fn float(&self, name: &str, default: f32) -> f64 {
         let read = |attribute: &Message| {
             let bytes = attribute.bytes(2).and_then(<[u8]>::first_chunk);
@@ -293,22 +293,22 @@ impl<'a> Node<'a> {
         self.attributes.get(name).map_or(default, read).into()
     }
 
-    /// Returns an attribute that is a text.
+    /// Returns a string attribute.
     pub fn text(&self, name: &str) -> Option<&'a [u8]> {
         Some(self.attributes.get(name)?.bytes(4).unwrap_or_default())
     }
 
-    /// Returns an attribute that is a list of texts.
+    /// Returns a string list attribute.
     pub fn texts(&self, name: &str) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         self.attribute(name).all(9)
     }
 
-    /// Returns an attribute that is a tensor.
+    /// Returns a tensor attribute.
     pub fn tensor(&self, name: &str) -> Result<Option<Tensor>, ModelError> {
         self.attribute(name).message(5)?.map(tensor).transpose()
     }
 
-    /// Returns the elements of an attribute that is a list or a tensor; none if it is absent.
+    /// Returns the elements of a list or tensor attribute; empty if it is absent.
     pub fn list(&self, name: &str) -> Result<Data, ModelError> {
         let attribute = self.attribute(name);
         Ok(if let Some(tensor) = self.tensor(name)? {
@@ -322,7 +322,7 @@ impl<'a> Node<'a> {
         })
     }
 
-    /// Returns the first of these lists that has elements.
+    /// Returns the first non-empty list among these attributes.
     pub fn first_list(&self, names: &[&str]) -> Result<Data, ModelError> {
         for name in names {
             let list = self.list(name)?;
@@ -340,7 +340,7 @@ impl<'a> Node<'a> {
         Ok(values::ints(&self.list(name)?).into_owned())
     }
 
-    /// Returns a list as floats, or its twin `NAME_as_tensor`.
+    /// Returns a list as floats, falling back to the attribute `NAME_as_tensor`.
     pub fn floats(&self, name: &str) -> Result<Vec<f64>, ModelError> {
         let mut list = self.list(name)?;
         if list.is_empty() {

@@ -1,9 +1,9 @@
-//! Tells what a file is when it is not ONNX.
+//! Identifies the format of a file that is not ONNX.
 
 use crate::wire::Message;
 use holdfast_tensor::ModelError;
 
-/// How much of each end of a file is searched for telling words.
+/// The number of bytes at each end of a file that are searched for format markers.
 const WINDOW: usize = 1 << 16;
 
 fn mentions(file: &[u8], word: &str) -> bool {
@@ -13,7 +13,7 @@ fn mentions(file: &[u8], word: &str) -> bool {
         .any(|end| end.windows(word.len()).any(|at| at == word.as_bytes()))
 }
 
-/// Returns what the file seems to be, and the tool that converts it.
+/// Returns the file's likely format, and the tool that converts it.
 fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
     const ANY: &str = "the exporter of the library that trained it";
     let has = |word| mentions(file, word);
@@ -42,7 +42,7 @@ fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// Explains why a file that could not be read is no ONNX model.
+/// Returns an error that explains why an unparsable file is not a valid ONNX model.
 pub fn explain(file: &[u8]) -> ModelError {
     const NEEDED: &str = "a model must be converted to ONNX";
     ModelError::Malformed(match recognise(file) {

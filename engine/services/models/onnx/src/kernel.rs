@@ -1,4 +1,5 @@
-//! The contract between a plan and its operators: a [`Site`] at load becomes a [`Kernel`], which gets [`Call`]s.
+//! The interface between a plan and its operators: at load time a [`Site`] is compiled to a [`Kernel`], which then
+//! handles [`Call`]s.
 
 use crate::{
     Mutant,
@@ -11,16 +12,16 @@ use fearless_simd::Level;
 use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::borrow::Cow;
 
-/// What holds for all nodes of a model.
+/// Settings shared by all nodes of a model.
 #[derive(Clone, Copy)]
 pub struct Setting {
     pub opset: i64,
     pub mutant: Option<Mutant>,
-    /// The vector instructions to use.
+    /// The SIMD instruction set to use.
     pub level: Level,
 }
 
-/// Where a run finds a value.
+/// The location of a value during a run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Source {
     Input(usize),
@@ -28,14 +29,14 @@ pub enum Source {
     Computed(usize),
 }
 
-/// A value as the load knows it.
+/// The load-time description of a value.
 #[derive(Clone, Copy)]
 pub struct Value {
     pub source: Source,
     pub datatype: DataType,
 }
 
-/// A set of types that an operator takes.
+/// A set of types that an operator accepts.
 #[derive(Clone, Copy)]
 pub enum Types {
     Any,
@@ -59,28 +60,28 @@ impl Types {
     }
 }
 
-/// Refuses a node that contradicts itself.
+/// Returns the error for an inconsistent node.
 pub fn malformed<T>(why: impl Into<String>) -> Result<T, ModelError> {
     Err(ModelError::Malformed(why.into()))
 }
 
-/// Refuses a form of an operator that another runtime may take.
+/// Returns the error for an operator form that this runtime does not support, but another may.
 pub fn unsupported<T>(what: &str) -> Result<T, ModelError> {
     Err(ModelError::Unsupported(format!("{what} is not supported")))
 }
 
-/// A node, with what the load knows about its inputs.
+/// A node, with load-time information about its inputs.
 pub struct Site<'a> {
     pub node: &'a Node<'a>,
     pub setting: Setting,
     pub inputs: &'a [Option<Value>],
     pub constants: &'a [Tensor],
-    /// Pays for what the load computes and keeps.
+    /// The budget for load-time computation and memory.
     pub budget: &'a Budget,
 }
 
 impl Site<'_> {
-    /// Returns the type of an input that may be left out.
+    /// Returns the type of an optional input.
     pub fn optional(&self, at: usize, types: Types) -> Result<Option<DataType>, ModelError> {
         match self.inputs.get(at).copied().flatten() {
             Some(Value { datatype, .. }) if !types.contains(datatype) => {
@@ -96,7 +97,7 @@ impl Site<'_> {
         self.optional(at, types)?.map_or_else(missing, Ok)
     }
 
-    /// Returns the type that all inputs share. There must be at least `least` of them.
+    /// Returns the common type of all inputs. Requires at least `least` inputs.
     pub fn alike(&self, least: usize, types: Types) -> Result<DataType, ModelError> {
         let first = self.input(0, types)?;
         for at in 1..self.inputs.len().max(least) {
@@ -105,7 +106,7 @@ impl Site<'_> {
         Ok(first)
     }
 
-    /// Returns an input that is the same in every run.
+    /// Returns an input if it is a constant.
     pub fn constant(&self, at: usize) -> Option<&Tensor> {
         match self.inputs.get(at).copied()??.source {
             Source::Constant(place) => self.constants.get(place),
@@ -113,7 +114,7 @@ impl Site<'_> {
         }
     }
 
-    /// Prepares a list of integers that old operator sets give as an attribute, and new ones as an input.
+    /// Prepares an integer list that is an attribute in old operator sets and an input in new ones.
     pub fn list(&self, attribute: &str, input: usize) -> Result<List, ModelError> {
         Ok(match self.optional(input, Types::Indexes)? {
             Some(_) => List::Input(input),
@@ -122,7 +123,7 @@ impl Site<'_> {
     }
 }
 
-/// A list of integers that steers an operator. It is empty if the node lacks it.
+/// An integer list parameter of an operator. Empty if the node does not specify it.
 pub enum List {
     Fixed(Vec<i64>),
     Input(usize),
@@ -147,7 +148,7 @@ pub struct Store<'a> {
 }
 
 impl<'a> Store<'a> {
-    /// Returns a value, unless it is not computed yet or no longer kept.
+    /// Returns a value, or `None` if it is not computed yet or has been released.
     #[inline]
     pub fn get(self, source: Source) -> Option<&'a Tensor> {
         match source {
@@ -158,7 +159,7 @@ impl<'a> Store<'a> {
     }
 }
 
-/// One run of a node. Its inputs have the types that the [`Site`] knew, and shapes within the limits.
+/// One invocation of a node. Its inputs have the types recorded in the [`Site`], and shapes within the limits.
 pub struct Call<'a> {
     pub store: Store<'a>,
     pub inputs: &'a [Option<Value>],
@@ -166,7 +167,7 @@ pub struct Call<'a> {
 }
 
 impl<'a> Call<'a> {
-    /// Returns an input that may be left out.
+    /// Returns an optional input.
     pub fn optional(&self, at: usize) -> Option<&'a Tensor> {
         self.store.get(self.inputs.get(at).copied()??.source)
     }
@@ -197,11 +198,11 @@ impl<'a> Call<'a> {
 
 type Function<T> = Box<dyn Fn(&Call) -> Result<T, Fault> + Send + Sync>;
 
-/// How a kernel computes.
+/// The implementation of a kernel.
 pub enum Work {
     One(Function<Tensor>),
     Many(Function<Vec<Tensor>>),
-    /// A product with constant weights, which can take in the nodes after it.
+    /// A multiplication by constant weights, into which following nodes can be fused.
     Dense(Dense),
     /// The output is the first input, so nothing runs.
     Same,
@@ -212,24 +213,24 @@ pub struct Kernel {
     /// The types of its outputs.
     pub types: Vec<DataType>,
     pub work: Work,
-    /// Nanoseconds a row, where the operator can tell.
+    /// The estimated cost in nanoseconds per row, if known.
     pub cost: Option<usize>,
 }
 
-/// What the load of a node gives.
+/// The result of compiling a node.
 pub type Built = Result<Kernel, ModelError>;
 
-/// Loads the nodes of one operator.
+/// A function that compiles the nodes of one operator.
 pub type Builder = fn(&Site) -> Built;
 
 impl Kernel {
-    /// Makes a kernel.
+    /// Creates a kernel.
     pub fn new(types: Vec<DataType>, work: Work) -> Kernel {
         let cost = None;
         Kernel { types, work, cost }
     }
 
-    /// Makes a kernel with one output.
+    /// Creates a kernel with one output.
     pub fn one(
         datatype: DataType,
         run: impl Fn(&Call) -> Result<Tensor, Fault> + Send + Sync + 'static,
@@ -237,7 +238,7 @@ impl Kernel {
         Kernel::new(vec![datatype], Work::One(Box::new(run)))
     }
 
-    /// Makes a kernel with several outputs.
+    /// Creates a kernel with several outputs.
     pub fn many(
         types: Vec<DataType>,
         run: impl Fn(&Call) -> Result<Vec<Tensor>, Fault> + Send + Sync + 'static,
@@ -245,7 +246,7 @@ impl Kernel {
         Kernel::new(types, Work::Many(Box::new(run)))
     }
 
-    /// Sets the nanoseconds a row.
+    /// Sets the estimated cost in nanoseconds per row.
     pub fn costing(self, cost: usize) -> Kernel {
         let cost = Some(cost);
         Kernel { cost, ..self }

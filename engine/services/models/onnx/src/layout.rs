@@ -1,4 +1,4 @@
-//! Moves elements without looking at them: picking, broadcasting, transposing and joining.
+//! Type-independent data movement: gathering, broadcasting, transposing and concatenating.
 
 use crate::{
     budget::{self, Budget, Fault, MAX_ELEMENTS, TEXT_OVERHEAD},
@@ -7,13 +7,13 @@ use crate::{
 use holdfast_tensor::{Data, Tensor};
 use std::borrow::Cow;
 
-/// Returns the place of an axis that may count from the end.
+/// Resolves an axis. Negative values count from the end.
 pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
     let refuse = |_| Fault::Shape(format!("axis {axis} is out of range for rank {rank}"));
     index(axis, rank).map_err(refuse)
 }
 
-/// Returns the place of an element that may count from the end.
+/// Resolves an element index. Negative values count from the end.
 #[inline]
 pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
     let place = if index < 0 {
@@ -40,13 +40,13 @@ pub fn around(shape: &[usize], axis: usize) -> (usize, usize, usize) {
     (before.iter().product(), shape[axis], after.iter().product())
 }
 
-/// Returns the distance between neighbours along each axis.
+/// Returns the stride of each axis.
 pub fn strides(shape: &[usize]) -> Vec<isize> {
     let stride = |axis| around(shape, axis).2 as isize;
     (0..shape.len()).map(stride).collect()
 }
 
-/// Returns the place of each element of a view with this shape, these strides and this first element.
+/// Returns the offset of each element of a view with the given shape, strides and first offset.
 pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
     if shape.contains(&0) {
         return Vec::new();
@@ -66,7 +66,7 @@ pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
     all
 }
 
-/// Copies the elements at these places, which must exist.
+/// Copies the elements at the given offsets, which must be in bounds.
 pub fn pick(data: &Data, places: &[u32], budget: &Budget) -> Result<Data, Fault> {
     fn copy<T: Clone>(all: &[T], places: &[u32]) -> Vec<T> {
         places.iter().map(|at| all[*at as usize].clone()).collect()
@@ -84,7 +84,7 @@ pub fn pick(data: &Data, places: &[u32], budget: &Budget) -> Result<Data, Fault>
     Ok(each!(Bool U8 U16 U32 U64 I8 I16 I32 I64 F16 BF16 F32 F64 Bytes))
 }
 
-/// Pays for a tensor of texts before it is made.
+/// Charges for a string tensor before it is allocated.
 pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), Fault> {
     if bytes > MAX_ELEMENTS {
         let why = format!("the strings of a tensor exceed {MAX_ELEMENTS} bytes");
@@ -108,7 +108,7 @@ pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
     Ok(shape)
 }
 
-/// Returns for each element of the shape `to` the place in `from` that broadcasts to it.
+/// Returns the source offset in `from` for each element of the broadcast shape `to`.
 pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, Fault> {
     if broadcast(from, to)? != to {
         let why = format!("shape {from:?} cannot be broadcast to {to:?}");
@@ -129,7 +129,7 @@ pub fn expand<'a>(x: &'a Tensor, to: &[usize], budget: &Budget) -> Result<Cow<'a
     pick(x.data(), &spread(x.shape(), to, budget)?, budget).map(Cow::Owned)
 }
 
-/// Puts the axes of a tensor in another order, which names each once.
+/// Permutes the axes of a tensor. `order` must list each axis once.
 pub fn transpose<'a>(
     x: &'a Tensor,
     order: &[usize],
@@ -146,7 +146,7 @@ pub fn transpose<'a>(
     tensor(shape, data).map(Cow::Owned)
 }
 
-/// Exchanges an axis with the last one. Doing it twice gives the tensor back.
+/// Swaps an axis with the last one. The operation is its own inverse.
 pub fn swap_last<'a>(
     x: Cow<'a, Tensor>,
     axis: usize,
@@ -161,7 +161,7 @@ pub fn swap_last<'a>(
     Ok(Cow::Owned(transpose(&x, &order, budget)?.into_owned()))
 }
 
-/// Joins one or more tensors of one type along an axis.
+/// Concatenates one or more tensors of the same type along an axis.
 pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, Fault> {
     let first = parts[0].shape();
     let along = axis(along, first.len())?;

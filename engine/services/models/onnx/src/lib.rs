@@ -1,7 +1,7 @@
-//! Reads ONNX files, and runs classical models and plain networks with the same bits on every machine.
+//! Reads ONNX files, and runs classical models and simple neural networks with bit-identical results on every machine.
 //!
-//! [`describe`] tells what any ONNX file takes, gives and needs. [`Exact`] turns a file into a plan of steps and runs it.
-//! A row's result depends neither on the processor nor on the other rows of its batch.
+//! [`describe`] reports the inputs, outputs and operators of any ONNX file. [`Exact`] compiles a file into a plan of
+//! steps and runs it. A row's result depends neither on the processor nor on the other rows of its batch.
 
 mod budget;
 mod dense;

@@ -1,10 +1,10 @@
-/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+/// A planted bug for testing the simulator. Has an effect only if debug assertions are enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
     /// A forest with two classes and one score gives every row the first label.
     BinaryForestLabelledZero,
-    /// A tree tests `<` where the file says `<=`.
+    /// A tree tests `<` where the file specifies `<=`.
     StrictSplit,
-    /// Forests and matrix products add in another order when a batch has several rows.
+    /// Forests and matrix products sum in a different order when a batch has several rows.
     SumDependsOnBatch,
 }

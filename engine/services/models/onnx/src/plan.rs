@@ -1,4 +1,4 @@
-//! Turns a graph into a list of steps, and runs them.
+//! Compiles a graph into a list of steps, and runs them.
 
 use crate::{
     budget::{self, Budget, Fault},
@@ -10,11 +10,11 @@ use crate::{
 use holdfast_tensor::{DataType, ModelError, Tensor};
 use std::collections::BTreeMap;
 
-/// The nanoseconds that a step takes before it touches any element.
+/// The fixed overhead of a step, in nanoseconds.
 const STEP_COST: usize = 60;
 
 struct Step {
-    /// The node, for messages.
+    /// A description of the node, for error messages.
     place: String,
     work: Work,
     inputs: Vec<Option<Value>>,
@@ -71,7 +71,7 @@ pub struct Plan {
     computed: usize,
     /// Each output, and whether a later output is the same value.
     outputs: Vec<(Value, bool)>,
-    /// Nanoseconds a row.
+    /// The estimated cost in nanoseconds per row.
     pub cost: usize,
 }
 
@@ -87,13 +87,13 @@ fn builder(node: &Node) -> Result<Builder, ModelError> {
     })
 }
 
-/// Refuses a graph that has an unknown operator anywhere.
+/// Rejects a graph that has an unknown operator, including in subgraphs.
 pub fn check_operators(graph: &Graph) -> Result<(), ModelError> {
     (graph.all_nodes().into_iter()).try_for_each(|node| builder(node).map(drop))
 }
 
 impl Plan {
-    /// Prepares a graph for inputs of these types, and computes what does not depend on them.
+    /// Compiles a graph for inputs of the given types, and folds constants.
     pub fn new(
         graph: &Graph,
         inputs: &[DataType],
@@ -139,7 +139,7 @@ impl Plan {
         Ok(planner.plan)
     }
 
-    /// Notes where each computed value is read last, and drops the constants that nothing reads.
+    /// Records the last read of each computed value, and drops unused constants.
     fn mark_last_reads(&mut self) {
         let mut is_read = vec![false; self.computed];
         let mut is_needed = vec![false; self.constants.len()];
@@ -164,7 +164,7 @@ impl Plan {
         }
     }
 
-    /// The types of the outputs.
+    /// Returns the output types.
     pub fn types(&self) -> Vec<DataType> {
         self.outputs.iter().map(|one| one.0.datatype).collect()
     }
@@ -193,7 +193,7 @@ impl Plan {
             };
             outputs.push(output.ok_or_else(|| Fault::Shape("an output is missing".into()))?);
         }
-        // What is left over was read by nothing.
+        // Release the remaining values, which were never read.
         (computed.iter().flatten()).for_each(|tensor| budget.release(tensor));
         Ok(outputs)
     }
@@ -204,9 +204,9 @@ struct Planner<'a> {
     setting: Setting,
     budget: &'a Budget,
     values: BTreeMap<&'a str, Value>,
-    /// How often each name is read.
+    /// The number of reads of each name.
     reads: BTreeMap<&'a str, usize>,
-    /// The steps that are dense products, by the name of an output that only one node reads.
+    /// The dense multiplication steps whose output has a single reader, by output name.
     products: BTreeMap<&'a str, usize>,
 }
 
@@ -253,7 +253,7 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// Lets a dense product take in the node that adds its bias or rectifies it, and returns the product's output.
+    /// Fuses a bias addition or ReLU node into the preceding dense multiplication, and returns the fused output.
     fn fuse(&mut self, node: &'a Node, inputs: &[Option<Value>]) -> Option<Value> {
         let mut names = node.inputs.iter().enumerate();
         let (side, step) = names.find_map(|(at, name)| Some((at, *self.products.get(name)?)))?;

@@ -1,7 +1,7 @@
 //! Converts elements between types.
 //!
-//! Most operators compute floats of every width in `f64` and integers in `i64`, and round once at the end. For `+`, `-`,
-//! `*`, `/` and square roots that gives the bits of the narrow type's own arithmetic.
+//! Most operators compute floats of every width in `f64` and integers in `i64`, and round once at the end. For `+`,
+//! `-`, `*`, `/` and square roots, the result is bit-identical to arithmetic in the narrower type.
 
 use crate::budget::Fault;
 use holdfast_tensor::{
@@ -9,13 +9,13 @@ use holdfast_tensor::{
 };
 use std::borrow::Cow;
 
-/// Makes a tensor.
+/// Creates a tensor.
 #[inline]
 pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, Fault> {
     Tensor::new(shape, data).map_err(|why| Fault::Shape(why.0))
 }
 
-/// Returns numbers as doubles, and texts as NaN.
+/// Returns the elements as `f64`. Strings become NaN.
 pub fn floats(data: &Data) -> Cow<'_, [f64]> {
     match data {
         Data::F64(all) => Cow::Borrowed(all),
@@ -26,7 +26,7 @@ pub fn floats(data: &Data) -> Cow<'_, [f64]> {
     }
 }
 
-/// Returns numbers as floats of 32 bits.
+/// Returns the elements as `f32`.
 pub fn singles(data: &Data) -> Cow<'_, [f32]> {
     match data {
         Data::F32(all) => Cow::Borrowed(all),
@@ -34,7 +34,7 @@ pub fn singles(data: &Data) -> Cow<'_, [f32]> {
     }
 }
 
-/// Returns numbers as integers. Floats lose their fraction, and NaN becomes 0.
+/// Returns the elements as integers. Floats are truncated, and NaN becomes 0.
 pub fn ints(data: &Data) -> Cow<'_, [i64]> {
     match data {
         Data::I64(all) => Cow::Borrowed(all),
@@ -43,7 +43,7 @@ pub fn ints(data: &Data) -> Cow<'_, [i64]> {
     }
 }
 
-/// Returns an integer that sorts as the number does. Both zeros are equal, and NaN is the greatest.
+/// Returns an order-preserving integer key for a float. Both zeros are equal, and NaN sorts last.
 #[inline]
 pub fn order(value: f64) -> i64 {
     let bits = (value + 0.0).to_bits() as i64;
@@ -53,7 +53,7 @@ pub fn order(value: f64) -> i64 {
     }
 }
 
-/// Returns integers that sort as the elements do.
+/// Returns order-preserving integer keys for the elements.
 pub fn orders(data: &Data) -> Cow<'_, [i64]> {
     match data {
         Data::F32(all) => all.iter().map(|one| order(f64::from(*one))).collect(),
@@ -62,7 +62,7 @@ pub fn orders(data: &Data) -> Cow<'_, [i64]> {
     }
 }
 
-/// Rounds doubles to a type.
+/// Converts `f64` values to the given type.
 pub fn from_floats(datatype: DataType, all: Vec<f64>) -> Data {
     let narrow = all.iter().map(|one| *one as f32);
     match datatype {
@@ -76,7 +76,7 @@ pub fn from_floats(datatype: DataType, all: Vec<f64>) -> Data {
     }
 }
 
-/// Converts integers to a type. Those that do not fit wrap around.
+/// Converts integers to the given type. Out-of-range values wrap around.
 pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
     macro_rules! cast {
         ($variant:ident $element:ty) => {
@@ -120,7 +120,7 @@ pub fn cast(data: &Data, to: DataType) -> Result<Data, Fault> {
     })
 }
 
-/// Gives every NaN the same bits. Processors differ in the sign and payload that they produce.
+/// Canonicalizes every NaN, because processors differ in the sign and payload that they produce.
 pub fn canonical(tensor: Tensor) -> Result<Tensor, Fault> {
     fn replace<T: Copy>(all: &mut [T], nan: T, is_nan: impl Fn(T) -> bool) {
         for one in all {

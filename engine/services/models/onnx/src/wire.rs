@@ -1,9 +1,9 @@
-//! Reads the wire format of Protocol Buffers in place.
+//! A zero-copy reader for the Protocol Buffers wire format.
 
 use holdfast_tensor::ModelError;
 use holdfast_varint as varint;
 
-/// The error for bytes that are not a complete message.
+/// Returns the error for a truncated or corrupt message.
 pub fn broken() -> ModelError {
     ModelError::Malformed("the file seems to be a truncated or corrupt ONNX model".into())
 }
@@ -12,7 +12,7 @@ pub fn broken() -> ModelError {
 #[derive(Clone, Copy)]
 enum Field<'a> {
     Number(u64),
-    /// Bytes with a length before them, or a number of fixed width.
+    /// Length-delimited bytes, or a fixed-width number.
     Bytes(&'a [u8]),
 }
 
@@ -33,7 +33,7 @@ pub fn text(bytes: &[u8]) -> Result<&str, ModelError> {
     str::from_utf8(bytes).map_err(|_| broken())
 }
 
-/// A message whose own fields are whole. Those of the messages inside it are checked when they are read.
+/// A message whose top-level fields are validated. Nested messages are validated when they are read.
 #[derive(Clone, Copy, Default)]
 pub struct Message<'a>(&'a [u8]);
 
@@ -53,7 +53,7 @@ impl<'a> Message<'a> {
             .filter_map(move |(found, value)| (found == number).then_some(value))
     }
 
-    /// Returns every value of a field of bytes, texts, messages or floats.
+    /// Returns every value of a bytes, string, message or float field.
     pub fn all(self, number: u64) -> impl Iterator<Item = &'a [u8]> {
         self.fields(number).filter_map(|value| match value {
             Field::Bytes(bytes) => Some(bytes),
@@ -61,22 +61,22 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Returns a field of bytes.
+    /// Returns a bytes field.
     pub fn bytes(self, number: u64) -> Option<&'a [u8]> {
         self.all(number).next()
     }
 
-    /// Returns a field of text; empty if it is absent.
+    /// Returns a string field; empty if it is absent.
     pub fn text(self, number: u64) -> Result<&'a str, ModelError> {
         text(self.bytes(number).unwrap_or_default())
     }
 
-    /// Returns a field that is a message.
+    /// Returns a message field.
     pub fn message(self, number: u64) -> Result<Option<Message<'a>>, ModelError> {
         self.bytes(number).map(Message::new).transpose()
     }
 
-    /// Returns a field that is an integer.
+    /// Returns an integer field.
     pub fn int(self, number: u64) -> Option<i64> {
         self.fields(number).find_map(|value| match value {
             Field::Number(value) => Some(value as i64),

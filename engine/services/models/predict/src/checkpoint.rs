@@ -1,7 +1,7 @@
-//! The log of a job's answers.
+//! The checkpoint: a log of a job's results.
 //!
-//! Each entry is its length in 32 bits, its checksum in 64, and its content. The first is the job's [`Identity`]. The
-//! log ends before the first entry that is cut short or damaged, so a crash costs only the answers since the last sync.
+//! Each entry is a 32-bit length, a 64-bit checksum and the content. The first entry is the job's [`Identity`]. The log
+//! ends before the first truncated or corrupt entry, so a crash loses only the results since the last fsync.
 
 use crate::{
     At, Error, Result,
@@ -15,14 +15,14 @@ use std::{
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The time and the bytes after which answers are synced.
+/// The elapsed time and the unsynced bytes, either of which triggers an fsync.
 const SYNC_AFTER: (Duration, usize) = (Duration::from_millis(300), 16 << 20);
-/// The bytes before the content of an entry.
+/// The size of an entry's header, in bytes.
 const HEAD: usize = 12;
-/// Part of every checksum, so that a log in another format counts as empty.
+/// The format version. It seeds every checksum, so that a log in another format reads as empty.
 const FORMAT: u64 = 1 << 56;
 
-/// Everything that a later run must have in common with the first.
+/// The job parameters that must match for a run to resume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub model: String,
@@ -30,7 +30,7 @@ pub(crate) struct Identity {
     pub sha256: String,
     /// The hash of the input.
     pub input: u128,
-    /// The places of the feature columns and of the kept ones.
+    /// The indices of the feature columns.
     pub features: Vec<usize>,
     pub kept: Vec<usize>,
     pub rows: usize,
@@ -38,7 +38,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Says how a later run differs from this one.
+    /// Describes how a later run differs from this one, or returns `None` if they match.
     pub fn difference(&self, later: &Identity) -> Option<String> {
         let (model, version) = (&self.model, self.version);
         Some(if (model, version) != (&later.model, later.version) {
@@ -55,13 +55,13 @@ impl Identity {
     }
 }
 
-/// The result for some rows that follow each other.
+/// The result for a range of consecutive rows.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub rows: usize,
-    /// The bad rows by their place among these, each with its reason.
+    /// The bad rows, each as its index in the range and the reason.
     pub bad: Vec<(usize, String)>,
-    /// For each output, the elements in a row and the raw form of the good rows. Empty if all rows are bad.
+    /// For each output, the number of elements per row and the raw bytes of the good rows. Empty if all rows are bad.
     pub outputs: Vec<(usize, Vec<u8>)>,
 }
 
@@ -69,15 +69,15 @@ pub(crate) struct Answer {
 pub(crate) enum Entry {
     Job(Identity),
     Answer(Answer),
-    /// The output is complete, and may already have its name.
+    /// The output is complete, and may already have been renamed to its final path.
     Written,
 }
 
-/// Reads the whole entries of a log.
+/// A reader of the complete entries of a log.
 pub(crate) struct Entries {
     path: PathBuf,
     file: BufReader<File>,
-    /// The place after the last entry that was read.
+    /// The offset after the last entry read.
     pub end: u64,
 }
 
@@ -119,7 +119,7 @@ impl Entries {
     }
 }
 
-/// Appends to the log. Its lock keeps other runs away from the output.
+/// The log writer. Its lock prevents concurrent runs on the same output.
 pub(crate) struct Checkpoint {
     path: PathBuf,
     file: File,
@@ -148,7 +148,7 @@ impl Checkpoint {
         })
     }
 
-    /// Drops everything after `end`, and appends from there on.
+    /// Truncates the log at `end`, where appending then continues.
     pub fn cut(&mut self, end: u64) -> Result<()> {
         self.file.set_len(end).at(&self.path)?;
         self.end = end;
@@ -181,7 +181,7 @@ impl Checkpoint {
         Ok(())
     }
 
-    /// Removes the log, and then gives up the lock.
+    /// Removes the log, then releases the lock.
     pub fn remove(self) -> Result<()> {
         files::remove(&self.path)
     }

@@ -1,4 +1,4 @@
-//! Turns cells into the elements of a tensor. Each error is the reason why a row is bad.
+//! Converts cells to tensor elements. Each error is the reason why a row is bad.
 
 use crate::{Result, source::Cell, survey::Mark};
 use holdfast_columnar::sql::{Type, Value, excerpt};
@@ -6,7 +6,7 @@ use holdfast_columns::file::{is_blank, number};
 use holdfast_tensor::{Data, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
 use std::borrow::Cow;
 
-/// The size below which a 64-bit float holds every whole number.
+/// The magnitude below which a 64-bit float represents every integer exactly.
 const EXACT: f64 = (1u64 << 53) as f64;
 
 /// Appends a cell as one element.
@@ -74,9 +74,9 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
     pushed.unwrap_or_else(|| Err(format!("\"{}\" is not a number", excerpt(text))))
 }
 
-/// Appends a number that is written as programs write it. `None`: it is no such number.
+/// Appends a number in plain, locale-independent notation. Returns `None` if the text is not such a number.
 fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
-    // Rounding twice, by way of 64 bits, could change the last bit.
+    // Parse directly as `f32`: double rounding through `f64` could change the last bit.
     if let Data::F32(all) = data
         && let Ok(value) = text.parse::<f32>()
         && value.is_finite()
@@ -146,9 +146,9 @@ fn push_integer(data: &mut Data, value: i128) -> Result<(), String> {
     pushed.ok_or_else(|| format!("{value} is out of range for {}", data.datatype()))
 }
 
-/// Appends the elements of a list, which may have lists in it, and returns its dimensions.
+/// Appends the elements of a possibly nested list, and returns its dimensions.
 ///
-/// It takes JSON, and the lists of numbers that Python and NumPy print.
+/// Accepts JSON, and lists of numbers as printed by Python and NumPy.
 pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, String> {
     let malformed = || {
         format!(
@@ -190,7 +190,7 @@ pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, Strin
         .ok_or_else(malformed)
 }
 
-/// Appends the item with which `rest` begins, and returns its length. `None`: it is malformed.
+/// Appends the item at the start of `rest` and returns its length, or `None` if it is malformed.
 fn push_item(data: &mut Data, rest: &str) -> Option<Result<usize, String>> {
     if rest.starts_with('"') {
         let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<String>();

@@ -1,4 +1,4 @@
-//! Decides which columns go to which input of a model.
+//! Maps file columns to model inputs.
 
 use crate::{
     At, Result,
@@ -7,25 +7,25 @@ use crate::{
 use holdfast_columnar::sql::excerpt;
 use holdfast_tensor::{DataType, Signature, Spec};
 
-/// The most names in a message.
+/// The maximum number of names in a message.
 const MAX_SHOWN: usize = 30;
 
 /// An input of the model, and the columns that fill it.
 pub(crate) struct Feed<'a> {
     pub spec: &'a Spec,
     pub columns: Vec<&'a Column>,
-    /// True if its one column holds a list for each row.
+    /// Whether its single column holds a list for each row.
     pub has_lists: bool,
 }
 
-/// The dimensions of an input or output after the first. `None` if the model does not tell.
+/// Returns the dimensions of an input or output after the first, or `None` if the model declares no shape.
 pub(crate) fn row_shape(spec: &Spec) -> Option<&[i64]> {
     spec.shape
         .as_ref()
         .map(|shape| shape.get(1..).unwrap_or_default())
 }
 
-/// The number of elements in a row. `None` if it may vary.
+/// Returns the number of elements per row, or `None` if it may vary.
 pub(crate) fn width(spec: &Spec) -> Option<usize> {
     let mut sizes = row_shape(spec)?.iter();
     sizes.try_fold(1usize, |all, size| {
@@ -33,13 +33,14 @@ pub(crate) fn width(spec: &Spec) -> Option<usize> {
     })
 }
 
-/// The names that may be in the header of a file for this model.
+/// Returns the names that may appear in the header of a file for this model.
 pub(crate) fn expected(signature: &Signature, chosen: &[String], known: &[String]) -> Vec<String> {
     let inputs = signature.inputs.iter().map(|spec| &spec.name);
     inputs.chain(chosen).chain(known).cloned().collect()
 }
 
-/// Spells a name without what converters and people change: its case, and signs other than letters and digits.
+/// Normalizes a name for matching, ignoring what converters and users often change: case and non-alphanumeric
+/// characters.
 fn loose(name: &str) -> String {
     name.trim()
         .to_lowercase()
@@ -74,7 +75,7 @@ impl Survey {
         }
     }
 
-    /// Finds the columns that an option names.
+    /// Finds the columns listed in a command-line option.
     pub fn find_all(&self, names: &[String], option: &str) -> Result<Vec<&Column>, String> {
         let absent = |name| format!("column `{name}` in {option} not found; {}", self.found());
         names
@@ -93,7 +94,7 @@ impl Survey {
         )
     }
 
-    /// Gives each input its columns. `chosen` are the user's names, and `known` those of the model's features.
+    /// Assigns columns to each input. `chosen` lists the user's column names, and `known` the model's feature names.
     pub fn feeds<'a>(
         &'a self,
         signature: &'a Signature,
@@ -143,7 +144,7 @@ impl Survey {
             .collect())
     }
 
-    /// Fills the inputs that have no column of their own name.
+    /// Assigns columns to the inputs that have no column of the same name.
     fn automatic<'a>(
         &'a self,
         specs: &[Spec],
@@ -185,7 +186,7 @@ impl Survey {
         let [spec] = specs else {
             return Err(refuse(""));
         };
-        // Above texts, a header looks like any other row.
+        // With string data, a header is indistinguishable from a data row.
         if spec.datatype == DataType::Bytes && self.is_table && self.has_names {
             return Err(
                 refuse("") + ", or with --columns column_1,... if the first line is not a header"
@@ -225,10 +226,10 @@ fn wanted(specs: &[&Spec]) -> String {
     specs.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
-/// Fills an input from one column, if that can be enough.
+/// Feeds an input from a single column, if one is sufficient.
 fn alone<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
     let is_single = width(spec) == Some(1);
-    // A text may look like a list.
+    // A string may look like a list.
     let has_lists = match column.has_lists {
         _ if is_single && spec.datatype == DataType::Bytes => false,
         Some(has_lists) => has_lists,
@@ -242,7 +243,7 @@ fn alone<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
     })
 }
 
-/// Hands out all these columns: to an input that has the name of one, that one, and the others in order.
+/// Assigns all the columns to inputs: first by matching name, then the rest in order.
 fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
     let (mut rest, mut open, mut feeds) = (columns.to_vec(), Vec::new(), Vec::new());
     for spec in specs {
@@ -260,7 +261,7 @@ fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Fe
         .collect()
 }
 
-/// Hands out all these columns to the inputs, in order. `None` if their number does not fit.
+/// Assigns all the columns to the inputs in order. Returns `None` if the column count does not match.
 fn share<'a>(specs: &[&'a Spec], mut columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
     let mut feeds = Vec::new();
     for (at, spec) in specs.iter().enumerate() {

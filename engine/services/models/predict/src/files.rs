@@ -1,4 +1,4 @@
-//! The user's files and the clock. The command line calls this crate outside any simulation, so it needs no `Host`.
+//! File system and clock access. The CLI calls this crate outside any simulation, so it needs no `Host`.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use crate::{At, Error, Result};
@@ -23,7 +23,7 @@ pub(crate) fn open(path: &Path) -> Result<File> {
     }
 }
 
-/// Makes a new file in place of any that has the name.
+/// Creates a file, replacing any existing one.
 pub(crate) fn create(path: &Path) -> Result<File> {
     remove(path)?;
     File::create_new(path).at(path)
@@ -37,13 +37,13 @@ pub(crate) fn is_folder(path: &Path) -> bool {
     path.is_dir()
 }
 
-/// True if both paths lead to one file.
+/// Returns whether both paths refer to the same file.
 pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
     let both = (fs::canonicalize(one), fs::canonicalize(other));
     matches!(both, (Ok(one), Ok(other)) if one == other)
 }
 
-/// Returns the path of a work file that belongs to `path`.
+/// Returns the path of a temporary file next to `path`.
 pub(crate) fn beside(path: &Path, ending: &str) -> PathBuf {
     path.with_added_extension(ending)
 }
@@ -55,16 +55,16 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
     }
 }
 
-/// Renames a file so that a power cut does not undo it.
+/// Renames a file durably, so that the rename survives a power loss.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
     fs::rename(from, to).at(to)?;
     sync_folder(to)
 }
 
-/// Makes the name of a file durable.
+/// Fsyncs a file's parent directory, to make its directory entry durable.
 pub(crate) fn sync_folder(file: &Path) -> Result<()> {
     let folder = file.parent().filter(|path| !path.as_os_str().is_empty());
-    // Some systems cannot open or sync a folder.
+    // Some systems cannot open or fsync a directory.
     match File::open(folder.unwrap_or(Path::new("."))).map(|folder| folder.sync_all()) {
         Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidInput => {
             Err(Error::at(file, error))
@@ -73,7 +73,7 @@ pub(crate) fn sync_folder(file: &Path) -> Result<()> {
     }
 }
 
-/// Opens or makes a file, and locks it until it is closed. `None`: another run has the lock.
+/// Opens or creates a file, and locks it until it is closed. Returns `None` if another run holds the lock.
 pub(crate) fn lock(path: &Path) -> io::Result<Option<File>> {
     loop {
         let mut options = File::options();
@@ -81,7 +81,7 @@ pub(crate) fn lock(path: &Path) -> io::Result<Option<File>> {
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => return Ok(None),
             Err(TryLockError::Error(error)) => return Err(error),
-            // The run that had the lock may have removed the file in the meantime.
+            // The previous lock holder may have removed the file in the meantime.
             Ok(()) if has_name(&file)? => return Ok(Some(file)),
             Ok(()) => {}
         }

@@ -1,4 +1,4 @@
-//! Gathers rows into the tensors that a model takes.
+//! Batches rows into a model's input tensors.
 
 use crate::{
     At, Error, Result,
@@ -10,24 +10,24 @@ use crate::{
 use holdfast_tensor::{Data, Signature, Spec, Tensor};
 use std::path::Path;
 
-/// The elements of some rows for one input, and the dimensions of each row.
+/// The elements of one input for a batch of rows, and the shape of each row.
 #[derive(Clone)]
 struct Part {
     data: Data,
     shape: Vec<usize>,
 }
 
-/// Rows on their way to the model. A row is read first, and added only if all of it is good.
+/// A batch of rows for the model. Each row is read first, and added only if it is entirely valid.
 pub(crate) struct Gatherer<'a> {
     feeds: &'a [Feed<'a>],
     row: Vec<Part>,
     all: Vec<Part>,
-    /// The number of rows that were added, and the length of their raw form.
+    /// The number of rows added.
     pub rows: usize,
     bytes: usize,
 }
 
-/// Finds the dimensions that an input gives to a row, which was written with these.
+/// Computes a row's shape for an input, given the shape `written` in the file.
 fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(), String> {
     let count: usize = written.iter().product();
     shape.clear();
@@ -96,7 +96,7 @@ impl<'a> Gatherer<'a> {
         }
     }
 
-    /// Reads the current row of the source. The error says why it is bad.
+    /// Reads the current row of the source. The error states why the row is bad.
     pub fn read(&mut self, source: &Source) -> Result<(), RowError> {
         self.check_row(source).map_err(RowError::Row)?;
         (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
@@ -107,7 +107,7 @@ impl<'a> Gatherer<'a> {
         if let Some(fault) = source.fault() {
             return Err(fault.to_owned());
         }
-        // In a table of one column, an empty line is a missing value.
+        // In a single-column table, an empty line is a missing value.
         let has_several = self
             .feeds
             .iter()
@@ -120,7 +120,7 @@ impl<'a> Gatherer<'a> {
         Ok(())
     }
 
-    /// True if the row that was read has the shapes of the others, and all stay within so many bytes.
+    /// Returns whether the row just read has the same shapes as the batch, and fits with it in `most_bytes`.
     pub fn has_room(&self, most_bytes: usize) -> bool {
         let is_alike = (self.row.iter().zip(&self.all)).all(|(row, all)| row.shape == all.shape);
         self.rows == 0 || is_alike && self.bytes + self.row_bytes() <= most_bytes
@@ -130,7 +130,7 @@ impl<'a> Gatherer<'a> {
         self.row.iter().map(|part| part.data.raw_len()).sum()
     }
 
-    /// Adds the row that was read.
+    /// Adds the row just read to the batch.
     pub fn add(&mut self) {
         for (row, all) in self.row.iter().zip(&mut self.all) {
             all.data.extend_from(&row.data, 0..row.data.len());
@@ -140,7 +140,7 @@ impl<'a> Gatherer<'a> {
         self.rows += 1;
     }
 
-    /// Takes the rows that were added.
+    /// Returns the batch as tensors, and clears it.
     pub fn take(&mut self) -> Vec<Tensor> {
         let rows = std::mem::take(&mut self.rows);
         self.bytes = 0;
@@ -163,7 +163,7 @@ pub(crate) enum RowError {
     Cell(String, String),
 }
 
-/// Names the place of a bad row.
+/// Formats a row error with its location.
 pub(crate) fn placed(source: &Source, why: &RowError) -> String {
     let mark = match why {
         RowError::Row(_) => ':',
@@ -172,10 +172,11 @@ pub(crate) fn placed(source: &Source, why: &RowError) -> String {
     format!("{}{mark} {why}", source.place())
 }
 
-/// Reads at most `most_rows` rows as a model's inputs. They are spread evenly over the file, and the same each time.
+/// Reads up to `most_rows` rows as a model's inputs. The rows are chosen deterministically and spread evenly over the
+/// file.
 ///
-/// Also returns the names of the feature columns in order; a file without a header gives none. The tensors have all
-/// the rows, even if the model takes one in a call.
+/// Also returns the feature column names in order, or none if the file has no header. The tensors hold all the rows,
+/// even if the model takes one row per call.
 pub fn read_sample(
     file: &Path,
     signature: &Signature,
@@ -190,7 +191,7 @@ pub fn read_sample(
     }
     let (mut source, mut gatherer) = (survey.source()?, Gatherer::new(&feeds));
     for at in 0..count {
-        // One row of each stretch. Its place in the stretch varies, since a file may repeat a pattern of labels.
+        // Take one row from each interval, at a varying offset, since a file may repeat a pattern of labels.
         let [first, end] =
             [at, at + 1].map(|at| (u128::from(at) * rows / u128::from(count)) as u64);
         source.go_to(1 + first + xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes()) % (end - first))?;

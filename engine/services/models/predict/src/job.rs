@@ -1,4 +1,4 @@
-//! The steps of a job: check, resume, ask the model, write.
+//! The steps of a job: validate, resume, run inference, write the output.
 
 use crate::{
     At, Error, Job, Progress, Result, Served,
@@ -13,14 +13,14 @@ use crate::{
 use holdfast_tensor::{Data, Spec, Tensor};
 use std::path::{Path, PathBuf};
 
-/// The most bytes of elements in a call. The rest of 4 MiB is for names and shapes.
+/// The maximum bytes of tensor data per request. The rest of the 4 MiB is for names and shapes.
 const CALL_BYTES: usize = (4 << 20) - (64 << 10);
-/// The most bad rows that wait for the answer of a call.
+/// The maximum number of bad rows that are buffered for one request.
 const MAX_BAD: usize = 10_000;
 
 type Predict<'a> = &'a mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>;
 
-/// The counts and output widths of the answers so far.
+/// The counters and output widths of the results so far.
 struct Tally {
     progress: Progress,
     widths: Vec<Width>,
@@ -56,18 +56,18 @@ impl Tally {
     }
 }
 
-/// One run of a job, which has the lock.
+/// One run of a job. It holds the checkpoint lock.
 struct Run<'a> {
     job: &'a Job,
     model: &'a Served,
     checkpoint: Checkpoint,
     tally: Tally,
-    /// True while the checkpoint has answers that a later run can use.
+    /// Whether the checkpoint has results from which a later run can resume.
     is_resumable: bool,
 }
 
 impl Job {
-    /// Returns the usual output for an input: `rows.predictions.csv` for `rows.csv` and for `rows.csv.gz`.
+    /// Returns the default output path for an input: `rows.predictions.csv` for `rows.csv` and for `rows.csv.gz`.
     pub fn default_output(input: &Path) -> PathBuf {
         let ending = |path: &Path| {
             path.extension()
@@ -90,7 +90,7 @@ impl Job {
         }
     }
 
-    /// Returns the model and the version that an interrupted run used. A job that may overwrite is bound to none.
+    /// Returns the model and version that an interrupted run used. Returns `None` if `overwrite` is set.
     pub fn pinned(&self) -> Result<Option<(String, u64)>, Error> {
         if self.overwrite || !files::exists(&checkpoint::path_of(&self.output)) {
             return Ok(None);
@@ -102,10 +102,10 @@ impl Job {
         })
     }
 
-    /// Runs the job, or goes on where an earlier run stopped.
+    /// Runs the job, or resumes an interrupted run.
     ///
-    /// `predict` gets the inputs and returns the outputs, both in the signature's order. `progress` is called after
-    /// each answer.
+    /// `predict` takes the inputs and returns the outputs, both in signature order. `progress` is called after each
+    /// response.
     pub fn run(
         &self,
         model: &Served,
@@ -131,7 +131,7 @@ impl Job {
         result.and(cleaned).map(|()| run.tally.progress)
     }
 
-    /// The file in which the output is written before it gets its name.
+    /// Returns the path of the temporary file to which the output is written before the rename.
     fn partial(&self) -> PathBuf {
         files::beside(&self.output, "partial")
     }
@@ -203,7 +203,7 @@ impl Run<'_> {
             rows: job.rows,
             skip_bad_rows: job.skip_bad_rows,
         })?;
-        // A run that crashed at its very end has left its own output.
+        // If an earlier run crashed at the very end, the existing output is its own.
         let check_absent = || {
             if is_written {
                 Ok(())
@@ -236,7 +236,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Takes over the answers of earlier runs, or begins a new checkpoint. Returns true if they had written the output.
+    /// Loads the results of earlier runs, or starts a new checkpoint. Returns whether the output was already written.
     fn resume(&mut self, identity: Identity) -> Result<bool> {
         let mut entries = Entries::open(&self.job.output)?;
         let difference = match entries.next()? {
@@ -270,7 +270,8 @@ impl Run<'_> {
         self.checkpoint.cut(entries.end).map(|()| is_written)
     }
 
-    /// Sends the rows that have no answer yet. The calls depend only on the rows, so a resumed run makes the same ones.
+    /// Sends the rows that have no result yet. Batching depends only on the rows, so a resumed run sends the same
+    /// requests.
     fn ask_all(
         &mut self,
         survey: &Survey,
@@ -299,7 +300,7 @@ impl Run<'_> {
                     bad.push((gatherer.rows + bad.len(), why.to_string()))
                 }
                 Err(why) => {
-                    // Both remedies make it another job.
+                    // Either fix changes the job's identity, so the checkpoint cannot be reused.
                     self.is_resumable = false;
                     let what = placed(&source, &why) + "; correct the row, or pass --skip-bad-rows";
                     return Err(Error::at(&self.job.input, what));
@@ -312,7 +313,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Makes one call, and adds its answer to the checkpoint.
+    /// Sends one request, and appends its result to the checkpoint.
     fn ask(
         &mut self,
         gatherer: &mut Gatherer<'_>,
@@ -348,7 +349,7 @@ impl Run<'_> {
     }
 }
 
-/// Checks that the model has answered for each row, and returns the outputs as the checkpoint holds them.
+/// Checks that the model returned outputs for every row, and converts them to the checkpoint format.
 fn raw_outputs(
     specs: &[Spec],
     tensors: &[Tensor],

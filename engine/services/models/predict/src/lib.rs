@@ -1,14 +1,14 @@
 //! Runs the rows of a file through a model, each once, and resumes after a crash.
 //!
-//! A [`Job`] reads its input three times, in bounded memory:
+//! A [`Job`] makes three passes over its input, in bounded memory:
 //!
-//! 1. A survey finds the columns, the way in which numbers are written, and the number of rows.
-//! 2. The rows go to the model, and its answers to a checkpoint beside the output. The checkpoint is a log with
-//!    checksums, so a later run goes on after the last whole answer.
-//! 3. The rows and the answers are joined into the output, which then gets its name.
+//! 1. A survey detects the columns, the number format and the row count.
+//! 2. The rows are sent to the model, and the results are appended to a checkpoint next to the output. The checkpoint
+//!    is a checksummed log, so a later run resumes after the last complete result.
+//! 3. The rows and the results are joined into the output, which is then renamed to its final path.
 //!
-//! The output depends only on the input and the answers, so it has the same bytes however often the job was interrupted.
-//! The column store reads and writes the formats.
+//! The output depends only on the input and the results, so it is byte-identical no matter how often the job was
+//! interrupted. The column store reads and writes the file formats.
 
 mod checkpoint;
 mod elements;
@@ -24,56 +24,56 @@ pub use gather::read_sample;
 use holdfast_tensor::Signature;
 use std::path::{Path, PathBuf};
 
-/// The version of a model that answers a job.
+/// The model version that serves a job.
 #[derive(Clone, Debug)]
 pub struct Served {
     /// The model's name.
     pub name: String,
     /// The version's number.
     pub version: u64,
-    /// The hash of its file.
+    /// The hash of the model file.
     pub sha256: String,
-    /// Its inputs and outputs.
+    /// The model's inputs and outputs.
     pub signature: Signature,
-    /// The names of its features in order, if they are known.
+    /// The feature names in order, if known.
     pub columns: Vec<String>,
 }
 
 /// A file to run through a model.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// A file of CSV, JSON lines or Parquet.
+    /// A CSV, JSON lines or Parquet file.
     pub input: PathBuf,
     /// The file to write. It ends in `.csv`, `.tsv`, `.jsonl`, `.ndjson` or `.parquet`.
     pub output: PathBuf,
-    /// The feature columns in order. If it is empty, they are found by name or by number.
+    /// The feature columns in order. If empty, they are matched by name or by count.
     pub columns: Vec<String>,
     /// The input columns that are copied to the output. `None` copies all.
     pub keep: Option<Vec<String>>,
-    /// The most rows in one call.
+    /// The maximum number of rows per request.
     pub rows: usize,
-    /// Replaces an existing output, and the checkpoint of a different job.
+    /// Whether to replace an existing output, and the checkpoint of a different job.
     pub overwrite: bool,
-    /// Gives a bad row empty outputs and a reason, instead of stopping.
+    /// Whether to write empty outputs and an error for a bad row, instead of stopping.
     pub skip_bad_rows: bool,
 }
 
-/// How far a job is.
+/// The progress of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The rows that are done, including resumed and bad ones.
+    /// The number of rows processed, including resumed and bad ones.
     pub rows: u64,
-    /// The rows that earlier runs had done.
+    /// The number of rows processed by earlier runs.
     pub resumed_rows: u64,
-    /// The rows that the model could not take.
+    /// The number of rows that were not valid model inputs.
     pub bad_rows: u64,
-    /// The rows that have a NaN among their outputs.
+    /// The number of rows with a NaN among their outputs.
     pub nan_rows: u64,
-    /// The columns that go to the model, in order.
+    /// The feature columns, in order.
     pub features: Vec<String>,
 }
 
-/// Why a job stopped. The text names the file, the place in it, and what to do.
+/// A job error. The message names the file, the location in it, and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(pub String);
@@ -86,7 +86,7 @@ impl Error {
     }
 }
 
-/// Names the file in the error of a result.
+/// Prefixes a result's error with a file path.
 trait At<T> {
     fn at(self, file: &Path) -> Result<T>;
 }

@@ -1,4 +1,4 @@
-//! Joins the rows of the input with the answers in the checkpoint, and writes them.
+//! Joins the input rows with the results in the checkpoint, and writes the output.
 
 use crate::{
     At, Error, Job, Result, Served,
@@ -13,11 +13,11 @@ use holdfast_columns::FileEncoder;
 use holdfast_tensor::{Data, DataType, Spec};
 use std::{collections::BTreeSet, io::Write, ops::Range, path::Path};
 
-/// The rows, and the bytes of their values, at which a batch is written.
+/// The row count and byte size, either of which triggers a batch write.
 const BATCH: (usize, usize) = (8192, 4 << 20);
-/// The most columns for one output. A wider one is a list in one column.
+/// The maximum number of columns per output. A wider output is written as a list in one column.
 const MAX_COLUMNS: usize = 4096;
-/// Goes before a name that another column has.
+/// The prefix for a column name that is already taken.
 const PREFIX: &str = "prediction_";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl Format {
     }
 }
 
-/// The number of elements that an output had in the rows so far.
+/// The number of elements per row that an output has had so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Width {
     Unseen,
@@ -68,7 +68,7 @@ impl Width {
     }
 }
 
-/// The parts from which the output is written.
+/// The data needed to write the output.
 pub(crate) struct Output<'a> {
     pub job: &'a Job,
     pub format: Format,
@@ -78,7 +78,7 @@ pub(crate) struct Output<'a> {
     pub widths: &'a [Width],
 }
 
-/// The batch that is being filled, cell by cell, and the file that it goes to.
+/// The batch being filled cell by cell, and its destination file.
 struct Sheet<'a> {
     path: &'a Path,
     file: File,
@@ -157,7 +157,7 @@ fn value_of(data: &Data, at: usize) -> Value {
     }
 }
 
-/// Writes elements as an array of JSON. NaN and infinity are strings, as they are in single values.
+/// Formats elements as a JSON array. NaN and infinity are written as strings, as they are for scalars.
 fn list_of(data: &Data, elements: Range<usize>) -> Value {
     let (mut json, ty) = (vec![b'['], type_of(data.datatype()));
     for at in elements.clone() {
@@ -174,7 +174,7 @@ fn list_of(data: &Data, elements: Range<usize>) -> Value {
 }
 
 impl Output<'_> {
-    /// The number of columns for an output. `None`: it is a list in one column.
+    /// Returns the number of columns for an output, or `None` if it is written as a list in one column.
     fn spread(&self, spec: &Spec, seen: Width) -> Option<usize> {
         let width = match seen {
             Width::Always(width) => width,
@@ -256,7 +256,7 @@ impl Output<'_> {
         sheet.value(&parsed.unwrap_or_default());
     }
 
-    /// Writes the whole output to a work file, and syncs it.
+    /// Writes the whole output to a temporary file, and fsyncs it.
     pub fn write(&self, path: &Path) -> Result<()> {
         let specs = &self.model.signature.outputs;
         let spreads: Vec<_> = (specs.iter().zip(self.widths))
@@ -308,7 +308,7 @@ impl Output<'_> {
         sheet.file.sync_all().at(path)
     }
 
-    /// Returns the elements in a row, and all elements, of each output in an answer.
+    /// Returns the row width and the elements of each output in a result.
     fn outputs(&self, answer: &Answer) -> Result<Vec<(usize, Data)>> {
         let good = answer.rows - answer.bad.len();
         let decode = |((width, raw), spec): (&(usize, Vec<u8>), &Spec)| {

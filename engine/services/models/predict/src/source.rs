@@ -12,14 +12,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The most bytes of a Parquet row group, which is read as a whole.
+/// The maximum size in bytes of a Parquet row group, which is read as a whole.
 const GROUP_BYTES: usize = u32::MAX as usize;
 
 /// A value of the input.
 pub(crate) enum Cell<'a> {
     Null,
     Text(&'a str),
-    /// A number, boolean, array or object of JSON.
+    /// A JSON number, boolean, array or object.
     Json(&'a str),
     /// Any other value of a Parquet file.
     Typed(Value, Type),
@@ -31,20 +31,20 @@ pub(crate) enum Rows {
         fields: Vec<Field>,
         batches: Batches<'static>,
         batch: Batch,
-        /// The current row of the batch, counted from 1.
+        /// The one-based current row of the batch.
         row: usize,
     },
 }
 
-/// An input, and the current row in it.
+/// An input file and its current row.
 pub(crate) struct Source {
     pub path: PathBuf,
     pub rows: Rows,
-    /// The number of the current row, counted from 1.
+    /// The one-based number of the current row.
     pub number: u64,
 }
 
-/// Turns a panic of the Parquet reader at a malformed file into an error.
+/// Converts a Parquet reader panic on a malformed file into an error.
 fn guarded<T>(path: &Path, read: impl FnOnce() -> sql::Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(read))
         .map_err(|_| Error::at(path, "the file is corrupt; regenerate it"))?
@@ -52,7 +52,7 @@ fn guarded<T>(path: &Path, read: impl FnOnce() -> sql::Result<T>) -> Result<T> {
 }
 
 impl Source {
-    /// Opens a file, whatever its name ends in. A first row with one of the `expected` names is a header.
+    /// Opens a file, regardless of its extension. The first row is a header if it contains one of the `expected` names.
     pub fn open(path: &Path, expected: &[String]) -> Result<Source> {
         let mut begin = Vec::new();
         files::open(path)?
@@ -82,7 +82,7 @@ impl Source {
         })
     }
 
-    /// Goes to the next row. Returns false at the end.
+    /// Advances to the next row. Returns false at the end.
     pub fn advance(&mut self) -> Result<bool> {
         self.number += 1;
         match &mut self.rows {
@@ -106,7 +106,7 @@ impl Source {
         }
     }
 
-    /// Goes forward to a row that the survey has counted.
+    /// Advances to the given row, which the survey must have counted.
     pub fn go_to(&mut self, number: u64) -> Result<()> {
         while self.number < number {
             if !self.advance()? {
@@ -141,7 +141,7 @@ impl Source {
         }
     }
 
-    /// The reason why the row is malformed, if it is.
+    /// Returns the reason why the row is malformed, if it is.
     pub fn fault(&self) -> Option<&str> {
         match &self.rows {
             Rows::Text(rows) => rows.fault(),
@@ -149,7 +149,7 @@ impl Source {
         }
     }
 
-    /// Names the current row for people.
+    /// Describes the current row's location, for error messages.
     pub fn place(&self) -> String {
         match &self.rows {
             Rows::Text(rows) => format!("row {} (line {})", self.number, rows.line()),

@@ -1,4 +1,4 @@
-//! Finds the columns of an input, and how their values are written.
+//! Detects the columns of an input and the format of their values.
 
 use crate::{
     Result,
@@ -8,50 +8,50 @@ use holdfast_columnar::sql::Type;
 use holdfast_columns::file::{is_blank, number};
 use std::path::{Path, PathBuf};
 
-/// The digits that every 64-bit float holds exactly.
+/// The number of decimal digits that a 64-bit float always preserves.
 const EXACT_DIGITS: usize = 15;
-/// The numbers of a column that decide on its decimal mark.
+/// The number of unambiguous values that suffices to determine a column's decimal mark.
 const ENOUGH_PROOFS: u32 = 100;
 
-/// The narrowest kind that holds the cells of a text file's column unchanged.
+/// The narrowest type that holds a text file's column losslessly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Kind {
     #[default]
     Empty,
     Bool,
     Integer,
-    /// A whole number of JSON that no float holds.
+    /// A JSON integer that is too long for a float.
     Long,
     Float,
     Text,
 }
 
-/// The mark before the fraction of a number.
+/// The decimal separator.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Mark {
     #[default]
     Point,
     Comma,
-    /// 1.234 has a fraction, but nothing tells what 1,234 means.
+    /// The point in 1.234 is a decimal separator, but 1,234 is ambiguous.
     LikelyPoint,
-    /// Nothing tells what either means.
+    /// Both 1.234 and 1,234 are ambiguous.
     Unknown,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Column {
     pub name: String,
-    /// Its place among the cells of a row.
+    /// The column's index in a row.
     pub at: usize,
-    /// Its type, in a Parquet file.
+    /// The column's type, for a Parquet file.
     pub ty: Option<Type>,
     pub kind: Kind,
-    /// Whether its first value is a list. `None` if it has no value.
+    /// Whether the first value is a list. `None` if the column has no values.
     pub has_lists: Option<bool>,
-    /// True for the index of a data frame.
+    /// Whether the column is a data frame index.
     pub is_index: bool,
     pub mark: Mark,
-    /// The numbers that can be read only with a point, and only with a comma.
+    /// The counts of values that parse only with a decimal point, and only with a decimal comma.
     proofs: [u32; 2],
 }
 
@@ -60,17 +60,17 @@ pub(crate) struct Survey {
     pub path: PathBuf,
     expected: Vec<String>,
     pub columns: Vec<Column>,
-    /// The number of rows, without empty ones at the end.
+    /// The number of rows, excluding trailing empty ones.
     pub rows: u64,
-    /// False for a table without a header.
+    /// Whether the columns are named. False for a table without a header.
     pub has_names: bool,
     pub is_json: bool,
-    /// True for CSV, whose header is only a row that looks like one.
+    /// Whether the input is CSV, whose header is detected heuristically.
     pub is_table: bool,
 }
 
 impl Kind {
-    /// A cell of a table is a number only if the number, written again, gives the same digits.
+    /// Classifies a table cell. It is a number only if it round-trips to the same digits.
     fn of_text(text: &str) -> Kind {
         let unsigned = text.strip_prefix('-').unwrap_or(text);
         let is_digits =
@@ -152,7 +152,7 @@ impl Column {
     }
 }
 
-/// Gives each column the mark that its own numbers prove, or else those of the other columns.
+/// Infers each column's decimal mark from its own values, or else from those of the other columns.
 fn choose_marks(columns: &mut [Column], delimiter: Option<u8>) {
     let is_proven = |mark: usize| {
         columns
@@ -175,7 +175,7 @@ fn choose_marks(columns: &mut [Column], delimiter: Option<u8>) {
 }
 
 impl Survey {
-    /// Reads the whole input. A first row with one of the `expected` names is a header.
+    /// Scans the whole input. The first row is a header if it contains one of the `expected` names.
     pub fn of(path: &Path, expected: Vec<String>) -> Result<Survey> {
         let (mut source, mut columns, mut rows) = (Source::open(path, &expected)?, Vec::new(), 0);
         let (delimiter, has_names) = match &source.rows {
@@ -222,13 +222,13 @@ impl Survey {
         })
     }
 
-    /// Opens the input before its first row.
+    /// Opens the input, positioned before its first row.
     pub fn source(&self) -> Result<Source> {
         Source::open(&self.path, &self.expected)
     }
 }
 
-/// Gives columns their places and names, and drops those that come from a separator at the end of each line.
+/// Assigns column indices and names, and drops the empty columns caused by a trailing separator on each line.
 fn named(mut columns: Vec<Column>) -> Vec<Column> {
     for (at, column) in columns.iter_mut().enumerate() {
         column.at = at;

@@ -1,8 +1,8 @@
-//! Turns the panics of a library into errors.
+//! Converts library panics into errors.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Does `work`. If it panics, returns the `error` of a text that names the library and the cause.
+/// Runs `work`. If it panics, calls `error` with a message that names the library and the cause.
 pub(crate) fn guarded<T, E>(
     library: &str,
     error: impl FnOnce(String) -> E,

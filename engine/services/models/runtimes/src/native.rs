@@ -1,4 +1,4 @@
-//! The runtime that is compiled into the program.
+//! The built-in runtime.
 
 mod values;
 
@@ -10,25 +10,26 @@ use std::sync::Arc;
 
 const NAME: &str = "rten";
 
-/// Runs neural networks with the crate rten, which needs nothing installed.
+/// Runs neural networks with the rten crate, which needs no external library.
 ///
-/// rten computes INT64 and BOOL as 32-bit integers, and FP64 and FP16 as 32-bit floats. Inputs that do not fit fail, but
-/// integers that outgrow 32 bits within the model wrap around, and a cast of a float to BOOL drops the fraction first. It
-/// has no texts, and none of the operators of `ai.onnx.ml`.
+/// rten computes INT64 and BOOL as 32-bit integers, and FP64 and FP16 as 32-bit floats. Out-of-range inputs fail, but
+/// integers that overflow 32 bits inside the model wrap around, and a cast from float to BOOL truncates first. It
+/// supports neither strings nor the `ai.onnx.ml` operators.
 pub struct Rten {
     pools: Arc<Pools>,
 }
 
-/// The threads of all models. rten never computes on the caller's thread, so each run in progress gets a pool to itself.
+/// The thread pools shared by all models. rten never computes on the caller's thread, so each concurrent run gets its
+/// own pool.
 struct Pools {
     threads: usize,
     idle: IdlePool<Arc<ThreadPool>>,
 }
 
 impl Rten {
-    /// Makes a runtime in which one run uses up to `threads` threads, and at least one. It starts none yet.
+    /// Creates a runtime that uses up to `threads` threads per run, and at least one. Threads start lazily.
     ///
-    /// Loading is not bound by `threads`: rten prepares weights on all cores.
+    /// `threads` does not limit loading: rten prepares weights on all cores.
     pub fn new(threads: usize) -> Rten {
         let (threads, idle) = (threads.max(1), IdlePool::new(Vec::new()));
         let pools = Arc::new(Pools { threads, idle });
@@ -67,13 +68,14 @@ impl Runtime for Rten {
     }
 }
 
-/// True on the threads of rten. A panic there reaches the caller as an error, so a panic hook need not stop the process.
+/// Returns whether the current thread belongs to rten. A panic there reaches the caller as an error, so a panic hook
+/// need not abort the process.
 pub fn is_on_own_thread() -> bool {
     let thread = std::thread::current();
     thread.name().is_some_and(|name| name.starts_with("rten-"))
 }
 
-/// Finds an input or output, if rten can hold its type.
+/// Finds an input or output. Fails if rten does not support its type.
 fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, ModelError> {
     if !values::is_supported(spec.datatype) {
         let (name, datatype) = (&spec.name, spec.datatype);
@@ -96,7 +98,7 @@ fn load_error(error: &LoadError, description: &Description) -> ModelError {
     })
 }
 
-/// Reads "domain/Name operator not supported" or "not enabled". rten tells the operator only in its message.
+/// Parses "domain/Name operator not supported" or "not enabled". rten reports the operator only in its message.
 fn lacking<'a>(error: &'a LoadError, reason: &'a str) -> Option<Lacking<'a>> {
     let (before, _) = reason.rsplit_once(" operator not ")?;
     let operator = before.rsplit(' ').next()?;

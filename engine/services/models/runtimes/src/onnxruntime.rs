@@ -1,4 +1,4 @@
-//! The runtime that is a shared library of Microsoft's.
+//! The runtime backed by Microsoft's ONNX Runtime shared library.
 
 mod library;
 mod values;
@@ -13,13 +13,14 @@ use std::path::Path;
 
 const LIBRARY: &str = "ONNX Runtime";
 
-/// The setting that says where a model's external weights are. Without it, a model can name the files of the working folder.
+/// The setting for the directory of a model's external weights. If it is unset, a model can reference files in the
+/// working directory.
 const WEIGHTS_FOLDER: &str = "session.model_external_initializers_file_folder_path";
 
-/// Runs models with ONNX Runtime, which has nearly every operator.
+/// Runs models with ONNX Runtime, which supports nearly every operator.
 ///
-/// A session of `ort` serves one run at a time. So a model keeps its file, and loads it once more whenever all its sessions
-/// are busy: its memory grows with the number of callers that run it at once.
+/// An `ort` session serves one run at a time, so a model keeps its file and loads another session whenever all are
+/// busy. Its memory use grows with the number of concurrent callers.
 #[derive(Clone, Debug)]
 pub struct OnnxRuntime {
     environment: Environment,
@@ -27,13 +28,13 @@ pub struct OnnxRuntime {
 }
 
 impl OnnxRuntime {
-    /// Opens the shared library. One run uses up to `threads` threads, of which the caller's is the first.
+    /// Opens the shared library. Each run uses up to `threads` threads, including the caller's.
     ///
-    /// `library` is the file, or a folder: the one with the file, an unpacked release, the Python package, or a virtual
-    /// environment with that package. A process can open only one library, as often as it likes.
+    /// `library` is the library file or a directory: the file's directory, an unpacked release, the Python package, or
+    /// a virtual environment with that package. A process can open only one library, but may do so repeatedly.
     ///
-    /// This calls [`switch_telemetry_off`]. A program whose other threads may run C code that reads variables, as the resolver of
-    /// names does, calls that first.
+    /// Calls [`switch_telemetry_off`]. If other threads may run C code that reads environment variables, such as the
+    /// DNS resolver, call that function before starting them.
     pub fn open(library: &Path, threads: usize) -> Result<OnnxRuntime, String> {
         let environment = guarded(LIBRARY, String::from, || library::open(library));
         let environment = environment.map_err(|reason| {
@@ -92,7 +93,7 @@ fn load_error(error: &ort::Error, description: &Description) -> ModelError {
     })
 }
 
-/// Reads the three messages in which the library says that it lacks an operator.
+/// Parses the three messages with which the library reports a missing operator.
 fn lacking(reason: &str) -> Option<Lacking<'_>> {
     let between = |start: &str, end: &str| Some(reason.split_once(start)?.1.split_once(end)?.0);
     let (domain, name, node) = if let Some(name) = between("No Op registered for ", " ") {

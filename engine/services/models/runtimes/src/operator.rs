@@ -3,18 +3,19 @@
 use holdfast_onnx::Description;
 use holdfast_tensor::ModelError;
 
-/// What a library says about an operator that it lacks.
+/// A library's report of an unsupported operator.
 pub(crate) struct Lacking<'a> {
-    /// The domain, or nothing if it is the default one or the library does not tell.
+    /// The domain; empty if it is the default one or is not reported.
     pub(crate) domain: &'a str,
     /// The operator's name within the domain.
     pub(crate) name: &'a str,
-    /// The node's name, or nothing.
+    /// The node's name, or empty.
     pub(crate) node: &'a str,
 }
 
 impl Lacking<'_> {
-    /// Names the operator and its node in the words of the description, so that all runtimes say the same.
+    /// Builds the error from the operator and node names in `description`, so that all runtimes report them
+    /// identically.
     pub(crate) fn to_error(&self, description: &Description) -> Option<ModelError> {
         let named = format!("`{}`", self.node);
         let candidates = description.operators.iter().filter_map(|(operator, node)| {

@@ -1,18 +1,19 @@
-//! Things that serve one caller at a time.
+//! A pool of resources that serve one caller at a time.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Lends each caller a thing of its own, so that nobody waits. It holds as many as were ever in use at once.
+/// A pool that lends each caller its own item, so that no caller waits. It grows to the peak number of concurrent
+/// callers.
 pub(crate) struct IdlePool<T>(Mutex<Vec<T>>);
 
 impl<T> IdlePool<T> {
-    /// Begins with these.
+    /// Creates a pool with the given idle items.
     pub(crate) fn new(idle: Vec<T>) -> IdlePool<T> {
         IdlePool(Mutex::new(idle))
     }
 
-    /// Does `work` with the thing that came back last, whose caches are warm, or with a new one if all are in use. A panic
-    /// of `work` drops the thing.
+    /// Runs `work` with the most recently returned item, whose caches are warm, or with a new one if all are in use. If
+    /// `work` panics, the item is dropped.
     pub(crate) fn lend<R, E>(
         &self,
         make: impl FnOnce() -> Result<T, E>,

@@ -1,4 +1,4 @@
-//! The operations that change who gets which version, and how.
+//! Operations that change a model's routing and settings.
 
 use super::{OF_CHANGES, WRITES};
 use crate::{
@@ -16,7 +16,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// Reads a text, for which a number may stand.
+/// Deserializes a string, also accepting a number.
 fn text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     optional_text(from)?.ok_or_else(|| serde::de::Error::custom("expected a string or a number"))
 }
@@ -268,7 +268,7 @@ fn set(request: SetRequest) -> Made {
 }
 
 impl Changed {
-    /// Writes it for people.
+    /// Formats the result for display.
     pub fn text(&self) -> String {
         let lines = [&self.done].into_iter().chain(&self.notes);
         lines.map(|line| format!("{line}\n")).collect()
@@ -283,7 +283,7 @@ async fn carry(asked: RequestContext<'_>, made: Made) -> Result<Answer<Changed>,
     Ok(Answer::from(changed).replayed(is_replayed))
 }
 
-/// Describes a change whose reply is the model.
+/// Describes a write operation that responds with the model.
 const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
     let reply = Reply::json::<T::Reply>("The model.");
     Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)

@@ -1,4 +1,4 @@
-//! The operations for clients.
+//! The client API operations.
 
 mod changes;
 mod predictions;
@@ -59,7 +59,7 @@ const TYPED: &[Path] = typed_paths!("models":
 
 const READS: Scope = Scope::new("models:read");
 pub(crate) const WRITES: Scope = Scope::new("models:write");
-/// Programs that ask for predictions need not be able to read those of others.
+/// A separate scope, so that inference clients need no read access to other clients' predictions.
 pub(crate) const INFERS: Scope = Scope::new("models:infer");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
 pub(crate) const OF_CHANGES: &[&[P]] = &[
@@ -68,10 +68,10 @@ pub(crate) const OF_CHANGES: &[&[P]] = &[
     COMMAND,
 ];
 
-/// A body from this size on may take as long as it needs, if it keeps coming.
+/// A body larger than this has no overall timeout, as long as data keeps arriving.
 const LONG_BYTES: u64 = 1 << 20;
 
-/// Reads a body of at most `limit` bytes, which `key` of the configuration sets, and undoes its compression.
+/// Reads and decompresses a body of at most `limit` bytes. `key` is the configuration key that sets the limit.
 pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Bytes, Problem> {
     let (backend, limit) = (call.backend, limit as usize);
     let too_large = || {

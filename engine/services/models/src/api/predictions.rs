@@ -1,4 +1,4 @@
-//! The operations that read the log of predictions.
+//! Operations that read the prediction log.
 
 use super::reads::{on_server, reading};
 use crate::{
@@ -174,7 +174,7 @@ async fn compare(server: &Server, request: CompareRequest) -> Result<Shadowing, 
         .await
 }
 
-/// Writes tensors, each cut to so many letters.
+/// Formats tensors, truncating each to `letters` characters.
 fn tensors(all: &[Value], letters: usize) -> String {
     let one = |tensor: &Value| {
         let data = tensor["data"].to_string();

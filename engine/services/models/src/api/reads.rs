@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const PAGE: usize = 200;
 
-/// Describes a read.
+/// Describes a read operation.
 pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
     Operation::read::<T>(id, READS, summary, "The requested resource.").refusing(OF_READS)
 }
@@ -105,7 +105,7 @@ async fn get(server: &Server, Named { name }: Named) -> Result<Shown, Problem> {
 }
 
 impl Version {
-    /// Writes what it takes and gives, and how it runs, for people.
+    /// Formats the version's inputs, outputs and runtime for display.
     pub fn text(&self) -> String {
         let specs = |specs: &[Spec]| {
             let classes = |spec: &Spec| match spec.labels.len() {

@@ -1,4 +1,4 @@
-//! Adds a version.
+//! The operation that uploads a new version.
 
 use super::{OF_CHANGES, WRITES, body, changes::check_percent};
 use crate::{Changed, Role, Server, admit::Upload, apply::Placing};
@@ -26,13 +26,13 @@ pub fn versions_path(name: &str) -> String {
     )
 }
 
-/// A file with what belongs to it, as JSON.
+/// A JSON upload: an ONNX file with its golden examples, sample and columns.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Package {
     /// The ONNX file in base64.
     pub onnx: String,
-    /// `inputs`, and the `outputs` that they must give, as tensors of the Open Inference Protocol.
+    /// `inputs` and their expected `outputs`, as Open Inference Protocol tensors.
     pub golden: Option<Box<RawValue>>,
     /// `inputs` with rows of the training data.
     pub sample: Option<Box<RawValue>>,
@@ -188,7 +188,7 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         call.caller(&bytes)?,
         String::from_utf8_lossy(&call.path.get("name")).into_owned(),
     );
-    // An ONNX file begins with the byte 8.
+    // An ONNX file starts with the byte 8.
     let upload = match says_json && bytes.first() != Some(&8) {
         true => server.host.blocking(move |_| unpack(&bytes)).await?,
         false => Upload {

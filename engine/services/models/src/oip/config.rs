@@ -1,12 +1,12 @@
-//! Reads Triton's configuration of a model.
+//! Parses Triton model configurations.
 
 use crate::{apply::Retuning, server::PRIORITY};
 use holdfast_api::Problem;
 use serde_json::Value;
 
-/// Settings that cannot change a result, with everything below them.
+/// Settings that cannot affect a result, including all their nested fields.
 const WITHOUT_EFFECT: &[&str] = &[
-    // They describe the model, as its file does.
+    // Descriptive settings, which duplicate the model file.
     "name",
     "platform",
     "backend",
@@ -20,7 +20,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "output.name",
     "output.data_type",
     "output.dims",
-    // They tune speed.
+    // Performance tuning.
     "optimization",
     "parameters",
     "model_warmup",
@@ -31,7 +31,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "dynamic_batching.preferred_batch_size",
 ];
 
-/// Reads the settings of batches, and rejects those that are not implemented.
+/// Reads the batching settings, and rejects unsupported settings.
 pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
     let config: Value = serde_json::from_str(config).map_err(|error| {
         Problem::bad_request(format!("parameter `config` is not valid JSON: {error}"))
@@ -42,7 +42,7 @@ pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
 }
 
 fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Problem> {
-    // Protobuf's JSON writes large numbers as texts.
+    // Protobuf's JSON mapping encodes large integers as strings.
     let number = || {
         let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
         number.ok_or_else(|| {
@@ -75,7 +75,7 @@ fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Probl
                 visit(path.trim_start_matches('.'), field, retuning)?;
             }
         }
-        // Protobuf's defaults mean that a setting is absent.
+        // In Protobuf, a default value means that the setting is absent.
         _ if *value == false || *value == 0 || *value == "" => {}
         _ => {
             return Err(Problem::bad_request(format!(
@@ -86,7 +86,7 @@ fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Probl
     Ok(())
 }
 
-/// Protobuf's JSON also allows `maxBatchSize`.
+/// Converts a name to snake case, since Protobuf's JSON mapping also allows `maxBatchSize`.
 fn snake_case(name: &str) -> String {
     let mut snake = String::new();
     for letter in name.chars() {

@@ -22,9 +22,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming, body::Body};
 
-/// The most requests of one stream that are under way together.
+/// The maximum number of in-flight requests per stream.
 const STREAM_WINDOW: usize = 64;
-/// The largest message of the calls that carry no tensor and no file.
+/// The maximum message size for calls that carry no tensor or file.
 const SMALL_BYTES: u64 = 64 << 10;
 
 type Answer = http::Response<Body>;
@@ -54,7 +54,7 @@ fn status(problem: Problem) -> Status {
     }
 }
 
-/// Answers a message of at most `bytes`.
+/// Handles a unary call whose message is at most `bytes` long.
 async fn one<Q, A, W>(request: http::Request<Body>, bytes: u64, answer: impl Fn(Q) -> W) -> Answer
 where
     Q: Message + Default + 'static,
@@ -197,7 +197,7 @@ async fn infer(
     Ok(write_reply(&server.infer(&name, &version, request).await?))
 }
 
-/// Answers the requests of a stream in their order. They run side by side, so they can share batches.
+/// Responds to a stream's requests in order. They run concurrently, so they can share batches.
 fn stream(
     server: &Arc<Server>,
     mut asked: Streaming<ModelInferRequest>,
@@ -244,7 +244,7 @@ fn stream(
     ReceiverStream::new(stream)
 }
 
-/// As in Triton, a request that fails does not end its stream.
+/// Handles one request of a stream. As in Triton, a failed request does not end the stream.
 async fn streamed(server: &Arc<Server>, asked: ModelInferRequest) -> ModelStreamInferResponse {
     let id = asked.id.clone();
     let (reply, error_message) = match infer(server, asked).await {

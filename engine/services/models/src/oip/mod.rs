@@ -1,4 +1,5 @@
-//! The Open Inference Protocol with Triton's extensions. Both faces answer with the messages of gRPC, which REST turns into JSON.
+//! The Open Inference Protocol with Triton's extensions. Both transports build gRPC messages, which REST converts to
+//! JSON.
 
 mod config;
 mod grpc;
@@ -25,7 +26,7 @@ use holdfast_tensor::Spec;
 use std::{sync::Arc, time::Duration};
 
 const PLATFORM: &str = "onnx_onnxv1";
-/// The longest time that a probe waits for the cluster.
+/// The timeout for a probe's query to the cluster.
 const PROBE: Duration = Duration::from_secs(1);
 
 fn server_metadata() -> ServerMetadataResponse {
@@ -49,7 +50,7 @@ fn shape(spec: &Spec) -> Vec<i64> {
     spec.shape.clone().unwrap_or_else(|| vec![-1])
 }
 
-/// A version, with the model as this node serves it.
+/// A version, with the model revision that this node serves.
 struct Described {
     model: Model,
     version: Version,
@@ -73,12 +74,12 @@ impl Described {
         }
     }
 
-    /// Triton's `max_batch_size`, which is 0 without batches.
+    /// Returns Triton's `max_batch_size`, which is 0 without batching.
     fn batch_size(&self) -> usize {
         usize::from(self.version.is_batched) * self.model.tuning.batch_rows
     }
 
-    /// Triton's `dims`, which leave the rows of a batch out.
+    /// Returns Triton's `dims`, which omit the batch dimension.
     fn dims(&self, spec: &Spec) -> Vec<i64> {
         shape(spec)
             .into_iter()
@@ -86,7 +87,7 @@ impl Described {
             .collect()
     }
 
-    /// Triton's `max_queue_delay_microseconds` and `default_priority_level`, if there are batches.
+    /// Returns Triton's `max_queue_delay_microseconds` and `default_priority_level`, if the version is batched.
     fn batching(&self) -> Option<(u64, u64)> {
         self.version
             .is_batched
@@ -111,21 +112,21 @@ fn statistics(one: VersionStats) -> ModelStatistics {
     }
 }
 
-/// Makes the error for a parameter that a call does not implement.
+/// Returns the error for a parameter that a call does not support.
 fn unsupported(name: &str) -> Problem {
     Problem::bad_request(format!(
         "parameter `{name:.100}` is not supported by this call; remove it"
     ))
 }
 
-/// Checks the parameters of an unload. No model depends on another, so `unload_dependents` changes nothing.
+/// Validates the parameters of an unload. Models have no dependencies, so `unload_dependents` has no effect.
 fn check_unload<'a>(mut parameters: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
     let unknown = parameters.find(|name| *name != "unload_dependents");
     unknown.map_or(Ok(()), |name| Err(unsupported(name)))
 }
 
 impl Server {
-    /// Says why this node should get no requests. Anybody may ask, so it names no model.
+    /// Checks whether this node is ready for requests. The probe is unauthenticated, so the error names no model.
     async fn readiness(&self) -> Result<(), &'static str> {
         let Store { backend, group, .. } = self.store();
         if backend.listeners.are_closing() {
@@ -141,7 +142,7 @@ impl Server {
         }
     }
 
-    /// Loads a version if need be, so a model that is described is also ready.
+    /// Describes a version, loading it if necessary, so a described model is also ready.
     async fn describe(&self, name: &str, version: &str) -> Result<Described, Problem> {
         let served = self
             .cache
@@ -157,7 +158,7 @@ impl Server {
         })
     }
 
-    /// Without a name, of all models; without a version, of all versions.
+    /// Returns statistics. An empty `name` selects all models, and an empty `version` all versions.
     async fn statistics(&self, name: &str, version: &str) -> Result<Vec<ModelStatistics>, Problem> {
         let mut number = None;
         if !name.is_empty() {

@@ -26,7 +26,7 @@ use serde_json::{Map, Value, json};
 
 type Answer = Result<Response<ReplyBody>, Problem>;
 
-/// A body from this size on is read on another thread.
+/// A body of at least this size is parsed on a blocking thread.
 const LARGE_BYTES: usize = 256 << 10;
 
 const fn operation(
@@ -64,7 +64,7 @@ const fn operation(
 const ASKS: Access = Access::Scope(INFERS);
 const CHANGES: Access = Access::Scope(WRITES);
 
-/// Lists paths: the template, the method, the access, the effect, the operation's id, and its function with further arguments.
+/// Declares paths, each as a template, method, access, effect, operation id, and handler with extra arguments.
 macro_rules! paths {
     ($($template:literal $method:ident $access:expr, $effect:ident $id:literal $run:ident($($argument:expr),*);)+) => {
         &[$(Path {
@@ -79,7 +79,8 @@ macro_rules! paths {
     };
 }
 
-/// The protocol has no query parameters. Probes may have any, since monitors add them to bypass caches.
+/// Rejects query parameters, since the protocol has none. Probes are exempt, because monitors add them to bypass
+/// caches.
 fn check_query(call: &Call<'_>) -> Result<(), Problem> {
     if call.operation.access == Access::Probe {
         return Ok(());
@@ -87,7 +88,7 @@ fn check_query(call: &Call<'_>) -> Result<(), Problem> {
     Query::parse(call.head.uri.query())?.finish()
 }
 
-/// What a path names.
+/// The resource that a path identifies.
 #[derive(Clone, Copy)]
 enum Names {
     Nothing,
@@ -264,14 +265,14 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
     Ok(response)
 }
 
-/// The body of a call for the repository's index.
+/// The body of a repository index request.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct IndexOptions {
     ready: bool,
 }
 
-/// The body of a load or an unload.
+/// The body of a load or unload request.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Options {
@@ -301,7 +302,7 @@ async fn index(mut call: Call<'_>) -> Answer {
     Ok(json_reply(&Vec::from_iter(all.map(|one| json!({"name": one.name, "version": one.version, "state": one.state, "reason": one.reason})))))
 }
 
-/// A load may be several commands, and has no second effect, so it takes no idempotency key.
+/// Returns the caller without an idempotency key: a load may be several commands, and is already idempotent.
 fn caller(call: &Call<'_>) -> Caller {
     Caller {
         actor: call.actor.to_string(),

@@ -1,6 +1,7 @@
-//! Floats of 16 bits, which tensors hold as their bits.
+//! 16-bit floats, which tensors store as raw bits.
 //!
-//! The `half` crate gives other bits for NaNs: it keeps their payload when it narrows, and quiets them when it widens.
+//! The `half` crate produces different bits for NaNs: it keeps their payload when narrowing, and quiets them when
+//! widening.
 
 /// Returns the value of an IEEE 754 half-precision float.
 pub fn f16_to_f32(bits: u16) -> f32 {

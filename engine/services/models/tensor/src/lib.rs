@@ -1,7 +1,7 @@
-//! Tensors, and what a model takes and gives.
+//! Tensors and model signatures.
 //!
-//! A [`Runtime`] loads a file into a [`Model`]. Its [`Signature`] says which [`Tensor`]s it takes, and checks them before
-//! anything runs.
+//! A [`Runtime`] loads a file into a [`Model`]. The model's [`Signature`] declares which [`Tensor`]s it accepts, and
+//! validates them before a run.
 
 mod compat;
 mod half;

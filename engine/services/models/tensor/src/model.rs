@@ -1,14 +1,14 @@
 use crate::{Signature, Tensor};
 
-/// A model that is ready to run. It keeps nothing between two runs.
+/// A model that is ready to run. It keeps no state between runs.
 pub trait Model: Send + Sync {
-    /// Its inputs and outputs.
+    /// Returns the model's inputs and outputs.
     fn signature(&self) -> &Signature;
 
     /// Computes all outputs, in the order of the signature, from inputs that have passed [`Signature::arrange`].
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed>;
 
-    /// Estimates the nanoseconds for one row, from the model's size alone. `None` if it cannot tell.
+    /// Estimates the cost in nanoseconds per row from the model's size alone. Returns `None` if it is unknown.
     fn cost(&self) -> Option<u64> {
         None
     }
@@ -16,38 +16,38 @@ pub trait Model: Send + Sync {
 
 /// Loads ONNX files.
 pub trait Runtime: Send + Sync {
-    /// The name by which people choose it.
+    /// Returns the name by which users select this runtime.
     fn name(&self) -> &'static str;
 
-    /// Whether a row gives the same bits on every machine, and in any batch.
+    /// Whether a row produces bit-identical outputs on every machine and in any batch.
     fn is_exact(&self) -> bool {
         false
     }
 
-    /// Reads a file, and checks that it can run all of it.
+    /// Loads a file, and checks that this runtime supports everything in it.
     fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError>;
 }
 
-/// Why a runtime cannot load a file.
+/// An error in loading a model file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ModelError {
-    /// No runtime could: it is not an ONNX model, or contradicts itself.
+    /// The file is not an ONNX model or is inconsistent, so no runtime can load it.
     #[error("{0}")]
     Malformed(String),
-    /// This runtime lacks an operator.
+    /// This runtime does not support an operator.
     #[error("the operator `{operator}` of node {node} is not supported")]
     Operator {
-        /// Its name, with its domain unless that is the default one.
+        /// The operator name, qualified by its domain unless that is the default.
         operator: String,
-        /// The node's name in backticks, or its place in the graph if it has none.
+        /// The node's name in backticks, or its index in the graph if it has no name.
         node: String,
     },
-    /// This runtime lacks something else, such as a type or a form of an operator.
+    /// This runtime does not support some other feature, such as a type or a form of an operator.
     #[error("{0}")]
     Unsupported(String),
 }
 
-/// A run that failed because of its inputs, such as an index out of range.
+/// The error for a run that failed because of its inputs, such as an out-of-range index.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Failed(pub String);

@@ -33,7 +33,7 @@ pub struct Signature {
     pub outputs: Vec<Spec>,
 }
 
-/// Tensors that a model does not take. The text says what it expects.
+/// The error for tensors that a model does not accept. The message states what was expected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Mismatch(pub String);
@@ -49,7 +49,7 @@ impl fmt::Display for Spec {
 }
 
 impl Spec {
-    /// Whether a tensor may have this shape.
+    /// Whether `shape` matches the declared shape.
     pub fn fits(&self, shape: &[usize]) -> bool {
         self.shape.as_ref().is_none_or(|wanted| {
             let mut sizes = wanted.iter().zip(shape);
@@ -57,7 +57,7 @@ impl Spec {
         })
     }
 
-    /// Whether its first dimension may have any size.
+    /// Whether the first dimension is dynamic.
     pub fn has_rows(&self) -> bool {
         let first = self.shape.as_ref().and_then(|shape| shape.first());
         first.is_some_and(|size| *size < 0)
@@ -109,7 +109,7 @@ impl Signature {
             .collect()
     }
 
-    /// Returns the place of an output.
+    /// Returns the index of an output.
     pub fn output(&self, name: &str) -> Result<usize, Mismatch> {
         let at = self.outputs.iter().position(|spec| spec.name == name);
         at.ok_or_else(|| {

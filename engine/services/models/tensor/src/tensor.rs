@@ -13,7 +13,7 @@ macro_rules! datatypes {
             $(#[doc = $name] #[serde(rename = $name)] $variant,)+
         }
 
-        /// A tensor's elements, row by row. Floats of 16 bits are held as their bits.
+        /// A tensor's elements in row-major order. 16-bit floats are stored as raw bits.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Data {
             $(#[doc = $name] $variant(Vec<$element>),)+
@@ -23,7 +23,7 @@ macro_rules! datatypes {
             /// All types.
             pub const ALL: &[DataType] = &[$(DataType::$variant),+];
 
-            /// The protocol's name.
+            /// Returns the type's name in the protocol.
             pub fn name(self) -> &'static str {
                 match self {
                     $(DataType::$variant => $name,)+
@@ -32,31 +32,31 @@ macro_rules! datatypes {
         }
 
         impl Data {
-            /// Returns `count` zeros, or empty texts.
+            /// Returns `count` zeros or empty strings.
             pub fn zeros(datatype: DataType, count: usize) -> Data {
                 match datatype {
                     $(DataType::$variant => Data::$variant(vec![Default::default(); count]),)+
                 }
             }
 
-            /// The type of the elements.
+            /// Returns the element type.
             pub fn datatype(&self) -> DataType {
                 match self {
                     $(Data::$variant(_) => DataType::$variant,)+
                 }
             }
 
-            /// The number of elements.
+            /// Returns the number of elements.
             pub fn len(&self) -> usize {
                 match self {
                     $(Data::$variant(all) => all.len(),)+
                 }
             }
 
-            /// Appends some elements of `other`.
+            /// Appends a range of the elements of `other`.
             ///
             /// # Panics
-            /// If `other` has another type, or lacks them.
+            /// If `other` has a different type, or `range` is out of bounds.
             pub fn extend_from(&mut self, other: &Data, range: Range<usize>) {
                 match (self, other) {
                     $((Data::$variant(to), Data::$variant(from)) => to.extend_from_slice(&from[range]),)+
@@ -85,12 +85,12 @@ datatypes! {
 }
 
 impl DataType {
-    /// Finds a type by the protocol's name.
+    /// Looks up a type by its protocol name.
     pub fn named(name: &str) -> Option<DataType> {
         DataType::ALL.iter().copied().find(|one| one.name() == name)
     }
 
-    /// The bytes of an element; `None` for texts.
+    /// Returns the size of an element in bytes, or `None` for strings.
     pub fn width(self) -> Option<usize> {
         use DataType as T;
         match self {
@@ -142,7 +142,7 @@ impl Data {
         self.len() == 0
     }
 
-    /// Returns an element as a number; `None` for texts.
+    /// Returns an element as a number, or `None` for strings.
     pub fn number(&self, at: usize) -> Option<f64> {
         Some(match self {
             Data::Bool(all) => f64::from(all[at]),
@@ -162,7 +162,7 @@ impl Data {
         })
     }
 
-    /// Writes an element for people. A float gets the fewest digits that give it back.
+    /// Formats an element for display. Floats use the shortest form that round-trips.
     pub fn show(&self, at: usize) -> String {
         match self {
             Data::Bool(all) => all[at].to_string(),
@@ -174,7 +174,7 @@ impl Data {
         }
     }
 
-    /// Appends the raw form: little-endian, and each text after its length in 32 bits.
+    /// Appends the raw encoding: little-endian, with each string prefixed by its 32-bit length.
     pub fn write_raw(&self, to: &mut Vec<u8>) {
         match self {
             Data::Bool(all) => put(all, to, |one| [u8::from(one)]),
@@ -197,7 +197,7 @@ impl Data {
         }
     }
 
-    /// The length of the raw form.
+    /// Returns the length of the raw encoding in bytes.
     pub fn raw_len(&self) -> usize {
         match self {
             Data::Bytes(all) => all.iter().map(|text| 4 + text.len()).sum(),
@@ -205,7 +205,7 @@ impl Data {
         }
     }
 
-    /// Reads the raw form. Returns `None` if it ends within an element.
+    /// Decodes the raw encoding. Returns `None` if the last element is truncated.
     pub fn from_raw(datatype: DataType, raw: &[u8]) -> Option<Data> {
         Some(match datatype {
             DataType::Bool => Data::Bool(take(raw, |[one]| one != 0)?),
@@ -226,7 +226,7 @@ impl Data {
     }
 }
 
-/// Elements with a shape. There are always as many as the shape says.
+/// Elements with a shape. The element count always matches the shape.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tensor {
     shape: Vec<usize>,
@@ -234,14 +234,14 @@ pub struct Tensor {
 }
 
 impl Tensor {
-    /// The number of elements of a shape; `None` if it is beyond counting, also beside a dimension of zero.
+    /// Returns the element count of a shape, or `None` if the product of its non-zero dimensions overflows.
     pub fn count(shape: &[usize]) -> Option<usize> {
         let product =
             (shape.iter()).try_fold(1usize, |all, size| all.checked_mul(*size.max(&1)))?;
         Some(if shape.contains(&0) { 0 } else { product })
     }
 
-    /// Makes a tensor, if the shape has as many elements as the data.
+    /// Creates a tensor. Fails if the shape does not match the element count.
     pub fn new(shape: Vec<usize>, data: Data) -> Result<Tensor, Mismatch> {
         match Tensor::count(&shape) {
             Some(count) if count == data.len() => Ok(Tensor { shape, data }),
@@ -253,45 +253,45 @@ impl Tensor {
         }
     }
 
-    /// The sizes of the dimensions.
+    /// Returns the sizes of the dimensions.
     pub fn shape(&self) -> &[usize] {
         &self.shape
     }
 
-    /// The elements.
+    /// Returns the elements.
     pub fn data(&self) -> &Data {
         &self.data
     }
 
-    /// Takes the tensor apart.
+    /// Returns the shape and the elements, consuming the tensor.
     pub fn into_parts(self) -> (Vec<usize>, Data) {
         (self.shape, self.data)
     }
 
-    /// The type of the elements.
+    /// Returns the element type.
     pub fn datatype(&self) -> DataType {
         self.data.datatype()
     }
 
-    /// The size of the first dimension; 1 for a scalar.
+    /// Returns the size of the first dimension, or 1 for a scalar.
     pub fn rows(&self) -> usize {
         self.shape.first().copied().unwrap_or(1)
     }
 
-    /// The dimensions after the first.
+    /// Returns the dimensions after the first.
     pub fn row_shape(&self) -> &[usize] {
         self.shape.get(1..).unwrap_or_default()
     }
 
-    /// The number of elements in a row.
+    /// Returns the number of elements per row.
     pub fn row_len(&self) -> usize {
         self.row_shape().iter().product()
     }
 
-    /// Copies some rows.
+    /// Copies a range of rows.
     ///
     /// # Panics
-    /// If it lacks them.
+    /// If `rows` is out of bounds.
     #[must_use]
     pub fn slice(&self, rows: Range<usize>) -> Tensor {
         let (mut data, width) = (Data::zeros(self.datatype(), 0), self.row_len());
@@ -300,7 +300,8 @@ impl Tensor {
         Tensor { shape, data }
     }
 
-    /// Puts the rows of tensors one below the other. Returns `None` if there are none, or their rows differ in type or shape.
+    /// Concatenates tensors along the first dimension. Returns `None` if there are none, or their rows differ in type
+    /// or shape.
     pub fn join<'a>(tensors: impl IntoIterator<Item = &'a Tensor>) -> Option<Tensor> {
         let mut tensors = tensors.into_iter();
         let first = tensors.next()?;
@@ -315,7 +316,8 @@ impl Tensor {
         Some(all)
     }
 
-    /// Whether both have the same shape, type and bits. Unlike `==`, it tells 0 from -0, and takes a NaN for itself.
+    /// Whether both tensors have the same shape, type and bits. Unlike `==`, it distinguishes 0 from -0, and treats
+    /// identical NaNs as equal.
     pub fn is_identical(&self, other: &Tensor) -> bool {
         let raw = |tensor: &Tensor| {
             let mut raw = Vec::new();
@@ -326,8 +328,8 @@ impl Tensor {
             && raw(self) == raw(other)
     }
 
-    /// Returns the first element that differs from that of `other`: floats by more than `tolerance`, both absolutely and
-    /// relatively, and other elements at all. Tensors of another type or shape differ at 0.
+    /// Returns the index of the first element that differs from `other`. Floats differ if they exceed `tolerance` both
+    /// absolutely and relatively; other elements must be equal. Returns 0 if the types or shapes differ.
     pub fn difference(&self, other: &Tensor, tolerance: f64) -> Option<usize> {
         if (self.datatype(), &self.shape) != (other.datatype(), &other.shape) {
             return Some(0);

@@ -1,11 +1,11 @@
-//! Reads JSON piece by piece.
+//! An incremental JSON reader.
 //!
-//! `serde_json` refuses a bare `NaN`, and rounds every float to 64 bits first.
+//! `serde_json` is unsuitable: it rejects a bare `NaN`, and rounds every float to 64 bits first.
 
 use crate::{Malformed, message::excerpt};
 use std::borrow::Cow;
 
-/// A place in a JSON text. It is always between two characters.
+/// A position in a JSON text, always on a character boundary.
 #[derive(Clone, Copy)]
 pub(super) struct Cursor<'a> {
     text: &'a str,
@@ -24,19 +24,19 @@ impl<'a> Cursor<'a> {
         Cursor { text, at: 0 }
     }
 
-    /// The bytes that are not read yet.
+    /// Returns the unread bytes.
     #[inline]
     pub fn rest(&self) -> &'a [u8] {
         &self.text.as_bytes()[self.at..]
     }
 
-    /// Passes over `length` bytes of ASCII.
+    /// Skips `length` bytes of ASCII.
     #[inline]
     pub fn advance(&mut self, length: usize) {
         self.at += length;
     }
 
-    /// Passes over white space, and returns the next byte.
+    /// Skips whitespace and returns the next byte.
     #[inline]
     pub fn peek(&mut self) -> Option<u8> {
         loop {
@@ -47,7 +47,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Passes over `byte` if it is next.
+    /// Consumes `byte` if it is next.
     #[inline]
     pub fn eat(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
@@ -55,7 +55,7 @@ impl<'a> Cursor<'a> {
         is_next
     }
 
-    /// Makes the error for finding something else here than `what`.
+    /// Returns an error stating that `what` was expected at this position.
     #[cold]
     pub fn expected(mut self, what: &str) -> Malformed {
         let next = self.peek();
@@ -86,7 +86,7 @@ impl<'a> Cursor<'a> {
         &self.text[start..self.at]
     }
 
-    /// Reads the text that starts here. Returns it with its quotes, and whether it has escapes.
+    /// Reads the string at the cursor. Returns it with its quotes, and whether it contains escapes.
     #[inline]
     fn quoted(&mut self) -> Option<(&'a str, bool)> {
         let (bytes, start) = (self.text.as_bytes(), self.at);
@@ -102,7 +102,7 @@ impl<'a> Cursor<'a> {
         Some((&self.text[start..self.at], has_escapes))
     }
 
-    /// Reads a text. `what` describes it for the error.
+    /// Reads a string. `what` describes the expected value in the error message.
     #[inline]
     pub fn text(&mut self, what: &str) -> Result<Cow<'a, str>, Malformed> {
         let (is_text, start) = (self.peek() == Some(b'"'), *self);
@@ -115,7 +115,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Passes over a value. Within an array or an object it only counts brackets, so any depth is safe.
+    /// Skips a value. Inside an array or object it only counts brackets, so any nesting depth is safe.
     pub fn skip(&mut self) -> Result<(), Malformed> {
         match self.peek() {
             Some(b'[' | b'{' | b'"') => {}
@@ -141,7 +141,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Reads an array. `item` reads each item, and gets its index. Returns the number of items.
+    /// Reads an array, calling `item` with the index of each item. Returns the number of items.
     #[inline]
     pub fn array(
         &mut self,
@@ -167,7 +167,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Reads an object. `member` reads each value that is not `null`, and gets its name.
+    /// Reads an object, calling `member` with the name of each member whose value is not `null`.
     pub fn object(
         &mut self,
         what: &str,

@@ -7,7 +7,7 @@ use crate::{
 };
 use holdfast_tensor::{Data, DataType, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
 
-/// The sizes of nested arrays, from the outside in. A bare element has none.
+/// The sizes of nested arrays, outermost first. Empty for a scalar.
 #[derive(Default)]
 pub(super) struct Nesting {
     rank: usize,
@@ -15,27 +15,27 @@ pub(super) struct Nesting {
 }
 
 impl Nesting {
-    /// The sizes.
+    /// Returns the sizes.
     pub fn sizes(&self) -> &[i64] {
         &self.sizes[..self.rank]
     }
 }
 
-/// The state of reading one `data`.
+/// The parser state for one `data` member.
 struct Reader<'a> {
     datatype: DataType,
     capacity: usize,
     nesting: &'a mut Nesting,
 }
 
-/// Reads elements, and notes how they are nested. `claimed` is the number that the shape announces.
+/// Reads elements and records their nesting. `claimed` is the element count that the shape declares.
 pub(super) fn read(
     cursor: &mut Cursor<'_>,
     datatype: DataType,
     claimed: usize,
     nesting: &mut Nesting,
 ) -> Result<Data, Malformed> {
-    // An element takes two bytes or more, with its comma.
+    // Each element takes at least two bytes, including its comma.
     let capacity = claimed.min(cursor.rest().len() / 2);
     let reader = Reader {
         datatype,

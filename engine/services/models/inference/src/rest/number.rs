@@ -1,17 +1,17 @@
-//! Reads numbers. Each function returns `None` if something else is next, or a number out of range.
+//! Number parsing. Each function returns `None` if the next token is not a number or is out of range.
 
 use super::cursor::{Cursor, is_in_word};
 
-/// The most digits that always fit in a `u64`.
+/// The maximum number of digits that always fit in a `u64`.
 const MAX_DIGITS: usize = 19;
 
-/// Powers of ten, all of them exact.
+/// Powers of ten, all exactly representable.
 const POWERS: [f64; MAX_DIGITS + 1] = [
     1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16,
     1e17, 1e18, 1e19,
 ];
 
-/// A number without an exponent and with at most [`MAX_DIGITS`] digits, as nearly all are.
+/// A number with no exponent and at most [`MAX_DIGITS`] digits, which is the common case.
 struct Plain {
     is_negative: bool,
     digits: u64,
@@ -20,7 +20,7 @@ struct Plain {
 }
 
 impl Plain {
-    /// Looks at the next number without passing over it.
+    /// Parses the next number without consuming it.
     #[inline(always)]
     fn next(cursor: &mut Cursor<'_>) -> Option<Plain> {
         let is_negative = cursor.peek()? == b'-';
@@ -51,7 +51,7 @@ impl Plain {
         })
     }
 
-    /// The value. It is correctly rounded if the digits fit in 53 bits, and else off by at most two in the last place.
+    /// Returns the value. It is correctly rounded if the digits fit in 53 bits, and otherwise within 2 ULP.
     #[inline(always)]
     fn value(&self) -> f64 {
         let size = self.digits as f64 / POWERS[self.decimals];
@@ -59,11 +59,11 @@ impl Plain {
     }
 }
 
-/// Reads a float of 32 bits, with the result of rounding once.
+/// Reads a 32-bit float, avoiding double rounding errors.
 #[inline(always)]
 pub(super) fn single(cursor: &mut Cursor<'_>) -> Option<f32> {
     if let Some(plain) = Plain::next(cursor) {
-        // Narrowing drops 29 bits. An error in the last of them matters only next to a tie.
+        // Narrowing drops 29 bits. An error in the lowest bits matters only near a rounding tie.
         let value = plain.value();
         if (value.to_bits() & ((1 << 29) - 1)).abs_diff(1 << 28) > 4 {
             cursor.advance(plain.length);
@@ -73,7 +73,7 @@ pub(super) fn single(cursor: &mut Cursor<'_>) -> Option<f32> {
     any_float(cursor)
 }
 
-/// Reads a float of 64 bits.
+/// Reads a 64-bit float.
 #[inline]
 pub(super) fn double(cursor: &mut Cursor<'_>) -> Option<f64> {
     match Plain::next(cursor) {
@@ -85,7 +85,7 @@ pub(super) fn double(cursor: &mut Cursor<'_>) -> Option<f64> {
     }
 }
 
-/// Reads a float of 16 bits, given the conversions of its type.
+/// Reads a 16-bit float, using the given conversions for its type.
 pub(super) fn half(
     cursor: &mut Cursor<'_>,
     narrow: fn(f32) -> u16,
@@ -93,7 +93,7 @@ pub(super) fn half(
 ) -> Option<u16> {
     let value = double(cursor)?;
     let mut near = value as f32;
-    // If the step between is inexact it takes the odd neighbor, which cannot be a tie for the second rounding.
+    // Round an inexact intermediate `f32` to odd, so that it cannot be a tie in the second rounding.
     if near.is_finite() && f64::from(near) != value && near.to_bits() & 1 == 0 {
         near = if f64::from(near) < value {
             near.next_up()
@@ -120,7 +120,7 @@ fn has_digits(text: &str) -> bool {
     text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-/// Reads a whole number, also in a form such as `1.0` or `1e3`.
+/// Reads an integer. Also accepts forms such as `1.0` and `1e3`.
 #[inline]
 pub(super) fn integer<T: TryFrom<i128>>(cursor: &mut Cursor<'_>) -> Option<T> {
     let value = match Plain::next(cursor) {
@@ -134,7 +134,7 @@ pub(super) fn integer<T: TryFrom<i128>>(cursor: &mut Cursor<'_>) -> Option<T> {
     value.try_into().ok()
 }
 
-/// Works on the digits, since a float would lose those of a large integer.
+/// Parses an integer digit by digit, because a float would lose the precision of a large one.
 fn any_integer(word: &str) -> Option<i128> {
     let (sign, size) = word.strip_prefix('-').map_or((1, word), |size| (-1, size));
     let (mantissa, exponent) = size.split_once(['e', 'E']).unwrap_or((size, "0"));

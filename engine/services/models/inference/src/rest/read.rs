@@ -1,4 +1,4 @@
-//! Reads whole bodies.
+//! Parses complete request and reply bodies.
 
 use super::{
     cursor::Cursor,
@@ -10,7 +10,7 @@ use crate::{
 };
 use holdfast_tensor::Named;
 
-/// The form of a request, for errors.
+/// An example request, for error messages.
 const REQUEST: &str = r#"a body such as {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]}"#;
 
 /// Reads a request. `header_length` is the value of [`HEADER_LENGTH`](super::HEADER_LENGTH).
@@ -40,10 +40,10 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
                 }
                 Ok(())
             })?,
-            // KServe's client repeats the name that the path has.
+            // KServe's client repeats the model name from the URL path.
             "model_name" => cursor.skip()?,
             _ => {
-                // An array or an object may be the inputs in another protocol's form.
+                // Prefer reporting an array or object: it may hold the inputs in another protocol's format.
                 if unknown.is_none() || matches!(cursor.peek(), Some(b'[' | b'{')) {
                     unknown = Some(excerpt(member));
                 }
@@ -106,10 +106,10 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
     Ok(reply)
 }
 
-/// Reads the tensors under `inputs`, and those under `outputs` that a model should give for them, if any.
+/// Reads the tensors under `inputs`, and the expected results under `outputs`, if any.
 ///
-/// A tensor may be a `zipmap`: an object for each row, from class to probability. It becomes FP32 `[rows, classes]`, in
-/// the order of the first object's members.
+/// A tensor may be a `zipmap`: one object per row, mapping class to probability. It becomes FP32 `[rows, classes]`,
+/// with classes in the first object's order.
 pub fn read_examples(json: &[u8]) -> Result<(Vec<Named>, Vec<Named>), Malformed> {
     let (mut cursor, mut raw) = split(json, None)?;
     let (mut inputs, mut outputs) = (None, Vec::new());
@@ -159,7 +159,7 @@ fn split(
     Ok((Cursor::new(json), header_length.map(|_| raw)))
 }
 
-/// Checks that nothing is left of the JSON or the raw tensors.
+/// Checks that the JSON and the raw tensors have been fully consumed.
 fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), Malformed> {
     if cursor.peek().is_some() {
         return Err(cursor.expected("the end of the JSON"));
@@ -185,7 +185,7 @@ fn text_or_number(cursor: &mut Cursor<'_>, what: &str) -> Result<String, Malform
     }
 }
 
-/// Reads an array of inputs or outputs. An error says which of them is wrong.
+/// Reads an array of inputs or outputs. An error identifies the invalid item.
 fn list<T>(
     cursor: &mut Cursor<'_>,
     what: &str,
@@ -214,7 +214,7 @@ fn tensors<T>(
     })
 }
 
-/// Reads a wanted output, which may be a bare name, and its `binary_data` if it has one.
+/// Reads a requested output, which may be a bare name, and its `binary_data` parameter, if any.
 fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malformed> {
     let what = r#"an output such as {"name": "y"}"#;
     let (mut name, mut is_binary, mut classification) = (None, None, 0);

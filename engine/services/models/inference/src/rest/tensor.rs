@@ -15,17 +15,17 @@ use crate::{
 use holdfast_tensor::{Data, DataType, Tensor};
 use std::collections::BTreeMap;
 
-/// What happens to fields and parameters that have no effect.
+/// The policy for fields and parameters that have no effect.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Unknown {
-    /// For requests, whose sender expects an effect.
+    /// For requests, where the client expects them to take effect.
     Reject,
     /// For replies and example files, which other programs may extend.
     #[default]
     Skip,
 }
 
-/// Reads an object of parameters, and passes each to `take`. It leaves out MLServer's `content_type` and `headers`.
+/// Reads a `parameters` object and passes each entry to `take`. Omits MLServer's `content_type` and `headers`.
 pub(super) fn parameters(
     cursor: &mut Cursor<'_>,
     unknown: Unknown,
@@ -67,7 +67,8 @@ fn bare_parameter(word: &str) -> Option<Parameter> {
     })
 }
 
-/// Says in an error which input or output starts at `cursor`: by its name if that can be found, else by its index.
+/// Prefixes an error with the input or output that starts at `cursor`, identified by name if available, otherwise by
+/// index.
 #[cold]
 pub(super) fn locate(
     error: Malformed,
@@ -76,7 +77,7 @@ pub(super) fn locate(
     index: usize,
 ) -> Malformed {
     let mut place = format!("{role} {index}");
-    // The object may be broken after its name.
+    // The object may be malformed after its name.
     let _ = cursor.object("", |cursor, member| match member {
         "name" => cursor
             .text("")
@@ -86,7 +87,7 @@ pub(super) fn locate(
     error.within(place)
 }
 
-/// The members of a tensor, which come in any order.
+/// The members of a tensor object, which may appear in any order.
 #[derive(Default)]
 struct Members<'a> {
     unknown: Unknown,
@@ -94,7 +95,7 @@ struct Members<'a> {
     datatype: Option<DataType>,
     shape: Option<Vec<i64>>,
     data: Option<Data>,
-    /// The place of a `data` that came before `datatype`.
+    /// The position of a `data` member that preceded `datatype`.
     postponed: Option<Cursor<'a>>,
     nesting: Nesting,
     binary_size: Option<usize>,
@@ -108,7 +109,7 @@ fn missing(member: &str) -> Malformed {
     ))
 }
 
-/// Reads a tensor. If it is binary, it takes its bytes from the front of `raw`.
+/// Reads a tensor. A binary tensor consumes its bytes from the front of `raw`.
 pub(super) fn read(
     cursor: &mut Cursor<'_>,
     raw: &mut Option<&[u8]>,
@@ -153,7 +154,7 @@ impl<'a> Members<'a> {
             "parameters" => parameters(cursor, self.unknown, |name, value| {
                 match (name, &value) {
                     ("binary_data_size", _) => self.binary_size = Some(value.count(name)?),
-                    // Other servers may mean something else by it.
+                    // Other servers may use this parameter differently.
                     (LABELS, Parameter::Text(text)) => {
                         self.labels = serde_json::from_str(text).unwrap_or_default()
                     }
@@ -162,7 +163,7 @@ impl<'a> Members<'a> {
                 }
                 Ok(())
             })?,
-            // Annotations for people.
+            // Human-readable annotations.
             "note" | "comment" | "description" => cursor.skip()?,
             _ if self.unknown == Unknown::Reject => return Err(unsupported("field", member)),
             _ => cursor.skip()?,
@@ -242,7 +243,7 @@ fn take_raw<'a>(raw: &mut Option<&'a [u8]>, size: usize) -> Result<&'a [u8], Mal
     }
 }
 
-/// Reads rows of objects from class to probability. The first row gives the order of the classes.
+/// Reads rows of objects that map class to probability. The first row determines the class order.
 fn zipmap(cursor: &mut Cursor<'_>) -> Result<Tensor, Malformed> {
     let (mut columns, mut all) = (BTreeMap::<String, usize>::new(), Vec::new());
     let rows = cursor.array("an array for `zipmap`", |cursor, index| {

@@ -1,4 +1,4 @@
-//! Writes bodies.
+//! Serializes request and reply bodies.
 
 use super::Body;
 use crate::{
@@ -9,7 +9,7 @@ use holdfast_tensor::{Data, Tensor, bf16_to_f32, f16_to_f32};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// Writes a request. The inputs are binary if `request.is_binary`; BYTES that are not UTF-8 always are.
+/// Writes a request. Inputs are binary if `request.is_binary` is set. BYTES that are not UTF-8 are always binary.
 pub fn write_request(request: &Request) -> Body {
     let mut writer = Writer::new(request.inputs.iter().map(|(_, tensor)| tensor));
     writer.put("{\"inputs\":");
@@ -34,7 +34,7 @@ pub fn write_request(request: &Request) -> Body {
 
 /// Writes a reply. BYTES that are not UTF-8 are always binary.
 ///
-/// Floats that are not finite become the texts `"NaN"`, `"Infinity"` and `"-Infinity"`.
+/// Non-finite floats are written as the strings `"NaN"`, `"Infinity"` and `"-Infinity"`.
 pub fn write_reply(reply: &Reply) -> Body {
     let mut writer = Writer::new(reply.outputs.iter().map(|output| &output.tensor));
     writer.put("{\"model_name\":");
@@ -55,7 +55,7 @@ pub fn write_reply(reply: &Reply) -> Body {
     writer.finish()
 }
 
-/// Returns a tensor as JSON with flat `data`. An FP32 has the fewest digits that give it back.
+/// Returns a tensor as JSON with flat `data`. FP32 values use the shortest form that round-trips.
 ///
 /// Bytes that are not UTF-8 become replacement characters.
 pub fn tensor_json(name: &str, tensor: &Tensor) -> Value {
@@ -70,7 +70,7 @@ pub fn tensor_json(name: &str, tensor: &Tensor) -> Value {
             match (non_finite(number), data) {
                 (Some(name), _) => name.into(),
                 (_, Data::F64(_)) => number.into(),
-                // A `Value` holds 64 bits, and would show the noise of a plain widening.
+                // A `Value` holds an `f64`, so plain widening would print spurious digits.
                 _ if data.datatype().is_float() => {
                     (number as f32).to_string().parse().unwrap_or(number).into()
                 }
@@ -92,7 +92,7 @@ fn non_finite(value: f64) -> Option<&'static str> {
     }
 }
 
-/// How a tensor's elements travel.
+/// The encoding of a tensor's elements.
 #[derive(Clone, Copy, PartialEq)]
 enum Form {
     Json,
@@ -111,7 +111,7 @@ impl Form {
     }
 }
 
-/// A body in the making: its JSON, and the tensors that will follow.
+/// A body under construction: the JSON so far, and the binary tensors to append.
 struct Writer<'a> {
     bytes: Vec<u8>,
     binary: Vec<&'a Data>,
@@ -152,7 +152,7 @@ impl<'a> Writer<'a> {
         self.put("]");
     }
 
-    /// Writes a further member, unless its text is empty.
+    /// Appends a string member, unless the string is empty.
     fn text_member(&mut self, name: &str, text: &str) {
         if !text.is_empty() {
             self.put(",\"");
@@ -162,7 +162,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Writes `parameters` as a further member, unless there are none.
+    /// Appends the `parameters` member, unless there are no parameters.
     fn parameters<'b>(&mut self, all: impl Iterator<Item = (&'b str, &'b Parameter)>) {
         let mut is_open = false;
         for (name, value) in all {

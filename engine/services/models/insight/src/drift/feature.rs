@@ -1,17 +1,17 @@
-//! Measures the change of one feature.
+//! Measures the drift of one feature.
 
 use super::significance::{self, bonferroni, fisher, kolmogorov_smirnov, totals};
 use super::{Both, FeatureDrift};
 use crate::{finite_mean, table};
 use std::cmp::{Ordering, Reverse};
 
-/// The most different whole numbers that count as categories.
+/// The maximum number of distinct integers that are treated as categories.
 const MOST_CATEGORIES: usize = 32;
 
-/// The smallest share of a bin in the stability index. It keeps a tiny new category from mattering in a huge sample.
+/// The minimum share of a bin in the stability index. It limits the effect of a tiny new category in a huge sample.
 const SMALLEST_SHARE: f64 = 1e-4;
 
-/// The different values of a feature in ascending order, and how often each occurs.
+/// The distinct values of a feature in ascending order, with their counts.
 struct Tally<T> {
     values: Vec<T>,
     counts: Vec<Both<usize>>,
@@ -52,7 +52,8 @@ impl<T: Copy> Tally<T> {
         }
     }
 
-    /// Describes the feature from the bins and the test of the values that are present, and from the missing values.
+    /// Computes the feature's drift from the bins and p-value of the non-missing values, and from the missing value
+    /// counts.
     fn describe(&self, mut bins: Vec<Both<usize>>, p_value: Option<f64>) -> FeatureDrift {
         bins.push(self.missing);
         let tests = [p_value, fisher(self.missing, self.rows)];
@@ -85,7 +86,7 @@ impl<T: Copy> Tally<T> {
     }
 }
 
-/// Compares two samples of texts. Neither is empty.
+/// Compares two non-empty samples of strings.
 pub(super) fn of_texts(name: String, samples: Both<Vec<&[u8]>>) -> FeatureDrift {
     let tally = Tally::new(samples, |text| text.is_empty(), Ord::cmp);
     let show = |text| table::shorten(&String::from_utf8_lossy(text));
@@ -95,9 +96,10 @@ pub(super) fn of_texts(name: String, samples: Both<Vec<&[u8]>>) -> FeatureDrift 
     }
 }
 
-/// Compares two samples of numbers. Neither is empty.
+/// Compares two non-empty samples of numbers.
 ///
-/// A few whole numbers are categories in any type, because models often take codes and flags as floats.
+/// A small set of integers is treated as categorical in any data type, because models often take codes and flags as
+/// floats.
 pub(super) fn of_numbers(name: String, mut samples: Both<Vec<f64>>) -> FeatureDrift {
     let [reference_mean, observed_mean] = samples.each_ref().map(|sample| finite_mean(sample));
     // Adding zero turns -0 into 0.
@@ -120,9 +122,9 @@ pub(super) fn of_numbers(name: String, mut samples: Both<Vec<f64>>) -> FeatureDr
     }
 }
 
-/// Cuts ascending values at the reference's deciles, or at fewer quantiles if a sample is small.
+/// Bins ascending values at the reference's deciles, or at fewer quantiles if a sample is small.
 ///
-/// A value that fills a bin by itself gets its own, so that a move away from it shows in both directions.
+/// A value frequent enough to fill a bin gets its own, so that a shift away from it is detected in either direction.
 fn quantile_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
     let [reference, observed] = totals(counts);
     if reference == 0 {
@@ -146,7 +148,7 @@ fn quantile_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
     bins
 }
 
-/// Gives a bin to each category that has five rows and 0.5 % of either sample, and one bin to all others.
+/// Assigns a bin to each category with at least five rows and 0.5 % of either sample, and one shared bin to the rest.
 fn category_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
     let rows = totals(counts);
     let (mut bins, rare): (Vec<_>, Vec<_>) = counts.iter().partition(|count| {
@@ -157,11 +159,11 @@ fn category_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
     bins
 }
 
-/// Returns the population stability index, less what two samples of one distribution have on average.
+/// Returns the population stability index, minus its expected value for two samples of the same distribution.
 fn stability_index(mut bins: Vec<Both<usize>>) -> f64 {
     bins.retain(|bin| *bin != [0, 0]);
     let rows = totals(&bins).map(|count| count as f64);
-    // Each sample gets half a row per bin, spread like both samples together, so that no bin is empty.
+    // Add half a row per bin to each sample, distributed like the pooled samples, so that no bin is empty.
     let added = 0.5 * bins.len() as f64;
     let terms = bins.iter().map(|bin| {
         let pooled = (bin[0] + bin[1]) as f64 / (rows[0] + rows[1]);

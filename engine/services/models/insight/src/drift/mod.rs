@@ -10,22 +10,22 @@ use crate::names::Names;
 use holdfast_statistics::holm;
 use holdfast_tensor::{Data, Signature, Tensor};
 
-/// The fewest rows on each side that allow a verdict.
+/// The minimum number of rows on each side for a verdict.
 const FEWEST_ROWS: usize = 20;
 
-/// The significance level of a whole report. It is half of the promised 5 %, because some tests are approximate.
+/// The significance level of a whole report: half of the documented 5 %, because some tests are approximate.
 const LEVEL: f64 = 0.025;
 
-/// The smallest population stability index that matters.
+/// The minimum population stability index that counts as drift.
 const SMALLEST_PSI: f64 = 0.1;
 
-/// The most features in a row that are compared one by one.
+/// The maximum number of features per row that are compared individually.
 const MOST_FEATURES: usize = 512;
 
-/// A value for the reference, and one for the observed rows.
+/// A pair of values: one for the reference rows and one for the observed rows.
 type Both<T> = [T; 2];
 
-/// Rows that went into a model, and what it gave for them.
+/// A model's input rows and their outputs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rows {
     /// All inputs in the order of the signature, or none.
@@ -35,7 +35,7 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Returns the rows of the first tensor that is not a scalar.
+    /// Returns the row count of the first tensor that is not a scalar.
     fn count(&self) -> usize {
         let mut tensors = self.inputs.iter().chain(&self.outputs);
         let first = tensors.find_map(|tensor| tensor.shape().first());
@@ -43,12 +43,13 @@ impl Rows {
     }
 }
 
-/// Reports which features have another distribution in `observed` than in `reference`.
+/// Reports which features are distributed differently in `observed` than in `reference`.
 ///
-/// A feature has drifted if its change is significant among all features, and its population stability index is at least
-/// 0.1. The tests assume that rows are independent. `columns` names all input features, if their number fits.
+/// A feature has drifted if its change is significant after correcting for multiple comparisons, and its population
+/// stability index is at least 0.1. The tests assume independent rows. `columns` is used only if it has one name per
+/// input feature.
 ///
-/// It fails if the number of tensors does not fit the signature, or if there are rows but no tensor can be compared.
+/// Fails if the number of tensors does not match the signature, or if there are rows but no tensor can be compared.
 pub fn drift(
     signature: &Signature,
     columns: &[String],
@@ -125,7 +126,7 @@ fn judge(features: Vec<&mut FeatureDrift>, rows: Both<usize>) -> DriftVerdict {
     }
 }
 
-/// Compares the features of one tensor, or says why it cannot.
+/// Compares the features of one tensor, or returns the reason why they cannot be compared.
 fn compare(
     names: &Names,
     tensors: Both<&Tensor>,

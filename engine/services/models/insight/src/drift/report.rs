@@ -1,4 +1,4 @@
-//! What a comparison finds.
+//! Drift report types.
 
 use super::FEWEST_ROWS;
 use crate::table;

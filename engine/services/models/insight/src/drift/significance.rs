@@ -1,7 +1,7 @@
 //! Tests whether two samples come from one distribution.
 //!
-//! A test returns a two-sided p-value, or `None` if there is nothing to compare. Which tests run depends only on both
-//! samples together, never on how they differ, so the choice does not bias the p-values.
+//! Each test returns a two-sided p-value, or `None` if there is nothing to compare. The choice of tests depends only on
+//! the pooled samples, never on how they differ, so it does not bias the p-values.
 
 use super::Both;
 use libm::{erfc, exp, lgamma, log};
@@ -9,15 +9,15 @@ use libm::{erfc, exp, lgamma, log};
 /// The largest product of two sample sizes for which the Kolmogorov-Smirnov test is exact.
 const LARGEST_LATTICE: u128 = 100_000;
 
-/// The fewest rows that a category must expect in each sample to enter the chi-square test.
+/// The minimum expected count in each sample for a category to enter the chi-square test.
 const FEWEST_EXPECTED: f64 = 10.0;
 
-/// Adds up counts for each sample.
+/// Sums the counts of each sample.
 pub(super) fn totals(counts: &[Both<usize>]) -> Both<usize> {
     [0, 1].map(|side| counts.iter().map(|count| count[side]).sum())
 }
 
-/// Combines p-values into one for the hypothesis that none of the tests has anything to find.
+/// Combines p-values into one for the hypothesis that all the null hypotheses hold.
 pub(super) fn bonferroni(p_values: impl IntoIterator<Item = f64>) -> Option<f64> {
     let (count, least) = (p_values.into_iter()).fold((0.0, 1.0_f64), |(count, least), p| {
         (count + 1.0, least.min(p))
@@ -25,7 +25,7 @@ pub(super) fn bonferroni(p_values: impl IntoIterator<Item = f64>) -> Option<f64>
     (count > 0.0).then(|| (count * least).min(1.0))
 }
 
-/// Runs the Kolmogorov-Smirnov test on the counts of ascending values. For large samples it errs towards larger p-values.
+/// Runs the Kolmogorov-Smirnov test on the counts of ascending values. The p-value is conservative for large samples.
 pub(super) fn kolmogorov_smirnov(counts: &[Both<usize>]) -> Option<f64> {
     let rows = totals(counts);
     if rows.contains(&0) || counts.len() < 2 {
@@ -58,9 +58,9 @@ fn gap(below: Both<usize>, rows: Both<usize>) -> u64 {
     (below[0] as u64 * rows[1] as u64).abs_diff(below[1] as u64 * rows[0] as u64)
 }
 
-/// Returns the share of all interleavings of two samples that pass a point for which `is_beyond` holds.
+/// Returns the fraction of all interleavings of two samples that pass through a point where `is_beyond` holds.
 fn chance_to_reach([n, m]: Both<usize>, is_beyond: impl Fn(Both<usize>) -> bool) -> f64 {
-    // Of the paths to (i, j), the share i / (i + j) comes from (i - 1, j), and the rest from (i, j - 1).
+    // Of the paths to (i, j), a fraction i / (i + j) comes from (i - 1, j), and the rest from (i, j - 1).
     let mut shares = vec![0.0; m + 1];
     for i in 0..=n {
         let mut left = 0.0;
@@ -76,9 +76,10 @@ fn chance_to_reach([n, m]: Both<usize>, is_beyond: impl Fn(Both<usize>) -> bool)
     shares[m].min(1.0)
 }
 
-/// Tests the counts of categories: the common ones and the pool of rare ones by chi-square, and each rare one exactly.
+/// Tests category counts: chi-square for the common categories and the pooled rare ones, and an exact test for each
+/// rare one.
 ///
-/// The exact tests find a new category in a small sample, which the pool would hide.
+/// The exact tests detect a new category in a small sample, which pooling would hide.
 pub(super) fn categories(counts: &[Both<usize>]) -> Option<f64> {
     let rows = totals(counts);
     if rows.contains(&0) {
@@ -118,7 +119,8 @@ fn chi_square(counts: &[Both<usize>]) -> Option<f64> {
     Some(chi_square_tail(statistic, counts.len() - 1))
 }
 
-/// Returns the chance that a chi-square variable exceeds `statistic`, by the finite sum for whole degrees of freedom.
+/// Returns the probability that a chi-square variable exceeds `statistic`, using the finite sum for integer degrees of
+/// freedom.
 fn chi_square_tail(statistic: f64, freedom: usize) -> f64 {
     let x = 0.5 * statistic;
     if x == 0.0 {
@@ -133,7 +135,7 @@ fn chi_square_tail(statistic: f64, freedom: usize) -> f64 {
     (first + terms.sum::<f64>()).min(1.0)
 }
 
-/// Runs Fisher's exact test that `hits` have the same share of `rows` in both samples.
+/// Runs Fisher's exact test of whether `hits` is the same proportion of `rows` in both samples.
 pub(super) fn fisher(hits: Both<usize>, rows: Both<usize>) -> Option<f64> {
     let all = hits[0] + hits[1];
     if all == 0 || hits == rows {
@@ -142,7 +144,7 @@ pub(super) fn fisher(hits: Both<usize>, rows: Both<usize>) -> Option<f64> {
     let ([n, m], total) = (rows.map(|count| count as f64), all as f64);
     let (least, most) = (all.saturating_sub(rows[1]), all.min(rows[0]));
     let mode = (((total + 1.0) * (n + 1.0) / (n + m + 2.0)) as usize).clamp(least, most);
-    // This is how much likelier k + 1 hits in the reference are than k.
+    // The probability of k + 1 hits in the reference, relative to that of k hits.
     let ratio = |k: usize| {
         let k = k as f64;
         (n - k) * (total - k) / ((k + 1.0) * (m - total + k + 1.0))

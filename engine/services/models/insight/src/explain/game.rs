@@ -3,13 +3,13 @@
 use super::target::Target;
 use holdfast_tensor::{Data, Model, Tensor};
 
-/// The most rows of a batch.
+/// The maximum number of rows per batch.
 const MOST_ROWS: usize = 1024;
 
-/// The size of inputs and outputs at which a batch is full.
+/// The maximum size of a batch's inputs and outputs, in bytes.
 const MOST_BYTES: usize = 4 << 20;
 
-/// A feature that can change the prediction: the place of its input, and its place in a row of that input.
+/// A feature that can affect the prediction, as the index of its input and its index within a row of that input.
 pub(super) type Player = (usize, usize);
 
 /// Returns, in order, the features in which the row differs from any of the given background rows.
@@ -30,7 +30,7 @@ pub(super) fn players(row: &[Tensor], background: &[Tensor], rows: &[usize]) -> 
     players
 }
 
-/// Collects mixed rows, and the target's values for them.
+/// Batches mixed rows and collects the target's value for each.
 pub(super) struct Game<'a> {
     model: &'a dyn Model,
     target: &'a Target,
@@ -71,7 +71,7 @@ impl<'a> Game<'a> {
         }
     }
 
-    /// Adds a background row in which the players for whom `is_present` holds take their value from the explained row.
+    /// Adds a background row, with values from the explained row for the players where `is_present` holds.
     pub fn push(
         &mut self,
         background_row: usize,

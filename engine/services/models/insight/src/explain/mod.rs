@@ -1,4 +1,4 @@
-//! Divides a prediction among the features, by interventional Shapley values.
+//! Attributes a prediction to the input features, using interventional Shapley values.
 
 mod game;
 mod shapley;
@@ -13,7 +13,7 @@ use shapley::Plan;
 use std::fmt;
 use target::Target;
 
-/// The most background rows that an explanation uses.
+/// The maximum number of background rows in an explanation.
 const MOST_BACKGROUND: usize = 100;
 
 /// The explanation of one prediction. The base and all contributions sum to the value.
@@ -45,11 +45,11 @@ pub struct Contribution {
     pub error: f64,
 }
 
-/// Explains what `model` gives for one `row`, compared with what it gives for the `background`.
+/// Explains the output of `model` for one `row`, relative to its output for the `background`.
 ///
-/// `target` names an output feature, a label or an output; the default is the first float output. In an output, it takes
-/// the element that is largest for this row. The model runs on at most `most_rows` rows in all. `columns` names all input
-/// features, if their number fits.
+/// `target` names an output feature, a label or an output, and defaults to the first float output. For a whole output,
+/// the largest element for this row is explained. The model runs on at most `most_rows` rows in total. `columns` is
+/// used only if it has one name per input feature.
 pub fn explain(
     model: &dyn Model,
     columns: &[String],
@@ -107,14 +107,14 @@ pub fn explain(
     })
 }
 
-/// Returns the middles of `count` equal parts of `0..all`.
+/// Returns the midpoints of `count` equal parts of `0..all`.
 fn spread(count: usize, all: usize) -> Vec<usize> {
     (0..count)
         .map(|part| (2 * part + 1) * all / (2 * count))
         .collect()
 }
 
-/// Checks that the row and the background fit the model and each other. Returns the number of background rows.
+/// Checks that the row and the background match the model and each other. Returns the number of background rows.
 fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result<usize, String> {
     let available = background.first().map_or(0, Tensor::rows);
     if available == 0 {

@@ -4,19 +4,19 @@ use super::game::Game;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-/// The largest budget that is used. It bounds the memory for the model's answers.
+/// The upper limit on the budget. It bounds the memory for the model's outputs.
 const LARGEST_BUDGET: usize = 1 << 24;
 
-/// The fewest background rows that a small budget may leave.
+/// The minimum number of background rows under a small budget.
 const FEWEST_BACKGROUND: usize = 4;
 
-/// The fewest pairs of permutations for a background row. Their spread gives the standard error.
+/// The minimum number of permutation pairs per background row. Their variance gives the standard error.
 const FEWEST_PAIRS: usize = 2;
 
-/// The most pairs of permutations for a background row.
+/// The maximum number of permutation pairs per background row.
 const MOST_PAIRS: usize = 256;
 
-/// How an explanation spends its budget.
+/// The allocation of an explanation's row budget.
 pub(super) struct Plan {
     /// The number of background rows.
     pub background: usize,
@@ -25,9 +25,9 @@ pub(super) struct Plan {
 }
 
 enum Method {
-    /// Tries every coalition of players.
+    /// Evaluates every coalition of players.
     Enumerate,
-    /// Lets the players join in random orders, and in the reverse of each. Each background row gets `pairs` of them.
+    /// Samples random permutations of the players, each paired with its reverse. Uses `pairs` pairs per background row.
     Sample { pairs: usize },
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Solution {
 }
 
 impl Plan {
-    /// Takes as many background rows as the budget allows, and then the best method that it allows for them.
+    /// Uses as many background rows as the budget allows, then picks the best method that still fits.
     pub fn new(players: usize, available: usize, most_rows: usize) -> Result<Plan, String> {
         // The explained row runs once, and each background row once.
         let budget = most_rows.min(LARGEST_BUDGET);
@@ -71,7 +71,7 @@ impl Plan {
         matches!(self.method, Method::Enumerate)
     }
 
-    /// Plays the game against the given background rows. `value` is the outcome with all players.
+    /// Computes the Shapley values against the given background rows. `value` is the output with all players present.
     pub fn solve(&self, game: Game, rows: &[usize], value: f64) -> Result<Solution, String> {
         match self.method {
             _ if self.players == 0 => Ok(Solution {
@@ -97,7 +97,7 @@ fn enumerate(
         }
     }
     let values = game.finish()?;
-    // Gaps to the full outcome keep a player without effect at exactly zero.
+    // Using differences from the full output keeps the value of a player with no effect at exactly zero.
     let mean_gap =
         |outcomes: &[f64]| outcomes.iter().map(|one| one - value).sum::<f64>() / rows.len() as f64;
     let gaps: Vec<f64> = values
@@ -105,7 +105,7 @@ fn enumerate(
         .map(mean_gap)
         .chain([0.0])
         .collect();
-    // A given coalition of k others precedes a player in the share k! (n - 1 - k)! / n! of all orders.
+    // A given coalition of k other players precedes a player in a fraction k! (n - 1 - k)! / n! of all permutations.
     let mut weights = vec![1.0 / players as f64];
     for size in 1..players {
         weights.push(weights[size - 1] * size as f64 / (players - size) as f64);
@@ -152,7 +152,7 @@ fn sample(
     {
         let (alone, walks) = (values[0], values[1..].as_chunks::<2>().0);
         base += alone;
-        // These are the outcomes with the players before a cut, and with the players from the cut on.
+        // The outputs for two coalitions: the players before `cut`, and the players from `cut` on.
         let outcomes = |pair: usize, cut: usize| match cut {
             0 => [alone, value],
             _ if cut == players => [value, alone],
@@ -182,7 +182,7 @@ fn sample(
     })
 }
 
-/// Returns a random permutation of `0..count`. Unlike the shuffle of `rand`, it stays the same between releases.
+/// Returns a random permutation of `0..count`. Unlike the shuffle in `rand`, it is stable across releases.
 fn shuffled(count: usize, random: &mut ChaCha8Rng) -> Vec<usize> {
     let mut ranks: Vec<usize> = (0..count).collect();
     for last in 1..count {

@@ -3,15 +3,15 @@
 use crate::names::Names;
 use holdfast_tensor::{Spec, Tensor};
 
-/// The most names that an error lists for one output.
+/// The maximum number of names per output in an error message.
 const MOST_LISTED: usize = 20;
 
 /// One numeric element of a row of one output.
 pub(super) struct Target {
     pub name: String,
-    /// What the model gives for the row that is explained.
+    /// The model's output for the explained row.
     pub value: f64,
-    /// The bytes of all outputs for one row.
+    /// The total size of all outputs for one row, in bytes.
     pub row_bytes: usize,
     output: usize,
     width: usize,
@@ -93,7 +93,7 @@ impl Target {
     }
 }
 
-/// Returns the place of the first largest element that is not NaN.
+/// Returns the index of the first maximum, ignoring NaN.
 fn largest(tensor: &Tensor) -> usize {
     let data = tensor.data();
     let mut best = (0, f64::NEG_INFINITY);

@@ -1,4 +1,4 @@
-//! Operators that prepare features, and map labels.
+//! Feature preprocessing and label mapping operators.
 
 use crate::{
     budget::Fault,
@@ -39,7 +39,7 @@ pub fn scaler(site: &Site) -> Built {
         let mut all = floats(x.data()).into_owned();
         for row in all.chunks_mut(width) {
             for ((x, offset), scale) in row.iter_mut().zip(&offsets).zip(&scales) {
-                // Rounding as `f32` arithmetic does keeps a value on its side of a tree's split.
+                // Round like `f32` arithmetic, so that the value stays on the same side of a tree split.
                 let moved = *x - offset;
                 *x = scale
                     * if is_double {
@@ -124,7 +124,7 @@ pub fn binarizer(site: &Site) -> Built {
     }))
 }
 
-/// Finds the places of keys in a list. Of equal keys the first counts, and NaN finds NaN.
+/// Maps keys to their indices in a list. The first of duplicate keys wins, and NaN matches NaN.
 struct Places {
     texts: BTreeMap<Vec<u8>, u32>,
     numbers: BTreeMap<i64, u32>,
@@ -146,7 +146,7 @@ impl Places {
         }
     }
 
-    /// Returns the place of each element, or the length of the list if it is absent.
+    /// Returns the index of each element, or the length of the list if it is absent.
     fn find(&self, data: &Data) -> Vec<u32> {
         let or_end = |place: Option<&u32>| place.copied().unwrap_or(self.count);
         match data {
@@ -282,7 +282,7 @@ pub fn vectorizer(site: &Site) -> Built {
                 [] | [_] => (vec![1, *width as usize], x.data().len()),
                 _ => (vec![x.rows(), *width as usize], x.row_len()),
             };
-            // An input that is too narrow is padded with zeros, and one that is too wide is cut.
+            // Narrower inputs are padded with zeros, and wider ones are truncated.
             let (mut all, kept) = (vec![0.0; call.budget.reserve(&shape)?], given.min(shape[1]));
             let rows = all.chunks_mut(shape[1].max(1));
             for (row, x) in rows.zip(singles(x.data()).chunks(given.max(1))) {
@@ -296,7 +296,7 @@ pub fn vectorizer(site: &Site) -> Built {
     }))
 }
 
-/// Gives the scores as a table. The signature has the labels.
+/// Builds a `ZipMap` that returns the scores as a matrix. The labels are in the signature.
 pub fn zip_map(site: &Site) -> Built {
     site.input(0, Types::Floats)?;
     let classes = super::labels(site.node)?.len();

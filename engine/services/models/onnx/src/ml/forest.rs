@@ -1,8 +1,8 @@
-//! Walks ensembles of trees without branches.
+//! Branchless evaluation of tree ensembles.
 //!
-//! Each feature becomes a key: an integer that sorts as the feature does, with the greatest key for a missing value. Keys
-//! form a circle, so every test, with its rule for missing values, asks whether a key lies on an arc. Several trees are
-//! walked in step, since one walk mostly waits for memory. Votes are added in the order of the trees.
+//! Each feature is mapped to a key: an order-preserving integer, with the maximum key for a missing value. Keys wrap
+//! around, so every test, including its rule for missing values, checks whether a key lies in one wrapping range (an
+//! arc). Traversal is memory-bound, so several trees are traversed in lockstep. Votes are added in tree order.
 
 use crate::{
     Mutant,
@@ -13,18 +13,18 @@ use crate::{
 use holdfast_planted::planted;
 use holdfast_tensor::{DataType, ModelError, Tensor};
 
-/// The trees that are walked in step.
+/// The number of trees traversed in lockstep.
 const GROUP: usize = 8;
-/// The rows that pass one group before the next group begins, so that its nodes stay in the cache.
+/// The number of rows that pass through one group before the next group, so that its nodes stay in the cache.
 const BLOCK_ROWS: usize = 128;
-/// The levels that a group descends before it first looks whether all its walks have ended.
+/// The number of levels that a group descends before first checking whether all its trees have reached a leaf.
 const FIRST_LEVELS: usize = 8;
-/// The levels between two later looks.
+/// The number of levels between subsequent checks.
 const LATER_LEVELS: usize = 3;
 /// The key of a missing value. No value has the key 0.
 const MISSING: u32 = u32::MAX;
 
-/// How a branch compares a feature with its value.
+/// The comparison that a branch applies to a feature and its value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Test {
     AtMost,
@@ -35,14 +35,14 @@ pub enum Test {
     Unequal,
 }
 
-/// A place in the branches or leaves of a [`Draft`].
+/// An index into the branches or leaves of a [`Draft`].
 #[derive(Clone, Copy)]
 pub enum Child {
     Branch(u32),
     Leaf(u32),
 }
 
-/// A decision.
+/// A decision node.
 #[derive(Clone, Copy)]
 pub struct Branch {
     pub feature: u32,
@@ -54,14 +54,14 @@ pub struct Branch {
     pub no: Child,
 }
 
-/// What a leaf adds to one score.
+/// A leaf's contribution to one score.
 #[derive(Clone, Copy)]
 pub struct Vote {
     pub target: u32,
     pub weight: f64,
 }
 
-/// How the votes for a target become its score.
+/// The function that combines a target's votes into its score.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Aggregate {
     Sum,
@@ -70,20 +70,20 @@ pub enum Aggregate {
     Max,
 }
 
-/// Trees as a file gives them. All places exist; branches may share children, and may still form cycles.
+/// Trees as read from a file. All indices are in bounds, but branches may share children or form cycles.
 #[derive(Default)]
 pub struct Draft {
     pub branches: Vec<Branch>,
     pub leaves: usize,
-    /// Each vote, after its leaf.
+    /// The votes, each paired with its leaf index.
     pub votes: Vec<(u32, Vote)>,
     pub roots: Vec<Child>,
-    /// What is added to each score; missing values count as zero.
+    /// The base value added to each score. Absent entries count as zero.
     pub base: Vec<f64>,
 }
 
 impl Draft {
-    /// Gives missing values a branch of their own where they pass a test for equality, since that is two arcs.
+    /// Adds a separate branch for missing values where they pass an equality test, which would otherwise need two arcs.
     fn separate_missing(&mut self) {
         for at in 0..self.branches.len() {
             let branch = self.branches[at];
@@ -96,7 +96,7 @@ impl Draft {
         }
     }
 
-    /// Returns the longest walk from each branch, or refuses a cycle.
+    /// Returns the longest path length from each branch. Fails if there is a cycle.
     fn depths(&self) -> Result<Vec<usize>, ModelError> {
         let children = |at: usize| {
             let Branch { yes, no, .. } = self.branches[at];
@@ -128,11 +128,11 @@ impl Draft {
     }
 }
 
-/// How values become keys.
+/// The mapping from values to keys.
 enum Keys {
-    /// By the bits of an `f32`.
+    /// Uses the bits of an `f32`.
     Bits,
-    /// By their place among these sorted values, which are all that the branches compare with.
+    /// Uses the rank among these sorted values, which are the thresholds of all branches.
     Ranks(Vec<f64>),
 }
 
@@ -192,24 +192,24 @@ impl Keys {
 #[derive(Clone, Copy, Default)]
 #[repr(align(16))]
 struct Node {
-    /// The place of its feature among the keys of a row.
+    /// The index of the node's feature in a row's keys.
     column: u32,
-    /// The first key of the arc. A leaf holds its number here, or its weight if the forest is plain.
+    /// The first key of the arc. For a leaf, its index, or its weight if `is_plain` is set on the forest.
     first: u32,
-    /// The last key of the arc, counted from the first.
+    /// The last key of the arc, as an offset from the first.
     span: u32,
-    /// The next node for keys on the arc. That for other keys lies after it.
+    /// The next node for keys on the arc. Other keys go to `next + 1`.
     next: u32,
 }
 
-/// Trees that are walked in step. The last group repeats a root to fill its places.
+/// Trees that are traversed in lockstep. The last group is padded by repeating a root.
 struct Group {
     roots: [u32; GROUP],
     trees: usize,
     depth: usize,
 }
 
-/// Trees that are ready to be walked.
+/// A compiled tree ensemble.
 pub struct Forest {
     nodes: Vec<Node>,
     groups: Vec<Group>,
@@ -217,22 +217,22 @@ pub struct Forest {
     features: Vec<u32>,
     keys: Keys,
     votes: Vec<Vote>,
-    /// Where each leaf's votes begin, and where the last end.
+    /// The start offset of each leaf's votes, followed by the end offset of the last.
     starts: Vec<u32>,
-    /// A value for each target.
+    /// The base value of each target.
     base: Vec<f64>,
     aggregate: Aggregate,
     /// Whether sums are kept in `f64`, as they are for inputs of that type.
     is_double: bool,
-    /// Whether there is one sum of `f32`, and each leaf has one vote.
+    /// Whether there is a single `f32` sum, and each leaf has exactly one vote.
     is_plain: bool,
-    /// The most steps that a row takes.
+    /// The maximum number of steps per row.
     steps: usize,
     mutant: Option<Mutant>,
 }
 
 impl Forest {
-    /// Lays out trees that vote for `targets` scores.
+    /// Compiles trees that produce `targets` scores.
     pub fn new(
         mut draft: Draft,
         targets: usize,
@@ -314,7 +314,7 @@ impl Forest {
         self.nodes = children.zip(0..).map(node).collect();
     }
 
-    /// Nanoseconds a row.
+    /// Returns the estimated cost in nanoseconds per row.
     pub fn cost(&self) -> usize {
         self.steps / 2
     }
@@ -376,7 +376,7 @@ impl Forest {
         }
     }
 
-    /// Returns the keys of the features that the branches read, and at least one for each row.
+    /// Returns the keys of the features that the branches read, with at least one key per row.
     fn keys(&self, x: &Tensor, rows: usize, columns: usize) -> Vec<u32> {
         if self.features.is_empty() {
             return vec![0; rows];
@@ -395,7 +395,7 @@ impl Forest {
         keys
     }
 
-    /// Returns what the leaves hold at which a row arrives.
+    /// Traverses a group for one row, and returns the contents of the leaves reached.
     #[inline(always)]
     fn walk(&self, group: &Group, keys: &[u32]) -> [u32; GROUP] {
         let (nodes, mut places) = (&self.nodes[..], group.roots);
@@ -419,7 +419,7 @@ impl Forest {
         }
     }
 
-    /// Adds the votes of some leaves to the scores of a row.
+    /// Adds the votes of the given leaves to the scores of a row.
     #[inline(always)]
     fn count(&self, leaves: &[u32], scores: &mut [f64]) {
         if self.is_plain {

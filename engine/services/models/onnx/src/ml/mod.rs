@@ -12,7 +12,7 @@ pub use scores::logistic;
 use crate::{budget::Fault, file::Node, kernel::Builder};
 use holdfast_tensor::{Data, ModelError, Tensor};
 
-/// Returns the function that loads an operator.
+/// Returns the builder for an operator.
 pub fn find(operator: &str) -> Option<Builder> {
     Some(match operator {
         "TreeEnsembleClassifier" => trees::classifier,
@@ -44,7 +44,7 @@ pub fn labels(node: &Node) -> Result<Data, ModelError> {
     ])
 }
 
-/// Returns how many scores a classifier gives for a row. Support vectors without probabilities give one for each pair.
+/// Returns a classifier's number of scores per row. An SVM without probabilities has one per pair of classes.
 pub fn score_count(node: &Node, classes: usize) -> Result<usize, ModelError> {
     let has_vectors = node.ints("vectors_per_class")?.iter().any(|n| *n > 0);
     Ok(
@@ -55,7 +55,7 @@ pub fn score_count(node: &Node, classes: usize) -> Result<usize, ModelError> {
     )
 }
 
-/// Returns the rows and columns of a table of features. A vector is one row.
+/// Returns the row and column counts of a feature matrix. A vector is one row.
 fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
     match *x.shape() {
         [columns] => Ok((1, columns)),
@@ -67,7 +67,7 @@ fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
     }
 }
 
-/// Returns the rows of a table that must have this many columns.
+/// Returns the row count of a matrix that must have `wanted` columns.
 fn rows(x: &Tensor, wanted: usize) -> Result<usize, Fault> {
     match table(x)? {
         (rows, columns) if columns == wanted => Ok(rows),

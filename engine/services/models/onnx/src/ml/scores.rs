@@ -15,7 +15,7 @@ pub fn logistic(x: f64) -> f64 {
     1.0 / (1.0 + libm::exp(-x))
 }
 
-/// The quantile of the normal distribution by Winitzki's approximation, which the reference of ONNX also uses.
+/// Computes the normal quantile function with Winitzki's approximation, as the ONNX reference implementation does.
 fn probit(p: f64) -> f64 {
     const A: f64 = 0.147;
     let log = libm::log(4.0 * p * (1.0 - p));
@@ -70,7 +70,7 @@ impl Transform {
     }
 }
 
-/// Returns the place of the first of the greatest scores.
+/// Returns the index of the first maximum score.
 pub fn winner(row: &[f64]) -> u32 {
     let better = |best: usize, at: usize| if row[at] > row[best] { at } else { best };
     (1..row.len()).fold(0, better) as u32
@@ -83,7 +83,7 @@ pub struct Classes {
 }
 
 impl Classes {
-    /// Reads them from a node.
+    /// Reads the classes and the transform from a node.
     pub fn of(node: &Node) -> Result<Classes, ModelError> {
         Ok(Classes {
             labels: super::labels(node)?,
@@ -91,12 +91,12 @@ impl Classes {
         })
     }
 
-    /// The types of the classifier's outputs.
+    /// Returns the classifier's output types.
     pub fn types(&self) -> Vec<DataType> {
         vec![self.labels.datatype(), DataType::F32]
     }
 
-    /// Returns the outputs for these winners, and rows of `width` raw scores.
+    /// Builds the outputs from the winning class indices and rows of `width` raw scores.
     pub fn outputs(
         &self,
         winners: &[u32],
@@ -108,7 +108,7 @@ impl Classes {
         Ok(vec![tensor(vec![winners.len()], labels)?, scores])
     }
 
-    /// Returns the outputs for rows with a score for each class.
+    /// Builds the outputs from rows with one score per class.
     pub fn best(&self, scores: Vec<f64>, budget: &Budget) -> Result<Vec<Tensor>, Fault> {
         let width = self.labels.len();
         let winners: Vec<u32> = scores.chunks(width).map(winner).collect();
@@ -116,7 +116,7 @@ impl Classes {
     }
 }
 
-/// Gives two classes their scores, from those of the second class and the sum of both.
+/// Returns the scores of both classes of a binary classifier, given the second class's scores and the sum of both.
 pub fn both_sides(second: &[f64], sum: f64) -> Vec<f64> {
     let pairs: Vec<[f64; 2]> = second.iter().map(|score| [sum - score, *score]).collect();
     pairs.into_flattened()

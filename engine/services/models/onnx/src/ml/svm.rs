@@ -1,4 +1,4 @@
-//! Support vector machines, computed in doubles.
+//! Support vector machines, computed in double precision.
 
 use super::scores::{Classes, Transform, both_sides, logistic, winner};
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 };
 use holdfast_tensor::{DataType, ModelError, Tensor};
 
-/// The most rounds of the search for probabilities.
+/// The maximum number of iterations for probability estimation.
 const MAX_ROUNDS: usize = 100;
 
 #[derive(Clone, Copy)]
@@ -20,7 +20,7 @@ enum Form {
     Sigmoid,
 }
 
-/// Vectors, and the kernel function that compares a row with them.
+/// Support vectors and their kernel function.
 struct Vectors {
     all: Vec<f64>,
     features: usize,
@@ -30,7 +30,8 @@ struct Vectors {
 }
 
 impl Vectors {
-    /// Reads `count` support vectors; with none, the coefficients are `planes` vectors of a linear model.
+    /// Reads `count` support vectors. If `count` is 0, reads the coefficients as the `planes` vectors of a linear
+    /// model.
     fn of(site: &Site, count: usize, planes: usize) -> Result<Vectors, ModelError> {
         site.input(0, Types::Numbers)?;
         let node = site.node;
@@ -60,7 +61,7 @@ impl Vectors {
         })
     }
 
-    /// Nanoseconds a row.
+    /// Returns the estimated cost in nanoseconds per row.
     fn cost(&self) -> usize {
         self.all.len() + 10 * (self.all.len() / self.features)
     }
@@ -77,7 +78,7 @@ impl Vectors {
         }
     }
 
-    /// Hands each row's kernel values to `visit`, which takes `steps` for each and adds `width` scores.
+    /// Passes each row's kernel values to `visit`, which costs `steps` steps and produces `width` scores per row.
     fn each_row(
         &self,
         call: &Call,
@@ -135,16 +136,16 @@ pub fn regressor(site: &Site) -> Built {
     Ok(kernel.costing(cost))
 }
 
-/// A classifier in which each pair of classes votes.
+/// A one-vs-one classifier, in which each pair of classes votes.
 struct Pairwise {
     classes: Classes,
     vectors: Vectors,
-    /// Where the vectors of each class begin, and where the last end.
+    /// The start offset of each class's vectors, followed by the end offset of the last.
     starts: Vec<usize>,
-    /// A row for each class but one, with a weight for each vector.
+    /// A matrix with one row fewer than there are classes, and one weight per vector in each row.
     weights: Vec<f64>,
     rho: Vec<f64>,
-    /// The slope and offset of Platt's scaling for each pair; empty without probabilities.
+    /// The Platt scaling slope and offset for each pair; empty without probabilities.
     scaling: Vec<(f64, f64)>,
 }
 
@@ -154,7 +155,7 @@ impl Pairwise {
         (0..count).flat_map(move |a| (a + 1..count).map(move |b| (a, b)))
     }
 
-    /// Returns the decision between two classes. A positive one votes for the first.
+    /// Returns the decision value for two classes. A positive value votes for the first.
     fn decide(&self, values: &[f64], (a, b): (usize, usize), rho: f64) -> f64 {
         let part = |class: usize, row: usize| {
             let own = self.starts[class]..self.starts[class + 1];
@@ -166,9 +167,9 @@ impl Pairwise {
         part(a, b - 1) + part(b, a) + rho
     }
 
-    /// Couples the pairs' probabilities into one for each class, by the second method of Wu, Lin and Weng (2004).
+    /// Couples pairwise probabilities into class probabilities, using the second method of Wu, Lin and Weng (2004).
     ///
-    /// It stops as early as LIBSVM does, so that the results are those of the trained model.
+    /// Uses LIBSVM's stopping criterion, so that the results match the trained model.
     fn couple(&self, decisions: &[f64]) -> Vec<f64> {
         let count = self.classes.labels.len();
         let mut q = vec![0.0; count * count];

@@ -1,4 +1,4 @@
-//! Reads the three operators for ensembles of trees.
+//! Reads the three tree ensemble operators.
 
 use super::{
     forest::{Aggregate, Branch, Child, Draft, Forest, Test, Vote},
@@ -13,10 +13,10 @@ use holdfast_planted::planted;
 use holdfast_tensor::{DataType, ModelError};
 use std::collections::BTreeSet;
 
-/// The most scores of a row.
+/// The maximum number of scores per row.
 const MAX_TARGETS: i64 = 1 << 20;
 
-/// The tests in the order of their numbers in `TreeEnsemble`, with their names in the older operators.
+/// The tests, indexed by their `TreeEnsemble` mode number, with their names in the older operators.
 const TESTS: [(&[u8], Test); 6] = [
     (b"BRANCH_LEQ", Test::AtMost),
     (b"BRANCH_LT", Test::Below),
@@ -25,7 +25,7 @@ const TESTS: [(&[u8], Test); 6] = [
     (b"BRANCH_EQ", Test::Equal),
     (b"BRANCH_NEQ", Test::Unequal),
 ];
-/// The number of `BRANCH_MEMBER`.
+/// The mode number of `BRANCH_MEMBER`.
 const MEMBER: i64 = 6;
 
 fn sized<T>(name: &str, list: Vec<T>, count: usize) -> Result<Vec<T>, ModelError> {
@@ -57,7 +57,7 @@ fn below(value: i64, end: usize, what: &str) -> Result<u32, ModelError> {
     }
 }
 
-/// Finds nodes by the ids of their tree and of themselves.
+/// An index of nodes by tree id and node id.
 struct Ids(Vec<((i64, i64), usize)>);
 
 impl Ids {
@@ -78,7 +78,8 @@ impl Ids {
     }
 }
 
-/// Reads the trees of the older operators, whose lists hold branches and leaves alike. `prefix` names the votes.
+/// Reads the trees of the older operators, which list branches and leaves together. `prefix` is the prefix of the vote
+/// attributes.
 fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelError> {
     let trees = node.ints("nodes_treeids")?;
     let count = trees.len();
@@ -141,7 +142,7 @@ fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, ModelE
     Ok(draft)
 }
 
-/// Reads the trees of `TreeEnsemble`, which lists branches and leaves apart.
+/// Reads the trees of `TreeEnsemble`, which lists branches and leaves separately.
 fn read_branches(node: &Node, targets: usize) -> Result<Draft, ModelError> {
     let (mut draft, weights) = (Draft::default(), node.floats("leaf_weights")?);
     draft.leaves = weights.len();
@@ -181,7 +182,7 @@ fn read_branches(node: &Node, targets: usize) -> Result<Draft, ModelError> {
             let Some(set) = sets.next() else {
                 return malformed("`membership_values` has too few sets");
             };
-            // A set becomes a chain of tests for equality.
+            // A set membership test becomes a chain of equality tests.
             branch.value = set.first().copied().unwrap_or(f64::NAN);
             for &value in set.iter().skip(1) {
                 let next = Child::Branch((count + chains.len()) as u32);
@@ -256,12 +257,12 @@ pub fn classifier(site: &Site) -> Built {
         });
         return Ok(kernel.costing(cost));
     }
-    // Two classes share one score. It speaks for the second class, although converters file it under the first.
+    // The two classes share one score. It belongs to the second class, although converters assign it to the first.
     draft.votes.iter_mut().for_each(|(_, vote)| vote.target = 0);
     if draft.base.len() == 2 {
         draft.base = vec![draft.base[first.unwrap_or(0) as usize]];
     }
-    // A forest's score is a probability, and that of boosted trees a margin around zero.
+    // The score is a probability for a random forest, and a margin around zero for boosted trees.
     let is_probability = match classes.transform {
         Transform::None => draft.votes.iter().all(|(_, vote)| vote.weight >= 0.0),
         other => other == Transform::Probit,

@@ -10,14 +10,14 @@ use crate::{
 use holdfast_tensor::{Data, DataType};
 use std::borrow::Cow;
 
-/// A reduction of floats, and of integers if it has one of its own.
+/// A reduction over floats, with an optional integer implementation.
 type Reduction = (fn(&[f64]) -> f64, Option<fn(&[i64]) -> i64>);
 
 fn sum(all: &[f64], term: impl Fn(f64) -> f64) -> f64 {
     all.iter().fold(0.0, |sum, x| sum + term(*x))
 }
 
-/// Returns the greatest number, or NaN if there is one.
+/// Returns the maximum, or NaN if any element is NaN.
 fn greatest(all: &[f64]) -> f64 {
     all.iter().copied().fold(f64::NEG_INFINITY, greater)
 }

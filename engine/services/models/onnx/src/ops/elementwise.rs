@@ -1,4 +1,4 @@
-//! Operators that work on each element by itself, with broadcasting.
+//! Elementwise operators, with broadcasting.
 
 use crate::{
     budget::{Budget, Fault, TEXT_OVERHEAD},
@@ -26,7 +26,7 @@ pub fn cast(site: &Site) -> Built {
     if from == to {
         return Ok(Kernel::new(vec![to], Work::Same));
     }
-    // The standard does not fix the digits.
+    // The standard does not specify the string format.
     if to == DataType::Bytes && (from.is_float() || from == DataType::U64) {
         return unsupported(&format!("a cast from {from} to string"));
     }
@@ -43,13 +43,13 @@ fn softplus(x: f64) -> f64 {
     greater(x, 0.0) + libm::log1p(libm::exp(-x.abs()))
 }
 
-/// Returns the greater number, the first of equal ones, or NaN if there is one.
+/// Returns the maximum, preferring `a` on a tie, or NaN if either is NaN.
 #[inline]
 pub fn greater(a: f64, b: f64) -> f64 {
     if b > a || b.is_nan() { b } else { a }
 }
 
-/// Returns the lesser number, the first of equal ones, or NaN if there is one.
+/// Returns the minimum, preferring `a` on a tie, or NaN if either is NaN.
 #[inline]
 pub fn lesser(a: f64, b: f64) -> f64 {
     if b < a || b.is_nan() { b } else { a }
@@ -58,7 +58,7 @@ pub fn lesser(a: f64, b: f64) -> f64 {
 /// A function of an element, `alpha`, and a second attribute.
 type Function = fn(f64, f64, f64) -> f64;
 
-/// Returns a function of one element, and the defaults of its attributes.
+/// Returns an operator's unary function, and the defaults of its attributes.
 pub fn function(operator: &str) -> Option<(Function, [f32; 2])> {
     let run: Function = match operator {
         "Abs" => |x, _, _| x.abs(),
@@ -159,7 +159,7 @@ pub fn test(site: &Site) -> Built {
     }))
 }
 
-/// An operation on two floats, and on two integers, where it may fail.
+/// A binary operation, with a float implementation and a fallible integer implementation.
 #[derive(Clone, Copy)]
 pub struct Binary(fn(f64, f64) -> f64, fn(i64, i64) -> Option<i64>);
 
@@ -204,7 +204,7 @@ fn power(base: i64, exponent: i64) -> Option<i64> {
     })
 }
 
-/// Refuses the broadcasting of operator sets before 7, which could align shapes anywhere.
+/// Rejects the legacy broadcasting of operator sets before 7, which could align shapes at any axis.
 fn refuse_old_broadcast(site: &Site) -> Result<(), ModelError> {
     match site.node.flag("broadcast") && site.node.has("axis") {
         true => unsupported("broadcasting along an axis"),

@@ -1,4 +1,4 @@
-//! Operators that take parts of a tensor.
+//! Operators that gather from, slice or split a tensor.
 
 use crate::{
     budget::{Budget, Fault},
@@ -51,7 +51,7 @@ pub fn gather_elements(site: &Site) -> Built {
     }))
 }
 
-/// A part of a tensor.
+/// A strided view of a tensor.
 struct View {
     shape: Vec<usize>,
     strides: Vec<isize>,
@@ -67,7 +67,7 @@ impl View {
         }
     }
 
-    /// Narrows an axis as a slice of Python does. The step is not zero.
+    /// Slices an axis with Python semantics. `step` must not be zero.
     fn narrow(&mut self, axis: usize, start: i64, end: i64, step: i64) {
         let size = self.shape[axis] as i64;
         if size == 0 {

@@ -1,4 +1,4 @@
-//! Products of matrices.
+//! Matrix multiplication.
 
 use super::elementwise::{ADD, MULTIPLY};
 use crate::{

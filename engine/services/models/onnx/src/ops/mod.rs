@@ -12,7 +12,7 @@ pub use normalize::softmax;
 
 use crate::kernel::Builder;
 
-/// Returns the function that loads an operator.
+/// Returns the builder for an operator.
 pub fn find(operator: &str) -> Option<Builder> {
     Some(match operator {
         "Identity" | "Dropout" => shapes::identity,

@@ -1,4 +1,4 @@
-//! Softmax and the normalizations.
+//! Softmax and normalization operators.
 
 use super::{
     axes::log_sum_exp,
@@ -13,7 +13,7 @@ use crate::{
 use holdfast_tensor::DataType;
 use std::borrow::Cow;
 
-/// Turns lanes of `width` scores into probabilities, as precise as the type `to` needs them.
+/// Converts lanes of `width` scores to probabilities, with the precision that the type `to` requires.
 pub fn softmax(all: &mut [f64], width: usize, to: DataType) {
     for lane in all.chunks_mut(width) {
         let top = (lane.iter()).fold(f64::NEG_INFINITY, |top, x| if *x > top { *x } else { top });

@@ -1,4 +1,4 @@
-//! `Scan`, forwards along the first axis. Converters use it for the distances of nearest neighbours.
+//! The `Scan` operator, forward along the first axis only. Converters use it for nearest-neighbour distances.
 
 use crate::{
     budget::Fault,
@@ -52,7 +52,7 @@ fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
         return Err(Fault::Value(why.into()));
     }
     let mut values: Vec<Tensor> = first.iter().map(|state| (*state).clone()).collect();
-    // The shape of one turn's result, and the elements of all turns.
+    // For each scan output, the shape of one iteration's result and the elements of all iterations.
     let mut stacks: Vec<(Vec<usize>, Data)> = Vec::new();
     for turn in 0..turns {
         for x in scanned {

@@ -1,4 +1,4 @@
-//! Operators that make, reshape and join tensors.
+//! Operators that create, reshape and concatenate tensors.
 
 use crate::{
     budget::{self, Fault, MAX_RANK},
@@ -41,7 +41,7 @@ pub fn constant(site: &Site) -> Built {
     Ok(Kernel::one(datatype, run))
 }
 
-/// Refuses a list that is too long to be a shape or a set of axes.
+/// Rejects a list that is too long to be a shape or a set of axes.
 fn short(list: &[i64]) -> Result<&[i64], Fault> {
     let refuse = || Fault::Value(format!("a tensor has more than {MAX_RANK} dimensions"));
     (list.len() <= MAX_RANK).then_some(list).ok_or_else(refuse)

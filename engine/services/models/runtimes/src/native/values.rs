@@ -5,7 +5,7 @@ use rten::{Value, ValueOrView};
 use rten_tensor::{Layout as _, TensorView};
 use std::fmt::Debug;
 
-/// Whether rten has this type, or one that stands in for it.
+/// Whether rten supports this type, natively or through a substitute.
 pub(super) fn is_supported(datatype: DataType) -> bool {
     use DataType as T;
     matches!(
@@ -14,7 +14,7 @@ pub(super) fn is_supported(datatype: DataType) -> bool {
     )
 }
 
-/// Lends an input to rten, or copies it into the type that stands in for its own.
+/// Borrows an input for rten, or copies it into the substitute type.
 pub(super) fn input<'a>(spec: &Spec, tensor: &'a Tensor) -> Result<ValueOrView<'a>, Failed> {
     let shape = tensor.shape();
     let integers = |all: Vec<i32>| rten_tensor::Tensor::from_data(shape, all).into();
@@ -51,7 +51,7 @@ fn narrow<A: Copy + Debug, B>(
     Ok(narrowed)
 }
 
-/// Gives a result of rten the type that the signature promises.
+/// Converts an rten result to the type declared in the signature.
 pub(super) fn output(spec: &Spec, value: Value) -> Result<Tensor, Failed> {
     use DataType as T;
     let shape = value.shape().to_vec();

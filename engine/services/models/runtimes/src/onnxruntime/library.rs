@@ -15,14 +15,14 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-/// The only switch that stops the library from sending events to Microsoft. The one in its API comes too late for the
-/// first event and for the identifier that it stores in the user's home.
+/// The environment variable that is the only way to stop the library from sending telemetry to Microsoft. The API
+/// setting takes effect too late for the first event and for the identifier stored in the user's home directory.
 const NO_TELEMETRY: &str = "ORT_DISABLE_TELEMETRY";
 
-/// The library of this process. `ort` takes one library and makes one environment, once.
+/// The library loaded in this process. `ort` allows only one library and one environment.
 static OPENED: Mutex<Option<(PathBuf, Environment)>> = Mutex::new(None);
 
-/// Opens the library at `place` or in that folder, unless it is open already.
+/// Opens the library at `place` or in that directory, unless it is already open.
 pub(super) fn open(place: &Path) -> Result<Environment, String> {
     let file = find(place)?;
     if is_cut_short(&file) == Some(true) {
@@ -45,7 +45,7 @@ fn start(file: &Path) -> Result<Environment, String> {
         ort::LoadDynamicError::Dlopen { error, .. } => error.source().unwrap_or(error).to_string(),
         _ => error.to_string(),
     })?;
-    // Whatever fails also comes back as an error, so the log adds nothing.
+    // Every failure is also returned as an error, so the log is redundant.
     let builder = builder.with_logger(Arc::new(|_, _, _, _, _| {}));
     let environment = builder.with_telemetry(false).build();
     let environment = environment.map_err(|error| error.to_string())?;
@@ -53,15 +53,15 @@ fn start(file: &Path) -> Result<Environment, String> {
     Ok(environment)
 }
 
-/// Keeps ONNX Runtime from sending telemetry, by setting `ORT_DISABLE_TELEMETRY`. Call it before the program starts threads.
+/// Disables ONNX Runtime telemetry by setting `ORT_DISABLE_TELEMETRY`. Call it before the program starts threads.
 #[allow(
     unsafe_code,
     reason = "the library reads this switch only from a variable"
 )]
 pub fn switch_telemetry_off() {
     if env::var_os(NO_TELEMETRY).is_none_or(|value| value != "1") {
-        // SAFETY: Rust's readers of variables take the lock that this takes. Readers in C do not, so `OnnxRuntime::open`
-        // asks to be called before any of them runs.
+        // SAFETY: Rust code reads the environment under the same lock that this call takes. C code does not, so
+        // `OnnxRuntime::open` requires this function to be called before any such code runs.
         unsafe { env::set_var(NO_TELEMETRY, "1") };
     }
 }
@@ -71,7 +71,7 @@ fn find(place: &Path) -> Result<PathBuf, String> {
     if place.is_file() {
         return Ok(place);
     }
-    // The loader would wait for ever at a pipe.
+    // The loader would block forever on a pipe.
     if !place.is_dir() {
         return Err("the path is neither a file nor a directory".to_owned());
     }
@@ -96,17 +96,17 @@ fn is_shared_library(file: &Path) -> bool {
             .any(|part| part == env::consts::DLL_EXTENSION)
 }
 
-/// Whether an ELF file ends before its table of sections, as after a broken download. The loader would crash on it.
+/// Whether an ELF file ends before its section table, as after an incomplete download. The loader would crash on it.
 fn is_cut_short(file: &Path) -> Option<bool> {
     let (mut file, mut header) = (File::open(file).ok()?, [0; 48]);
     file.read_exact(&mut header).ok()?;
-    // The format of 64 bits with the low byte first.
+    // 64-bit little-endian ELF.
     let is_elf = header.starts_with(b"\x7fELF\x02\x01");
     let sections = u64::from_le_bytes(*header.last_chunk()?);
     Some(is_elf && file.metadata().ok()?.len() < sections)
 }
 
-/// Lists what begins with `prefix` in a folder, sorted; nothing if the folder cannot be read.
+/// Returns the sorted directory entries that start with `prefix`; empty if the directory cannot be read.
 fn entries(folder: &Path, prefix: &str) -> Vec<PathBuf> {
     let all = folder.read_dir().into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> = all

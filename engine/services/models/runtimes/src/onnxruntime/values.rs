@@ -15,7 +15,7 @@ use ort::{
 };
 use std::{collections::BTreeMap, fmt::Debug};
 
-/// Lends an input to the library. Only texts are copied.
+/// Borrows an input for the library. Only strings are copied.
 pub(super) fn input(tensor: &Tensor) -> Result<SessionInputValue<'_>> {
     let shape = tensor.shape();
     match tensor.data() {
