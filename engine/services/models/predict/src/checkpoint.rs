@@ -30,7 +30,7 @@ pub(crate) struct Identity {
     pub sha256: String,
     /// The hash of the input.
     pub input: u128,
-    /// The indices of the feature columns.
+    /// The indices of the feature columns. `kept` holds those of the copied columns.
     pub features: Vec<usize>,
     pub kept: Vec<usize>,
     pub rows: usize,

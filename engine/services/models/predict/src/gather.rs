@@ -22,7 +22,7 @@ pub(crate) struct Gatherer<'a> {
     feeds: &'a [Feed<'a>],
     row: Vec<Part>,
     all: Vec<Part>,
-    /// The number of rows added.
+    /// The number of rows added. `bytes` is the size of their raw encoding.
     pub rows: usize,
     bytes: usize,
 }
