@@ -1,4 +1,4 @@
-//! The operations for clients: apply, compare and look at flag files, and ask who gets what.
+//! The client API: applies, compares and shows flag files, and evaluates flags.
 
 mod apply;
 mod clients;
@@ -78,7 +78,7 @@ fn default_set() -> String {
     DEFAULT_SET.to_owned()
 }
 
-/// The flags of this node.
+/// Returns this node's in-memory flags.
 pub(crate) fn live(parts: &Parts) -> &LiveFlags {
     parts.get().expect("every node has flags")
 }

@@ -1,4 +1,4 @@
-//! Clients that listen for changes over HTTP. One task of a node tells them all.
+//! Clients that subscribe to changes over HTTP. One task per node notifies them all.
 
 use crate::{LiveFlags, Sets, live::Waited};
 use bytes::Bytes;
@@ -17,34 +17,34 @@ use std::{
 };
 use tokio::sync::{mpsc, watch};
 
-/// The pause of a client that lost its stream, before it comes back.
+/// The delay before a client reconnects after losing its stream.
 const RETRY: Duration = Duration::from_secs(1);
-/// Most pieces that wait for a slow client. One for which more would wait is sent away, and goes on with the last event that it
-/// saw.
+/// Maximum number of chunks queued for a slow client. On overflow the client is disconnected, and resumes from its last
+/// event.
 const WAITING: usize = 4;
 
-/// The listeners of a node.
+/// The subscribers of a node.
 #[derive(Default)]
 pub(crate) struct Audience(Mutex<Seats>);
 
 #[derive(Default)]
 struct Seats {
     taken: Vec<Seat>,
-    /// True while a task tells them.
+    /// Whether the notification task is running.
     is_served: bool,
 }
 
-/// The events of a kind of client.
+/// The event format for one kind of client.
 #[derive(Clone, Copy)]
 pub(crate) struct News {
     pub name: Option<&'static str>,
-    /// Makes the data of a version.
+    /// Builds the event data for a version.
     pub data: fn(&str) -> String,
 }
 
 struct Seat {
     set: String,
-    /// The last version that the client knows of.
+    /// The latest version known to the client.
     known: u64,
     news: News,
     pieces: mpsc::Sender<Bytes>,
@@ -58,7 +58,7 @@ impl Audience {
     }
 }
 
-/// Opens a stream of events, one for each change of a set after the version that the client knows.
+/// Opens an event stream that reports changes to a set after version `known`.
 pub(crate) fn listen(
     flags: &LiveFlags,
     set: String,
@@ -78,7 +78,7 @@ pub(crate) fn listen(
     };
     let mut seats = flags.audience().seats();
     let changed = flags.changed();
-    // A client that loses the stream before the first change comes back with this id. Some keep no id without data.
+    // A client that disconnects before the first change resumes with this id. Some clients ignore an id without data.
     let opened = Event {
         name: Some("opened"),
         id: Some(&known.to_string()),
@@ -88,7 +88,7 @@ pub(crate) fn listen(
     let mut bytes = Vec::new();
     opened.write(&mut bytes);
     let _ = seat.pieces.try_send(bytes.into());
-    // Under the lock: the task tells all others of changes that come now.
+    // Runs under the lock; the task notifies all other subscribers of concurrent changes.
     seat.tell(flags, host.now());
     seats.taken.push(seat);
     if !std::mem::replace(&mut seats.is_served, true) {
@@ -97,7 +97,7 @@ pub(crate) fn listen(
     Ok(response)
 }
 
-/// Tells all listeners of changes until there are none, or this node may not hear of changes.
+/// Notifies subscribers of changes until none remain or this node may be stale.
 async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
     let mut closing = flags.backend().listeners.closing();
     let mut failures = 0;
@@ -121,7 +121,8 @@ async fn serve(flags: LiveFlags, mut changed: watch::Receiver<Arc<Sets>>) {
 }
 
 impl Seat {
-    /// Sends what is new, or a sign of life if nothing was sent for long. Returns false if the client has gone, or is too slow.
+    /// Sends the new version, or a keepalive if the stream has been idle. Returns false if the client has disconnected
+    /// or is too slow.
     fn tell(&mut self, flags: &LiveFlags, now: Moment) -> bool {
         let version = flags.version(&self.set);
         let piece = if version > self.known {

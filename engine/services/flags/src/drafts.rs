@@ -2,32 +2,32 @@ use crate::service::{self, New, count, definition_of, put};
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// Most drafts that wait.
+/// Maximum number of pending drafts.
 pub const MAX_DRAFTS: usize = 100;
 
-/// The tables of drafts, and of sets whose changes somebody has to approve.
+/// The tables of drafts and of protected sets, whose changes require approval.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Drafts;
 
-/// A change of the drafts.
+/// A command that changes drafts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Keeps a definition until somebody approves it.
+    /// Stores a definition until it is approved.
     Propose {
         /// The set.
         set: String,
-        /// The flag file. Whoever proposes the command has checked it.
+        /// The flag file, already validated by the proposer.
         definition: String,
-        /// Says what it is for.
+        /// A description of the change.
         note: String,
         /// The author.
         author: String,
     },
-    /// Puts a draft into force.
+    /// Approves and applies a draft.
     Approve {
         /// The draft.
         draft: u64,
-        /// The person or program that approves.
+        /// The approver.
         by: String,
     },
     /// Deletes a draft.
@@ -35,11 +35,11 @@ pub enum Command {
         /// The draft.
         draft: u64,
     },
-    /// Protects a set, or ends that.
+    /// Protects or unprotects a set.
     Protect {
         /// The set.
         set: String,
-        /// True if changes of it need an approval from now on.
+        /// Whether changes to the set require approval from now on.
         is_protected: bool,
     },
 }
@@ -47,34 +47,34 @@ pub enum Command {
 /// The result of a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// There is a draft with this number.
+    /// A draft with this number was created.
     Proposed(u64),
-    /// The set has this version.
+    /// The draft was applied.
     InForce {
         /// The set.
         set: String,
-        /// Its version.
+        /// The active version.
         version: u64,
-        /// False if the set was so already.
+        /// Whether a new version was created.
         is_new: bool,
     },
-    /// It is done.
+    /// The command succeeded.
     Done,
 }
 
-/// Why a [`Command`] was refused.
+/// The reason that a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum DraftError {
     /// There is no such draft.
     #[error("draft {0} not found")]
     Unknown(u64),
-    /// The author approves.
+    /// The approver is the draft's author.
     #[error("the flag set is protected: a draft must be approved by a user other than its author")]
     OwnDraft,
     /// There are too many drafts.
     #[error("too many pending drafts: the limit is {MAX_DRAFTS}")]
     TooMany,
-    /// The set refuses the definition.
+    /// The definition could not be applied to the set.
     #[error("{0}")]
     Set(service::FlagsError),
 }
@@ -185,7 +185,7 @@ fn delete(change: &Change<'_>, draft: u64) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// A flag file that waits for an approval.
+/// A flag file awaiting approval.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Draft {
     pub id: u64,
@@ -196,7 +196,7 @@ pub(crate) struct Draft {
     pub base: u64,
     /// Nanoseconds since the epoch.
     pub at: u64,
-    /// True if the set has changed since.
+    /// Whether the set has changed since the draft was proposed.
     pub is_outdated: bool,
 }
 
@@ -215,7 +215,7 @@ impl Draft {
     }
 }
 
-/// All drafts, without their definitions.
+/// Returns all drafts, without their definitions.
 pub(crate) fn drafts(reader: Reader<'_>) -> Result<Vec<Draft>, SqlError> {
     reader.all(
         "SELECT id, set_name, '', note, author, base, proposed_at,
@@ -226,7 +226,7 @@ pub(crate) fn drafts(reader: Reader<'_>) -> Result<Vec<Draft>, SqlError> {
     )
 }
 
-/// A draft.
+/// Returns a draft by number.
 pub(crate) fn find(reader: Reader<'_>, draft: u64) -> Result<Option<Draft>, SqlError> {
     reader.first(
         "SELECT id, set_name, definition, note, author, base, proposed_at,
@@ -237,7 +237,7 @@ pub(crate) fn find(reader: Reader<'_>, draft: u64) -> Result<Option<Draft>, SqlE
     )
 }
 
-/// Returns true if changes of the set need an approval.
+/// Returns whether changes to the set require approval.
 pub(crate) fn is_protected(reader: Reader<'_>, set: &str) -> Result<bool, SqlError> {
     let found = reader.first(
         "SELECT 1 FROM flag_protected_sets WHERE set_name = ?1",

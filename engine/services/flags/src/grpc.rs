@@ -1,4 +1,5 @@
-//! flagd's gRPC services, for its official clients: evaluation (v1 and v2), and sync (v1) for those that evaluate themselves.
+//! flagd's gRPC services, for its official clients: evaluation (v1 and v2), and sync (v1) for clients that evaluate
+//! locally.
 
 #[allow(clippy::enum_variant_names, reason = "flagd's field names")]
 mod messages {
@@ -35,7 +36,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, body::Body, codegen::Service, server::NamedService};
 
-/// Most messages that wait for a slow client.
+/// Maximum number of messages queued for a slow client.
 const WAITING: usize = 4;
 
 macro_rules! resolved {
@@ -64,7 +65,7 @@ macro_rules! resolved {
 trait Resolved: Message + Default + 'static {
     const KIND: Kind;
 
-    /// `None`: the value is of another type.
+    /// Builds the reply, or returns `None` if the value has a different type.
     fn new(answer: &Answer<'_>, metadata: Struct) -> Option<Self>;
 }
 
@@ -239,7 +240,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
             });
         }
         if SERVICE == V1 && answer.value.is_none() {
-            // Its clients cannot be told to take their own default in any other way.
+            // In v1, only an error makes clients use their own default.
             return Err(Status::not_found(format!(
                 "`{flag_key}` has no value for this context"
             )));
@@ -285,7 +286,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
         self.flags.set(name, None).await.map_err(status)
     }
 
-    /// A stream of messages. `tell` makes the next one when sets have changed, if it is worth one.
+    /// Opens a message stream. When sets change, `tell` returns the next message, if any.
     fn told<A: Send + 'static>(
         &self,
         first_message: A,
@@ -308,7 +309,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
                         return;
                     }
                 }
-                // Before anything is waited for: there may have been a change since the first message was made.
+                // Check before waiting: a set may have changed since the first message was built.
                 next = tell(&changed.borrow_and_update());
                 if next.is_some() {
                     continue;
@@ -328,13 +329,13 @@ impl<const SERVICE: usize> Face<SERVICE> {
 
     async fn events(&self, asked: Request<Nothing>) -> Result<Told<Happened>, Status> {
         let headers = asked.metadata().clone().into_headers();
-        // Without an answer of the cluster, clients had better not begin.
+        // Do not report ready to clients unless the cluster responds.
         let sets = self.flags.sets().await.map_err(status)?;
         let ready = Happened {
             kind: "provider_ready".to_owned(),
             data: Some(Struct::default()),
         };
-        // flagd's provider for Node.js names its set only when it asks for flags. So whoever names none hears of all.
+        // flagd's Node.js provider sends its selector only with evaluations, so a stream without one reports all sets.
         let name = selector(&headers, "").map(str::to_owned);
         let is_wanted = move |set: &str| name.as_ref().is_none_or(|name| name == set);
         let mut known: BTreeMap<String, Arc<LiveSet>> = sets
@@ -350,7 +351,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
                 {
                     continue;
                 }
-                // Flags that are gone have changed, too.
+                // Removed flags also count as changed.
                 let before = known.insert(name.to_owned(), set.clone());
                 let all = before.iter().chain([set]).flat_map(|set| set.flags.flags());
                 flags.extend(all.map(|flag| (flag.key().to_owned(), json!({"type": "update"}))));
@@ -383,7 +384,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
     }
 }
 
-/// The evaluator of a client, by its gRPC library.
+/// Infers a client's evaluator from its gRPC user agent.
 fn library(headers: &HeaderMap) -> Library {
     let agent = headers.get(http::header::USER_AGENT);
     match agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python")) {
@@ -392,7 +393,7 @@ fn library(headers: &HeaderMap) -> Library {
     }
 }
 
-/// Notes of a flag or a set, and the version of the set.
+/// Returns the metadata of a flag or a set, plus the set's version.
 fn versioned(set: &LiveSet, metadata: Option<&Map<String, Value>>) -> Struct {
     let mut all = to_struct(metadata.unwrap_or(set.flags.metadata()));
     let version = to_any(&set.version.into());
@@ -400,7 +401,7 @@ fn versioned(set: &LiveSet, metadata: Option<&Map<String, Value>>) -> Struct {
     all
 }
 
-/// The flag file for a client that evaluates it itself.
+/// Returns the flag file for a client that evaluates locally.
 fn definition(set: &LiveSet, library: Library) -> Definition {
     Definition {
         flag_configuration: set.written(library).text.clone(),

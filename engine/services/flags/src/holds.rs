@@ -1,6 +1,6 @@
-//! Lets an experiment put a rule in front of a flag's own rules, and keeps it there.
+//! Holds: an experiment prepends a rule to a flag's own rules and locks it in place.
 //!
-//! The functions run within a command of the experiment, so that it and its flags change in one transaction.
+//! These functions run inside an experiment's command, so the experiment and its flags change in one transaction.
 
 use crate::{
     drafts::is_protected,
@@ -40,20 +40,20 @@ impl Service for Holds {
     }
 }
 
-/// A rule to put in front of a flag's own.
+/// A rule to prepend to a flag's own rules.
 #[derive(Clone, Copy, Debug)]
 pub struct Overlay<'a> {
     /// The flag.
     pub flag: &'a str,
-    /// The variants that it must have.
+    /// The variants that the flag must have.
     pub variants: &'a [String],
-    /// The condition under which the rule decides.
+    /// The condition under which the rule applies.
     pub condition: &'a Value,
     /// The rule.
     pub choice: &'a Value,
 }
 
-/// A change of a set by an experiment.
+/// A change to a set, made by an experiment.
 #[derive(Clone, Copy, Debug)]
 pub struct Edit<'a> {
     /// The set.
@@ -64,7 +64,7 @@ pub struct Edit<'a> {
     pub author: &'a str,
     /// The note, for the history.
     pub note: &'a str,
-    /// True if it may change a protected set.
+    /// Whether the edit may change a protected set.
     pub is_approved: bool,
 }
 
@@ -97,7 +97,8 @@ pub(crate) fn of_set(reader: Reader<'_>, set: &str) -> Result<Vec<Hold>, SqlErro
     })
 }
 
-/// Returns a new file of a set as it comes into force, unless it changes a held flag or has the rule of a hold that is over.
+/// Returns a new file with the set's holds applied. Rejects a file that changes a held flag or contains the rule of an
+/// ended hold.
 pub(crate) fn admitted<'d>(
     reader: Reader<'_>,
     set: &str,
@@ -127,7 +128,7 @@ pub(crate) fn admitted<'d>(
     Ok(definition)
 }
 
-/// Returns a file with the rules of some holds. It may have a held flag as it was before, or as it is.
+/// Returns the file with the rules of `holds` applied. Each held flag must have either its original or its held rules.
 pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, FlagsError> {
     let mut definition = Cow::Borrowed(definition);
     for hold in holds {
@@ -158,10 +159,10 @@ pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, st
     Ok(definition)
 }
 
-/// Returns true if a flag is there and switched off.
+/// Returns whether a flag exists and is disabled.
 ///
 /// # Errors
-/// If the tables cannot be read.
+/// Fails if the tables cannot be read.
 pub fn is_off(reader: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
     let read = definition_of(reader, set, None)?
         .and_then(|applied| FlagSet::read(&applied.definition).ok());
@@ -184,7 +185,7 @@ impl Edit<'_> {
         })
     }
 
-    /// Puts a rule into a file. Returns the hold that would keep it.
+    /// Inserts a rule into a file, and returns the corresponding hold.
     fn overlay(
         &self,
         definition: &mut String,
@@ -232,10 +233,11 @@ impl Edit<'_> {
         }
     }
 
-    /// Puts rules in front of those of flags, and holds these. The [witness](crate::LiveFlags::tell) gets `terms`.
+    /// Prepends rules to flags and holds those flags. `terms` is passed to the
+    /// [exposure callback](crate::LiveFlags::tell).
     ///
     /// # Errors
-    /// A sentence that says why the flags cannot be held.
+    /// Returns a message explaining why the flags cannot be held.
     pub fn hold(
         &self,
         change: &mut Change<'_>,
@@ -260,10 +262,10 @@ impl Edit<'_> {
         self.put(change, &definition)
     }
 
-    /// Gives the held flags their earlier rules back, and then puts lasting rules in front of these.
+    /// Restores the original rules of the held flags, then prepends the permanent rules in `lasting`.
     ///
     /// # Errors
-    /// A sentence that says why the lasting rules cannot be put.
+    /// Returns a message explaining why the permanent rules cannot be applied.
     pub fn release(
         &self,
         change: &mut Change<'_>,

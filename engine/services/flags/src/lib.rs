@@ -1,9 +1,9 @@
-//! Feature flags for every client: sets of flags with their versions, and who gets what.
+//! The feature flag service: versioned flag sets and their evaluation.
 //!
-//! The cluster keeps the definitions ([`Flags`]) and what is proposed ([`Drafts`]) in tables. Each node evaluates them from
-//! memory ([`LiveFlags`]), and does not answer if it may have missed a change for too long. [`api`] has the operations, [`ofrep`]
-//! OpenFeature's protocol for remote evaluation, [`grpc`] the services of flagd, and [`libraries`] what the client libraries of
-//! Unleash and GrowthBook ask for.
+//! The cluster stores definitions ([`Flags`]) and proposals ([`Drafts`]) in tables. Each node evaluates flags from
+//! memory ([`LiveFlags`]), and rejects requests if its copy may be too stale. [`api`] has the operations, [`ofrep`] the
+//! OpenFeature Remote Evaluation Protocol, [`grpc`] flagd's services, and [`libraries`] the endpoints for Unleash and
+//! GrowthBook client libraries.
 
 pub mod api;
 mod audience;

@@ -1,7 +1,7 @@
-//! The interfaces from which Unleash's and GrowthBook's client libraries fetch their features. They evaluate them themselves.
+//! The endpoints from which Unleash and GrowthBook client libraries fetch features to evaluate locally.
 //!
-//! Each library is sent the flags to which it gives the values that the server gives. The set is Unleash's `project` and
-//! GrowthBook's client key.
+//! Each library receives only the flags that it evaluates the same way as the server. The set is selected by Unleash's
+//! `project` or GrowthBook's client key.
 
 use crate::{
     api::live,
@@ -17,7 +17,7 @@ use holdfast_flags::Library;
 use http::{HeaderValue, Method, Response, StatusCode};
 use serde_json::Value;
 
-/// All paths of foreign protocols.
+/// The paths of all third-party protocols.
 pub const PATHS: &[Path] = &[
     ofrep::ONE,
     ofrep::ALL,
@@ -93,7 +93,7 @@ fn with_prefix(text: &str, prefix: &str) -> String {
     file.to_string()
 }
 
-/// Takes what the server has no use for: Unleash's clients tell who they are, and how often each feature was asked for.
+/// Accepts and discards the registrations and usage metrics of Unleash clients.
 async fn taken(_: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut reply = Response::new(ReplyBody::Full(None));
     *reply.status_mut() = StatusCode::ACCEPTED;
@@ -124,7 +124,7 @@ async fn growthbook_events(call: Call<'_>) -> Result<Response<ReplyBody>, Proble
         name: Some("features-updated"),
         data: |_| String::new(),
     };
-    // Something may have changed since the client has fetched its features, so that it is told once at first.
+    // The set may have changed since the client fetched its features, so a new stream starts with one notification.
     let known = last_event_id(&call.head.headers)?.unwrap_or(0);
     listen(live(call.parts), name, known, news)
 }

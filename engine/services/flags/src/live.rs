@@ -16,17 +16,18 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// A change that was acknowledged so long ago is in every answer.
+/// The staleness bound: every response reflects all changes acknowledged at least this long ago.
 pub const FRESH: Duration = Duration::from_secs(2);
-/// The follower of the tables ends when nobody has asked for so long.
+/// The idle time after which the task that follows the tables stops.
 const QUIET: Duration = Duration::from_secs(60);
-/// Least time between two looks of the follower.
+/// Minimum interval between two reads by the task that follows the tables.
 const LOOK: Duration = Duration::from_millis(5);
 
-/// Hears of each evaluation that gives a variant of a held flag: the holder, its terms, and the context.
+/// The exposure callback. Called with the holder, its terms and the context whenever a held flag evaluates to a
+/// variant.
 pub type Witness = Box<dyn Fn(&str, &str, &Value) + Send + Sync>;
 
-/// The flag sets of a node, in memory. Clones are the same.
+/// A node's in-memory flag sets. Clones share the same state.
 #[derive(Clone)]
 pub struct LiveFlags(Arc<Inner>);
 
@@ -34,7 +35,7 @@ struct Inner {
     backend: Arc<Backend>,
     audience: Audience,
     sets: watch::Sender<Arc<Sets>>,
-    /// Held while somebody asks the cluster, so that others wait for the same answer.
+    /// Held during a cluster read, so that concurrent callers share its result.
     asking: tokio::sync::Mutex<()>,
     state: Mutex<State>,
     witness: OnceLock<Witness>,
@@ -42,12 +43,12 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    /// Changes before this moment are known.
+    /// All changes before this time are known.
     confirmed: Option<Moment>,
-    /// The last question to the cluster that had no answer began at this moment.
+    /// The start time of the last cluster read that failed.
     failed: Option<Moment>,
     is_confirming: bool,
-    /// The last time that somebody asked, while a follower runs.
+    /// The time of the last request, while the task that follows the tables is running.
     followed: Option<Moment>,
     mutant: Option<Mutant>,
 }
@@ -56,14 +57,14 @@ struct State {
 pub(crate) enum Waited {
     Change,
     Nothing,
-    /// This node may not hear of changes.
+    /// This node may be missing changes.
     Unsure,
 }
 
 /// All sets as of one change.
 #[derive(Debug, Default)]
 pub struct Sets {
-    /// The number of the change.
+    /// The sequence number of the change.
     pub change: u64,
     sets: BTreeMap<String, Arc<LiveSet>>,
 }
@@ -78,9 +79,9 @@ pub struct LiveSet {
     /// The flag file.
     pub definition: String,
     pub(crate) holds: Vec<Hold>,
-    /// Files for client libraries, once somebody has asked for them.
+    /// Lazily exported files for client libraries.
     written: [OnceLock<Written>; Library::ALL.len()],
-    /// The counter for the random draws of Unleash's rollouts.
+    /// The counter for Unleash's random rollouts.
     draws: AtomicU64,
     /// A planted bug: the version is part of the salt.
     is_salted: bool,
@@ -91,12 +92,12 @@ pub struct LiveSet {
 pub struct Written {
     /// The file.
     pub text: String,
-    /// The flags that it does not have.
+    /// The flags omitted from it.
     pub left_out: Vec<LeftOut>,
 }
 
 impl LiveSet {
-    /// The set as a client library has it, which evaluates it itself.
+    /// Returns the set exported for a client library that evaluates locally.
     pub fn written(&self, library: Library) -> &Written {
         self.written[library as usize].get_or_init(|| {
             let Given { mut file, left_out } = self.flags.give(&self.definition, library);
@@ -110,7 +111,7 @@ impl LiveSet {
         })
     }
 
-    /// Says what a flag is in a context. `time` is in seconds since the epoch.
+    /// Evaluates a flag for a context. `time` is in seconds since the epoch.
     pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> Answer<'_> {
         if self.is_salted {
             let mut salted = context.clone();
@@ -121,26 +122,26 @@ impl LiveSet {
             .evaluate_with_draws(key, context, time, &self.draws)
     }
 
-    /// Says the same, and how it came about.
+    /// Evaluates a flag and also returns the evaluation trace.
     pub fn explain(&self, key: &str, context: &Value, time: u64) -> (Answer<'_>, Vec<Step>) {
         self.flags.explain(key, context, time)
     }
 }
 
 impl Sets {
-    /// The set of this name.
+    /// Returns the set called `name`.
     pub fn get(&self, name: &str) -> Option<&Arc<LiveSet>> {
         self.sets.get(name)
     }
 
-    /// All sets, by name.
+    /// Returns all sets, sorted by name.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Arc<LiveSet>)> {
         self.sets.iter().map(|(name, set)| (name.as_str(), set))
     }
 }
 
 impl LiveFlags {
-    /// The flags of a node.
+    /// Creates a node's in-memory flag sets.
     pub fn new(backend: Arc<Backend>) -> LiveFlags {
         LiveFlags(Arc::new(Inner {
             backend,
@@ -152,12 +153,12 @@ impl LiveFlags {
         }))
     }
 
-    /// Sets the witness. Only the first one counts.
+    /// Sets the exposure callback. Later calls have no effect.
     pub fn tell(&self, witness: Witness) {
         let _ = self.0.witness.set(witness);
     }
 
-    /// Evaluates one flag for a program that is about to use it, so that an experiment counts the exposure.
+    /// Evaluates a flag that the client is about to use, and records the exposure for any experiment.
     pub(crate) fn expose<'s>(&self, set: &'s LiveSet, key: &str, context: &Value) -> Answer<'s> {
         let answer = set.evaluate(key, context, self.time());
         let hold = set
@@ -175,10 +176,10 @@ impl LiveFlags {
         self.state().mutant = mutant;
     }
 
-    /// The sets, with every change that was acknowledged [`FRESH`] ago or earlier.
+    /// Returns the sets, including every change acknowledged at least [`FRESH`] ago.
     ///
     /// # Errors
-    /// When the cluster does not answer, and this node may have missed a change.
+    /// Fails if the cluster does not respond and this node may have missed a change.
     pub async fn sets(&self) -> Result<Arc<Sets>, Problem> {
         let now = self.0.backend.host.now();
         let (is_fresh, confirm, is_followed) = {
@@ -199,7 +200,7 @@ impl LiveFlags {
         } else if confirm {
             let own = self.clone();
             self.0.backend.host.spawn("flags-confirm", async move {
-                // The next one to ask tries again.
+                // On failure, the next request retries.
                 let _ = own.confirm(now).await;
                 own.state().is_confirming = false;
             });
@@ -207,10 +208,10 @@ impl LiveFlags {
         Ok(self.0.sets.borrow().clone())
     }
 
-    /// A set in this version or a newer one.
+    /// Returns a set at version `at_least` or later.
     ///
     /// # Errors
-    /// When there is no such set or version.
+    /// Fails if the set or the version is not found.
     pub async fn set(&self, name: &str, at_least: Option<u64>) -> Result<Arc<LiveSet>, Problem> {
         let at_least = at_least.filter(|_| !planted!(self.mutant(), OlderVersionTold));
         let is_enough = |set: &Arc<LiveSet>| at_least.is_none_or(|wanted| set.version >= wanted);
@@ -218,7 +219,7 @@ impl LiveFlags {
         if let Some(set) = known.filter(is_enough) {
             return Ok(set);
         }
-        // Perhaps it is this node that does not know it yet.
+        // This node may just be lagging.
         self.ask().await?;
         match self.0.sets.borrow().get(name) {
             Some(set) if is_enough(set) => Ok(set.clone()),
@@ -237,7 +238,7 @@ impl LiveFlags {
         &self.0.backend
     }
 
-    /// The version of a set that this node knows, 0 if there is none.
+    /// Returns this node's version of a set, or 0 if the set is unknown.
     pub(crate) fn version(&self, name: &str) -> u64 {
         self.0.sets.borrow().get(name).map_or(0, |set| set.version)
     }
@@ -246,20 +247,20 @@ impl LiveFlags {
         &self.0.audience
     }
 
-    /// Asks the cluster for changes now.
+    /// Fetches changes from the cluster immediately.
     ///
     /// # Errors
-    /// When the cluster does not answer.
+    /// Fails if the cluster does not respond.
     pub async fn ask(&self) -> Result<(), Problem> {
         self.confirm(self.0.backend.host.now()).await
     }
 
-    /// The time by which rules go: seconds since the epoch.
+    /// Returns the time used by rules, in seconds since the epoch.
     pub fn time(&self) -> u64 {
         self.0.backend.host.unix_time().as_nanos() / 1_000_000_000
     }
 
-    /// Waits for a change. Returns false if this node is not sure any more that it hears of them.
+    /// Waits for a change. Returns false if this node may be missing changes.
     pub async fn next_change(&self, changed: &mut watch::Receiver<Arc<Sets>>) -> bool {
         let mut failures = 0;
         loop {
@@ -271,7 +272,7 @@ impl LiveFlags {
         }
     }
 
-    /// Waits for a change, for [`FRESH`] at most. `failures` counts how often in a row the cluster did not answer.
+    /// Waits up to [`FRESH`] for a change. `failures` counts consecutive failed cluster reads.
     pub(crate) async fn wait(
         &self,
         changed: &mut watch::Receiver<Arc<Sets>>,
@@ -286,14 +287,14 @@ impl LiveFlags {
             Err(_) if self.sets().await.is_ok() => *failures = 0,
             Err(_) => *failures += 1,
         }
-        // Once may be an election.
+        // A single failure may just be an election.
         match *failures < 2 {
             true => Waited::Nothing,
             false => Waited::Unsure,
         }
     }
 
-    /// Tells of changes, to whoever waits with [`next_change`](LiveFlags::next_change).
+    /// Subscribes to changes, for use with [`next_change`](LiveFlags::next_change).
     pub fn changed(&self) -> watch::Receiver<Arc<Sets>> {
         self.0.sets.subscribe()
     }
@@ -306,7 +307,7 @@ impl LiveFlags {
         self.0.state.lock().expect("no panic under this lock")
     }
 
-    /// Asks the cluster for changes, unless somebody has asked after `since`.
+    /// Fetches changes from the cluster, unless another fetch has started since `since`.
     async fn confirm(&self, since: Moment) -> Result<(), Problem> {
         let _asking = self.0.asking.lock().await;
         let (confirmed, failed) = {
@@ -343,7 +344,7 @@ impl LiveFlags {
         looked
     }
 
-    /// Takes over what is new in the tables.
+    /// Loads new changes from the tables.
     async fn look(&self, consistency: Consistency) -> Result<(), Problem> {
         let known = self.0.sets.borrow().clone();
         let versions: BTreeMap<String, u64> = known
@@ -374,7 +375,7 @@ impl LiveFlags {
             let flags = match FlagSet::read(&set.definition) {
                 Ok((flags, _)) => flags,
                 Err(fault) => {
-                    // It was checked by a program that knew more.
+                    // It was validated by a newer release.
                     tracing::error!(set = name, %fault, "cannot parse flag set");
                     FlagSet::default()
                 }
@@ -403,7 +404,7 @@ impl LiveFlags {
         Ok(())
     }
 
-    /// Follows the tables for as long as somebody asks.
+    /// Starts a task that follows the tables for as long as requests arrive.
     fn follow(&self) {
         let own = self.clone();
         self.0.backend.host.spawn("flags-follow", async move {
@@ -411,7 +412,7 @@ impl LiveFlags {
             let mut changed = backend.tables.changed();
             loop {
                 changed.mark_unchanged();
-                // Without an answer now, there is one after the next change, or when somebody asks the cluster.
+                // On failure, the next change or cluster read catches up.
                 let _ = own.look(Consistency::Stale).await;
                 backend.host.sleep(LOOK).await;
                 let news = backend.host.timeout(QUIET, changed.changed()).await;
@@ -428,7 +429,7 @@ impl LiveFlags {
     }
 }
 
-/// The problem for a set that does not exist.
+/// Returns the problem for a set that does not exist.
 pub(crate) fn no_set(name: &str) -> Problem {
     Problem::new(
         P::NotFound,

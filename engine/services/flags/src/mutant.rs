@@ -1,28 +1,28 @@
-/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+/// A planted bug for testing the simulator. Takes effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// F1: a node that has known the flags once never asks the cluster again.
+    /// F1: a node never checks with the cluster again after loading the flags once.
     NeverConfirmed,
-    /// F2: a node asks itself whether there is anything new, not the cluster.
+    /// F2: a node checks for changes with a local read instead of a linearizable one.
     AskedItself,
-    /// F3: a node takes silence of the cluster for "nothing new".
+    /// F3: a node treats a failed cluster read as "no changes".
     SilenceForgiven,
-    /// F4: a client that has seen a newer version is answered from an older one.
+    /// F4: a client that has seen a newer version is served an older one.
     OlderVersionTold,
-    /// F5: a flag file replaces one that its author has not seen.
+    /// F5: a flag file overwrites a version that its author has not seen.
     VersionIgnored,
-    /// F6: only the first version of a set is told to the nodes.
+    /// F6: nodes are notified only of the first version of a set.
     ChangeNotCounted,
-    /// F7: the version is part of what places a user, so that each change draws anew.
+    /// F7: the version is part of the bucketing salt, so each change reassigns users.
     SaltedByVersion,
-    /// F8: rules stay as they were when a set was read first, and its version goes on.
+    /// F8: a set's version advances, but its rules stay as first loaded.
     RulesKept,
-    /// F9: a stream of changes that a client resumes begins with what comes next, not with what the client missed.
+    /// F9: a resumed change stream skips the changes that the client missed.
     ResumedFromNow,
 }
 
 impl Mutant {
-    /// Every bug.
+    /// All planted bugs.
     pub const ALL: [Mutant; 9] = [
         Mutant::NeverConfirmed,
         Mutant::AskedItself,

@@ -1,4 +1,4 @@
-//! OpenFeature's protocol for remote evaluation (OFREP), for its official clients.
+//! The OpenFeature Remote Evaluation Protocol (OFREP), for its official clients.
 
 use crate::{
     DEFAULT_SET, LiveSet, Mutant,
@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-/// Names the flag set, as flagd's clients do.
+/// The header that selects the flag set, as sent by flagd's clients.
 const SELECTOR: &str = "flagd-selector";
 
 /// Evaluates a flag.
@@ -42,7 +42,7 @@ pub(crate) const ALL: Path = Path {
     })],
     ..PATH
 };
-/// Tells of changes.
+/// Streams change notifications.
 pub(crate) const EVENTS: Path = Path {
     template: "/ofrep/v1/events",
     operations: &[operation("ofrepEvents", Method::GET, |call| {
@@ -58,7 +58,7 @@ const PATH: Path = Path {
     operations: &[],
 };
 
-/// An operation of a foreign protocol.
+/// Declares an operation of a third-party protocol.
 pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Operation {
     let is_get = matches!(method, Method::GET);
     let body = RequestBody {
@@ -107,7 +107,7 @@ struct Evaluation<'a> {
     metadata: Notes<'a>,
 }
 
-/// Notes of a flag, and the version of its set.
+/// The metadata of a flag, and the version of its set.
 struct Notes<'a>(&'a Map<String, Value>, u64);
 
 impl Serialize for Notes<'_> {
@@ -127,7 +127,7 @@ impl<'a> Evaluation<'a> {
             key,
             value: answer.value,
             reason: error.is_none().then_some(answer.reason.as_str()),
-            // Clients want to be told of one also where the caller's default counts.
+            // Clients require a variant even when the caller's default applies.
             variant: error
                 .is_none()
                 .then_some(answer.variant.unwrap_or_default()),
@@ -165,12 +165,12 @@ fn response(status: StatusCode, body: String) -> Response<ReplyBody> {
     response
 }
 
-/// The name of the set that a request means, by a selector of its own or that in its headers.
+/// Returns the set selected by `own` or by the selector header, or else the default set.
 pub(crate) fn selected<'a>(headers: &'a HeaderMap, own: &'a str) -> &'a str {
     selector(headers, own).unwrap_or(DEFAULT_SET)
 }
 
-/// The name of a set that a request names itself.
+/// Returns the set that a request explicitly selects, if any.
 pub(crate) fn selector<'a>(headers: &'a HeaderMap, own: &'a str) -> Option<&'a str> {
     // An unreadable selector names a set that does not exist, not the default one.
     let selector = headers
@@ -181,7 +181,8 @@ pub(crate) fn selector<'a>(headers: &'a HeaderMap, own: &'a str) -> Option<&'a s
     names.find(|name| !name.is_empty())
 }
 
-/// Rejects the query parameters that a handler has not consumed. An API key is of no use on a node without keys.
+/// Rejects query parameters that the handler has not consumed. Ignores `key`, which a node without API keys does not
+/// use.
 pub(crate) fn finish(mut query: Query) -> Result<(), Problem> {
     query.bytes("key");
     query.finish()
@@ -241,8 +242,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .iter()
         .map(|(flag, answer)| Evaluation::new(&set, flag.key(), Some(flag), answer))
         .collect();
-    // Browsers send no header of ours with it.
-    // The stream begins with what has changed since this answer.
+    // Browsers cannot add headers to this request. The stream starts with the changes since this response.
     let own = percent_encode(name.as_bytes());
     let events = format!("/ofrep/v1/events?set={own}&version={}", set.version);
     let stream = json!({"type": "sse", "endpoint": {"requestUri": events}});
@@ -255,7 +255,8 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(tagged(headers, body))
 }
 
-/// A reply whose tag is of the whole body, so that it covers definition and context. Clients that have it are told so.
+/// Builds a response whose ETag hashes the whole body, covering both definition and context. Returns 304 if the
+/// client's tag matches.
 pub(crate) fn tagged(headers: &HeaderMap, body: String) -> Response<ReplyBody> {
     let tag = BASE64URL_NOPAD.encode(&Sha256::digest(&body)[..18]);
     let known = headers.get_all(header::IF_NONE_MATCH).iter();
@@ -274,14 +275,15 @@ pub(crate) fn tagged(headers: &HeaderMap, body: String) -> Response<ReplyBody> {
     reply
 }
 
-/// Tells when the flags have changed.
+/// Streams a notification whenever the flags change.
 async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let own = query.text("set")?.unwrap_or_default();
     let shown = query.number("version")?;
     finish(query)?;
     let name = selected(&call.head.headers, &own).to_owned();
-    // Browsers never reconnect after an error response. So a node that is not sure of its flags opens the stream, too, and ends it soon.
+    // Browsers never reconnect after an error response, so even a possibly stale node opens the stream, and closes it
+    // soon after.
     let _ = live(call.parts).sets().await;
     let known = live(call.parts).version(&name);
     let seen = last_event_id(&call.head.headers)?.or(shown);

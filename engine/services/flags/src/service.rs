@@ -3,42 +3,42 @@ use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// The set of those who name none.
+/// The set used when a request names none.
 pub const DEFAULT_SET: &str = "default";
-/// Most sets.
+/// Maximum number of sets.
 pub const MAX_SETS: usize = 100;
-/// Most versions of a set that are kept.
+/// Maximum number of versions retained per set.
 pub const MAX_VERSIONS: u64 = 100;
 
-/// The tables of flag sets, and what commands do to them.
+/// The flag set tables and the commands that change them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Flags {
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
-/// A change of a flag set.
+/// A command that changes a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Puts a definition into force.
+    /// Makes a definition the active version.
     Apply {
         /// The set.
         set: String,
-        /// The flag file. Whoever proposes the command has checked it.
+        /// The flag file, already validated by the proposer.
         definition: String,
-        /// Says what it is for.
+        /// A description of the change.
         note: String,
         /// The author.
         author: String,
-        /// The version that it was made from. `None`: whichever there is.
+        /// The version that the definition is based on, or `None` to skip the check.
         expected: Option<u64>,
     },
 }
 
-/// Why a [`Command`] was refused.
+/// The reason that a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FlagsError {
-    /// The set has another version by now.
+    /// The set's current version differs from the expected one.
     #[error("the flag set is now at version {0}")]
     OtherVersion(u64),
     /// There are too many sets.
@@ -55,7 +55,7 @@ pub enum FlagsError {
         /// The experiment.
         holder: String,
     },
-    /// The file has the rule of an experiment that is over.
+    /// The file contains the rule of an experiment that has ended.
     #[error(
         "flag `{flag}` contains the rule of experiment `{holder}`, which has ended: use a version from before or after \
          the experiment"
@@ -70,7 +70,7 @@ pub enum FlagsError {
 
 impl Service for Flags {
     type Command = Command;
-    /// The version in force, and whether it is new: the same definition again makes none.
+    /// The active version, and whether it is new. Reapplying the same definition creates no version.
     type Outcome = (u64, bool);
     type Refusal = FlagsError;
 
@@ -111,17 +111,17 @@ impl Service for Flags {
     }
 }
 
-/// A definition that is to be in force.
+/// A definition to apply.
 pub(crate) struct New<'n> {
     pub set: &'n str,
     pub definition: &'n str,
     pub note: &'n str,
     pub author: &'n str,
-    /// The version that it was made from. `None`: whichever there is.
+    /// The version that the definition is based on, or `None` to skip the check.
     pub expected: Option<u64>,
 }
 
-/// Puts a definition into force. Returns its version, and whether it is new. Whoever calls this counts the change.
+/// Applies a definition. Returns its version, and whether it is new. The caller must increment the change counter.
 pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), Fault<FlagsError>> {
     let set = new.set;
     change.concerns(format!("flag set {set}"));
@@ -161,7 +161,7 @@ pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), 
     Ok((version, true))
 }
 
-/// Counts a change, so that all nodes look for it.
+/// Increments the change counter, so that all nodes reload.
 pub(crate) fn count(change: &Change<'_>) -> Result<(), SqlError> {
     change.execute(
         "INSERT INTO flag_changes (id, last) VALUES (1, 1)
@@ -194,7 +194,7 @@ impl Applied {
     }
 }
 
-/// The definition of a set in one version, or in the newest.
+/// Returns the definition of a set at `version`, or the latest.
 pub(crate) fn definition_of(
     reader: Reader<'_>,
     set: &str,
@@ -208,7 +208,7 @@ pub(crate) fn definition_of(
     )
 }
 
-/// The versions of a set below `before`, newest first.
+/// Returns the versions of a set below `before`, newest first.
 pub(crate) fn history(
     reader: Reader<'_>,
     set: &str,
@@ -223,7 +223,7 @@ pub(crate) fn history(
     )
 }
 
-/// The names of all sets, with their versions.
+/// Returns the name and current version of each set.
 pub(crate) fn sets(reader: Reader<'_>) -> Result<Vec<(String, u64)>, SqlError> {
     reader.all(
         "SELECT set_name, max(version) FROM flag_definitions GROUP BY set_name",
@@ -232,7 +232,7 @@ pub(crate) fn sets(reader: Reader<'_>) -> Result<Vec<(String, u64)>, SqlError> {
     )
 }
 
-/// The number of changes of all sets so far.
+/// Returns the total number of changes to all sets.
 pub(crate) fn changes(reader: Reader<'_>) -> Result<u64, SqlError> {
     let last = reader.first("SELECT last FROM flag_changes", [], |row| {
         row.get::<_, i64>(0)

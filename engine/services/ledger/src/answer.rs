@@ -1,4 +1,4 @@
-//! The entries of the ledger's log, and how a client's request is answered.
+//! The ledger's log entries, and the execution of client requests.
 
 use crate::{
     Mutant,
@@ -11,47 +11,47 @@ use holdfast_ledger::{Account, BalanceLimits, History, Ledger, Transfer};
 use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 
-/// An entry of the group's log.
+/// An entry in the Raft group's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Entry<'a> {
-    /// A client asks for something.
+    /// A client request.
     #[serde(borrow)]
     Request(Request<'a>),
-    /// Reservations have run out.
+    /// Expires the reservations that are due.
     Expire,
-    /// Somebody without a session creates accounts: their bytes.
+    /// Creates the encoded accounts, without a session.
     CreateAccounts(&'a [u8]),
-    /// Somebody without a session creates transfers: their bytes.
+    /// Creates the encoded transfers, without a session.
     CreateTransfers(&'a [u8]),
-    /// An account gets other limits: their bytes. Programs of data versions before 4 ignore it.
+    /// Sets an account's encoded limits. Ignored by nodes before data version 4.
     Limit(&'a [u8]),
 }
 
-/// A client's request, checked but for its session.
+/// A client request, validated except for its session.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Request<'a> {
-    /// The client's own number.
+    /// The client id.
     pub client: u128,
     /// The client's version.
     pub release: u32,
-    /// The number of its session, 0 while it registers.
+    /// The session number, or 0 during registration.
     pub session: u64,
-    /// The number of this request in its session.
+    /// The request number within the session.
     pub number: u32,
     /// The checksum of the request.
     pub checksum: u128,
     /// The context of the last reply.
     pub parent: u128,
-    /// The number of the operation.
+    /// The operation code.
     pub operation: u8,
     /// The operation's argument, as the client sent it.
     pub body: &'a [u8],
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// A late repetition, or nothing that a client sends.
+    /// No response: the request is a stale duplicate or is invalid.
     Nothing,
     Evicted(Eviction),
     Reply {
@@ -67,7 +67,7 @@ impl Entry<'_> {
     }
 }
 
-/// The place of a request in the log, and its time.
+/// The log index and timestamp of a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stamp {
     pub index: u64,
@@ -75,7 +75,7 @@ pub(crate) struct Stamp {
 }
 
 impl Sessions {
-    /// Carries out a request, or answers it as before if it was sent again.
+    /// Executes a request, or replays the previous response to a duplicate.
     pub fn answer<H: History>(
         &mut self,
         ledger: &mut Ledger<H>,
@@ -148,12 +148,12 @@ impl Sessions {
     }
 }
 
-/// Reads records that follow each other.
+/// Decodes consecutive records.
 pub(crate) fn all<const N: usize, T>(bytes: &[u8], read: impl Fn(&[u8; N]) -> T) -> Vec<T> {
     bytes.as_chunks().0.iter().map(read).collect()
 }
 
-/// A change that needs no session: whoever asks for it again is told that the records exist.
+/// A change that needs no session because it is idempotent: a retry reports that the records exist.
 #[derive(Clone, Copy, Debug)]
 pub enum Change<'a> {
     /// Creates accounts.
@@ -162,12 +162,12 @@ pub enum Change<'a> {
     Transfers(&'a [Transfer]),
     /// Limits the balance of an account.
     Limits(BalanceLimits),
-    /// Releases the amounts of reservations that have run out.
+    /// Releases the amounts of expired reservations.
     Expiry,
 }
 
 impl Change<'_> {
-    /// Makes a command of it, for the log.
+    /// Encodes the change as a log command.
     pub fn encode(self) -> Bytes {
         match self {
             Change::Accounts(accounts) => {
@@ -192,7 +192,7 @@ impl Change<'_> {
     }
 }
 
-/// Reads the results of a [`Change`] that creates records. Each is read by `read`.
+/// Decodes the results of a [`Change`] that creates records, using `read` for each.
 pub fn results<T>(answer: &[u8], read: impl Fn(&[u8; 16]) -> Option<T>) -> Option<Vec<T>> {
     let Ok(Answer::Reply { body, .. }) = postcard::from_bytes(answer) else {
         return None;

@@ -1,16 +1,16 @@
-//! Several batches in one body: all elements, then a trailer that says how many each batch has.
+//! Multi-batch bodies: all elements, followed by a trailer with the element count of each batch.
 //!
-//! The trailer is read backwards: the number of batches, and the number of elements of each, 2 bytes each. At its front it is
-//! filled with `FF` to a multiple of an element.
+//! The trailer is read backwards: the batch count, then the element count of each batch, 2 bytes each. It is padded at
+//! the front with `FF` to a multiple of the element size.
 
 use std::ops::Range;
 
-/// The number of bytes of a trailer behind elements of so many bytes.
+/// Returns the size of the trailer in bytes, for elements of `element` bytes.
 pub(crate) fn trailer_bytes(batches: usize, element: usize) -> usize {
     (2 * batches + 2).next_multiple_of(element)
 }
 
-/// Finds the elements of each batch in a body. `None`: it is malformed.
+/// Returns the byte range of each batch in a body, or `None` if it is malformed.
 pub(crate) fn split(body: &[u8], element: usize) -> Option<Vec<Range<usize>>> {
     let count = |back: usize| {
         let at = body.len().checked_sub(2 * back)?;
@@ -30,7 +30,7 @@ pub(crate) fn split(body: &[u8], element: usize) -> Option<Vec<Range<usize>>> {
     (start == end && filler.iter().all(|byte| *byte == 0xff)).then_some(ranges)
 }
 
-/// Adds the trailer to a body. `counts` has the number of elements of each batch.
+/// Appends the trailer to a body. `counts` holds the element count of each batch.
 pub(crate) fn seal(body: &mut Vec<u8>, element: usize, counts: &[usize]) {
     let filler = trailer_bytes(counts.len(), element) - 2 * counts.len() - 2;
     body.resize(body.len() + filler, 0xff);

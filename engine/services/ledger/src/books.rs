@@ -22,28 +22,28 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The number of new records after which they are written as a part of the history.
+/// The number of new records that triggers writing a part of the history.
 const PART: usize = 1 << 16;
-/// Largest table of sessions that is read.
+/// Maximum size of the session table when it is read, in bytes.
 const MAX_SESSIONS_BYTES: u64 = 1 << 30;
 
 /// The settings of [`Books`].
 #[derive(Clone, Debug)]
 pub struct BooksOptions {
-    /// The folder, which nobody else uses. It is made when there is none.
+    /// The data directory, which must not be shared. Created if missing.
     pub directory: PathBuf,
-    /// A number that the replicas of one cluster have in common.
+    /// An identifier shared by all replicas of a cluster.
     pub identity: u64,
     /// The number of new records that stay in memory before they are written as a part of the history.
     pub part: usize,
-    /// True if a damaged file ends the books, because the next start can fetch it from another member.
+    /// Whether a corrupt file stops the ledger, so that the next start can fetch it from another member.
     pub mends: bool,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
 impl BooksOptions {
-    /// Settings for production.
+    /// Returns the production settings.
     pub fn new(directory: PathBuf, identity: u64) -> Self {
         BooksOptions {
             directory,
@@ -57,25 +57,26 @@ impl BooksOptions {
 
 /// A ledger and its clients' sessions, as the [`SegmentMachine`] of a Raft group.
 ///
-/// Accounts, open reservations and the newest records are in memory. All others are on the disk, where nothing is ever changed. The
-/// log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
+/// Accounts, open reservations and the newest records are in memory. Older records are in immutable files on disk. The
+/// log retains everything after the last [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Books {
-    /// `None` only while somebody works with it. Its history is the newest part, the others are in the archive.
+    /// `None` only while temporarily taken for an operation. Holds the newest part of the history; older parts are in
+    /// the archive.
     ledger: Option<Ledger<Memory>>,
     sessions: Sessions,
     archive: Archive,
     applied: Index,
-    /// Everything up to there is on the disk.
+    /// The log index up to which the state is on disk.
     persisted: Index,
-    /// The time at which the next reservation runs out, 0 without one.
+    /// The time at which the next reservation expires, or 0 if there is none.
     next_expiry: watch::Sender<u64>,
     options: BooksOptions,
-    /// The version of the files that another replica is being sent.
+    /// The version of the files that is being sent to another replica.
     held: Option<Version>,
     files: SegmentFiles,
 }
 
-/// A state as it was read from the disk.
+/// The state as read from disk.
 struct State {
     applied: Index,
     sessions: Sessions,
@@ -83,10 +84,10 @@ struct State {
 }
 
 impl Books {
-    /// Opens the books as they were persisted last. They are empty if there are none.
+    /// Opens the last persisted state, or an empty ledger if there is none.
     ///
     /// # Errors
-    /// If files are damaged, also if that was noted before, or if the disk refuses.
+    /// Fails on a disk error or a corrupt file, including corruption recorded in an earlier run.
     pub fn open(disk: &mut dyn Disk, options: BooksOptions) -> Result<Books, SegmentsError> {
         if options.mends
             && let Some(file) = noted_damage(disk, &options.directory)?
@@ -142,7 +143,7 @@ impl Books {
         self.tell_expiry();
     }
 
-    /// Tells the time at which the next reservation runs out, 0 without one, as it changes.
+    /// Subscribes to the time at which the next reservation expires, which is 0 if there is none.
     pub fn next_expiry(&self) -> watch::Receiver<u64> {
         self.next_expiry.subscribe()
     }
@@ -160,7 +161,7 @@ impl Books {
         self.ledger.as_ref().expect("nobody works with it")
     }
 
-    /// Works with the ledger and its whole history.
+    /// Runs `work` on the ledger, with access to its full history.
     pub(crate) fn work<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -244,7 +245,7 @@ impl Books {
         Ok(answer)
     }
 
-    /// Creates records without a session. `create` returns their time and the results.
+    /// Creates records without a session. `create` returns their timestamp and results.
     fn create(
         &mut self,
         disk: &mut dyn Disk,
@@ -259,10 +260,10 @@ impl Books {
         })
     }
 
-    /// Reads the ledger with its whole history.
+    /// Runs a read on the ledger, with access to its full history.
     ///
     /// # Errors
-    /// If a file is damaged, or the disk refuses.
+    /// Fails on a disk error or a corrupt file.
     pub fn read<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -272,7 +273,7 @@ impl Books {
         found.map_err(|error| self.files.fail(disk, &error))
     }
 
-    /// The number of records that are in memory only.
+    /// Returns the number of records that are only in memory.
     fn records(&self) -> usize {
         self.in_memory().history().counts().iter().sum()
     }
@@ -301,7 +302,7 @@ fn bytes_of<T>(results: Vec<T>, bytes: impl Fn(T) -> [u8; 16]) -> Vec<u8> {
     results.into_iter().flat_map(bytes).collect()
 }
 
-/// Reads what [`write`] wrote.
+/// Reads the output of [`write`].
 fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
     let text = |error: &dyn std::fmt::Display| error.to_string();
     let mut length = [0; 8];

@@ -8,41 +8,41 @@ use holdfast_ledger::{Account, AccountStatus, CreateResult, Transfer, TransferSt
 use std::{io, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// The version of TigerBeetle's clients whose protocol this is: 0.17.9.
+/// The TigerBeetle client release whose protocol is implemented: 0.17.9.
 const RELEASE: u32 = 0x1109;
-/// The pause after a node that did not answer, before the next is asked.
+/// The delay before trying the next node after one fails to respond.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// A client of the ledger, in TigerBeetle's protocol.
+/// A ledger client that uses TigerBeetle's protocol.
 ///
-/// It asks one node after the other until it has an answer, for ever if need be. The request is carried out once, however many
-/// nodes it reaches.
+/// It retries the nodes in turn until one responds, indefinitely. A request is executed once, however many nodes it
+/// reaches.
 pub struct Client {
     host: Host,
     nodes: Vec<(String, u16)>,
-    /// The node that is asked next.
+    /// The node to try next.
     next: usize,
     stream: Option<Stream>,
     cluster: u64,
-    /// The longest time that a node may take to answer.
+    /// The response timeout for each attempt.
     timeout: Duration,
     id: u128,
     session: u64,
     number: u32,
     parent: u128,
-    /// The number of times that a request was sent again.
+    /// The number of retries so far.
     repetitions: u64,
 }
 
-/// The cluster does not serve this client any more: it was displaced, or asked for something malformed.
+/// The cluster has evicted this client: its session was displaced, or it sent a malformed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Evicted {
-    /// The reason, as TigerBeetle numbers them.
+    /// TigerBeetle's eviction reason code.
     pub reason: u8,
 }
 
 impl Client {
-    /// Registers a client at the nodes, each a host name and a port. `id` is a random number, never 0.
+    /// Registers a client with the cluster. `nodes` are host names and ports. `id` must be random and nonzero.
     ///
     /// # Errors
     /// [`Evicted`]
@@ -75,10 +75,10 @@ impl Client {
         Ok(client)
     }
 
-    /// Creates accounts, each or with its chain.
+    /// Creates accounts. Each succeeds or fails independently, or with its linked chain.
     ///
     /// # Errors
-    /// [`Evicted`], here and below.
+    /// [`Evicted`]
     pub async fn create_accounts(
         &mut self,
         accounts: &[Account],
@@ -95,7 +95,7 @@ impl Client {
             .collect())
     }
 
-    /// Creates transfers, each or with its chain.
+    /// Creates transfers. Each succeeds or fails independently, or with its linked chain.
     ///
     /// # Errors
     /// [`Evicted`]
@@ -115,7 +115,7 @@ impl Client {
             .collect())
     }
 
-    /// Returns the accounts with these ids. Unknown ids are left out.
+    /// Returns the accounts with these ids. Unknown ids are skipped.
     ///
     /// # Errors
     /// [`Evicted`]
@@ -130,7 +130,7 @@ impl Client {
             .collect())
     }
 
-    /// Returns the transfers with these ids. Unknown ids are left out.
+    /// Returns the transfers with these ids. Unknown ids are skipped.
     ///
     /// # Errors
     /// [`Evicted`]
@@ -145,12 +145,12 @@ impl Client {
             .collect())
     }
 
-    /// Returns how often requests were sent again because no answer had come.
+    /// Returns the number of retries caused by missing responses.
     pub fn repetitions(&self) -> u64 {
         self.repetitions
     }
 
-    /// Asks for one batch. Returns the results without their trailer.
+    /// Sends one batch, and returns the results without their trailer.
     async fn batch<const N: usize>(
         &mut self,
         operation: Operation,
@@ -165,7 +165,7 @@ impl Client {
         Ok(reply)
     }
 
-    /// Asks until there is an answer. Returns the request's place in the log, and the reply's body.
+    /// Retries until there is a response. Returns the request's log index and the reply body.
     async fn ask(&mut self, operation: u8, body: &[u8]) -> Result<(u64, Vec<u8>), Evicted> {
         let origin = Origin {
             cluster: self.cluster,
@@ -197,7 +197,7 @@ impl Client {
         }
     }
 
-    /// Sends a request and waits for its answer, on a connection that is made if there is none.
+    /// Sends a request and waits for the response, connecting first if necessary.
     async fn exchange(&mut self, request: &[u8]) -> io::Result<(Header, Vec<u8>)> {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
@@ -220,7 +220,7 @@ impl Client {
             if !header.fits(&body) {
                 return Err(io::ErrorKind::InvalidData.into());
             }
-            // Others are answers to earlier requests.
+            // Other replies belong to earlier requests.
             if !is_reply || is_ours {
                 self.stream = Some(stream);
                 return Ok((header, body));

@@ -3,11 +3,11 @@
 use aegis::aegis128l::Aegis128L;
 use std::ops::Range;
 
-/// Bytes of a header.
+/// The size of a header, in bytes.
 pub(crate) const HEADER_BYTES: usize = 256;
-/// Largest body of a request or a reply.
+/// Maximum size of a request or reply body, in bytes.
 pub(crate) const MAX_BODY_BYTES: usize = (1 << 20) - HEADER_BYTES;
-/// The place of the fields that depend on the command.
+/// The offset of the command-specific fields.
 const OWN_FIELDS: usize = 128;
 
 /// The commands between clients and servers.
@@ -21,7 +21,8 @@ pub(crate) enum Command {
     Eviction = 18,
 }
 
-/// The protocol's checksum of some bytes: the tag of AEGIS-128L without key, nonce and message.
+/// Computes the protocol's checksum: the AEGIS-128L tag with a zero key and nonce, an empty message, and `bytes` as
+/// associated data.
 pub(crate) fn checksum(bytes: &[u8]) -> u128 {
     let tag = Aegis128L::<16>::new(&[0; 16], &[0; 16]).encrypt_in_place(&mut [], bytes);
     u128::from_le_bytes(tag)
@@ -31,7 +32,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u128 {
 pub(crate) struct Header([u8; HEADER_BYTES]);
 
 impl Header {
-    /// Checks a header. `None`: the connection cannot be understood, or means another cluster.
+    /// Validates a header. Returns `None` if it is malformed or is for another cluster.
     pub fn parse(bytes: [u8; HEADER_BYTES], cluster: u64) -> Option<Header> {
         let header = Header(bytes);
         let size = header.word(96) as usize;
@@ -49,7 +50,7 @@ impl Header {
         self.long(32) == checksum(body)
     }
 
-    /// Returns true if the bytes without a meaning are 0.
+    /// Returns whether all reserved bytes are 0.
     pub fn is_clean(&self, unused: &[Range<usize>]) -> bool {
         let everywhere = [16..32, 48..80, 116..128];
         let mut unused = everywhere.iter().chain(unused);
@@ -64,7 +65,7 @@ impl Header {
         self.long(0)
     }
 
-    /// The client's version: major, minor and patch from the highest bits to the lowest.
+    /// Returns the client's version: major, minor and patch, from the high bits to the low.
     pub fn release(&self) -> u32 {
         self.word(108)
     }
@@ -86,11 +87,11 @@ impl Header {
     }
 }
 
-/// The place from which an answer comes.
+/// The cluster, view and leader that a reply reports.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Origin {
     pub cluster: u64,
-    /// A number that grows with each leader. Modulo the number of members it is the leader's place among them.
+    /// A number that increases with each leader. Modulo the member count, it is the leader's index.
     pub view: u32,
     pub leader: u8,
 }
@@ -134,14 +135,14 @@ impl Frame {
     }
 }
 
-/// The places of a request's fields.
+/// The offsets of a request's fields.
 pub(crate) mod request {
     pub const PARENT: usize = super::OWN_FIELDS;
     pub const CLIENT: usize = 160;
     pub const SESSION: usize = 176;
     pub const NUMBER: usize = 192;
     pub const OPERATION: usize = 196;
-    /// Bytes without a meaning. The time of a request is the server's business.
+    /// Reserved bytes. These include the timestamp, which only the server assigns.
     pub const UNUSED: [std::ops::Range<usize>; 4] = [144..160, 184..192, 197..200, 204..256];
 }
 

@@ -6,26 +6,26 @@ use holdfast_ledger::Ledger;
 use holdfast_replica::{Consistency, DiskMachineError, RequestError};
 use std::any::Any;
 
-/// Reaches the ledger of a node. Clones reach the same one.
+/// A handle to a node's ledger. Clones refer to the same ledger.
 #[derive(Clone)]
 pub struct LedgerHandle {
     group: DiskGroup,
-    /// A planted bug of the operations.
+    /// A planted bug in the API operations.
     pub(crate) mutant: Option<Mutant>,
 }
 
 impl LedgerHandle {
-    /// Makes a handle to a ledger that starts.
+    /// Creates a handle to a ledger that is starting.
     pub fn new(group: DiskGroup, mutant: Option<Mutant>) -> Self {
         LedgerHandle { group, mutant }
     }
 
-    /// The reason why the ledger cannot be used, if there is one.
+    /// Returns the reason that the ledger is unavailable, if any.
     pub fn fault(&self) -> Option<String> {
         self.group.fault()
     }
 
-    /// Replicates a change, and returns the answer for [`results`](crate::results).
+    /// Replicates a change, and returns the response to pass to [`results`](crate::results).
     ///
     /// # Errors
     /// [`RequestError`]
@@ -34,10 +34,10 @@ impl LedgerHandle {
         Ok(books.propose(change.encode()).await?.1)
     }
 
-    /// Reads the ledger with its whole history.
+    /// Runs a read on the ledger, with access to its full history.
     ///
     /// # Errors
-    /// [`RequestError`], or the error of the disk.
+    /// [`RequestError`], or a disk error.
     pub async fn read<T: Send + 'static>(
         &self,
         host: &Host,

@@ -1,4 +1,4 @@
-//! Starts the ledger's Raft group, and the port for TigerBeetle's clients.
+//! Starts the ledger's Raft group and the listener for TigerBeetle clients.
 
 use crate::{
     Books, BooksOptions, LedgerHandle, LedgerSection, Mutant, TigerBeetleServer, api::SERVICE,
@@ -32,7 +32,7 @@ const GROUP: GroupSpec = GroupSpec {
 pub struct LedgerTestHooks {
     /// A planted bug.
     pub mutant: Option<Mutant>,
-    /// The number of records in a part of the history, instead of production's.
+    /// Overrides the number of records in a part of the history.
     pub part: Option<usize>,
 }
 

@@ -1,13 +1,13 @@
-//! A replicated double-entry ledger that TigerBeetle's clients use.
+//! A replicated double-entry ledger, compatible with TigerBeetle clients.
 //!
-//! - [`Books`] is the ledger as the disk machine of a Raft group of its own. A request is one entry of its log, whatever the number of
-//!   transfers in it.
-//! - [`api`] has the operations over HTTP, which reach the books by a [`LedgerHandle`].
-//! - [`TigerBeetleServer`] speaks TigerBeetle's client protocol. Clients of any node of the cluster see the same books.
-//! - [`Client`] is a client in that protocol.
-//! - [`LedgerSection`] is its part of a node's configuration.
+//! - [`Books`] is the on-disk state machine of the ledger's own Raft group. A request is one log entry, however many
+//!   transfers it contains.
+//! - [`api`] has the HTTP operations, which access the ledger through a [`LedgerHandle`].
+//! - [`TigerBeetleServer`] implements TigerBeetle's client protocol. Clients see the same ledger on every node.
+//! - [`Client`] is a client for that protocol.
+//! - [`LedgerSection`] is the ledger's section of the node configuration.
 //!
-//! The rules are in the crate `holdfast-ledger`.
+//! The accounting rules are in the `holdfast-ledger` crate.
 
 mod answer;
 pub mod api;

@@ -1,38 +1,38 @@
-/// A bug that the simulator plants, to find out whether it would find it. Has an effect only where debug assertions are on.
+/// A planted bug that checks whether the simulator detects it. Takes effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A request that is sent again is carried out again.
+    /// A duplicate request is executed again.
     RunAgain,
-    /// The state on the disk leaves the sessions of clients out.
+    /// The persisted state omits client sessions.
     SessionsNotKept,
-    /// Events have the time of this node's clock, not that of the log.
+    /// Events are timestamped with the local clock instead of the log's time.
     OwnClock,
-    /// The state on the disk says that it has one command more than it has.
+    /// The persisted applied index is one too high.
     AppliedAhead,
-    /// An id that is on the disk only is taken for a new one.
+    /// An id that is only on disk is treated as unused.
     OldIdsForgotten,
-    /// The end of a reservation that is on the disk only is forgotten.
+    /// A reservation outcome that is only on disk is lost.
     OldEndsForgotten,
-    /// The index of a part of the history leaves out the last record.
+    /// The index of a part of the history omits the last record.
     LastOfPartNotFound,
-    /// Merged indexes keep the places that records have within their parts.
+    /// A merge does not rebase record positions.
     PlacesNotMoved,
-    /// A damaged file is not noted, so that the next start works with it again.
+    /// A corrupt file is not recorded, so the next start uses it again.
     DamageNotNoted,
-    /// The id of a transfer that can never be made is forgotten once it is on the disk.
+    /// A burnt id is lost once it is moved to disk.
     BurntIdsForgotten,
-    /// A replica that starts again has no limits of single accounts.
+    /// Per-account limits are lost on restart.
     LimitsForgotten,
-    /// The transfers of a transaction are made one by one, whatever becomes of the others.
+    /// The transfers of a transaction are created independently instead of atomically.
     PartsApart,
-    /// A reversal that is sent again is booked again.
+    /// A retried reversal is booked again.
     ReversedAgain,
-    /// A node that has lost its office ends no reservations when it leads again.
+    /// A node that regains leadership no longer expires reservations.
     ExpiryNotTakenUp,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 14] = [
         Mutant::RunAgain,
         Mutant::SessionsNotKept,

@@ -1,4 +1,4 @@
-//! The operations of the protocol: what their bodies hold, and what they do to a ledger.
+//! The protocol's operations: their body formats and their effect on a ledger.
 
 use crate::{answer::all, batches, frame::MAX_BODY_BYTES};
 use holdfast_ledger::{
@@ -7,12 +7,12 @@ use holdfast_ledger::{
 };
 use std::ops::Range;
 
-/// The number of the operation that opens a session.
+/// The code of the operation that opens a session.
 pub(crate) const REGISTER: u8 = 2;
-/// Bytes of the body of a registration.
+/// The size of a registration body, in bytes.
 pub(crate) const REGISTER_BYTES: usize = 256;
 
-/// An operation on the ledger, by its number.
+/// A ledger operation and its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Operation {
@@ -48,12 +48,12 @@ impl Operation {
         all.into_iter().find(|operation| *operation as u8 == number)
     }
 
-    /// Returns true if it changes the ledger.
+    /// Returns whether the operation changes the ledger.
     pub fn creates(self) -> bool {
         matches!(self, CreateAccounts | CreateTransfers)
     }
 
-    /// Bytes of an element in a request and in a reply.
+    /// Returns the element size in a request and in a reply, in bytes.
     fn elements(self) -> (usize, usize) {
         match self {
             GetChangeEvents => (ChangeEventsFilter::SIZE, ChangeEvent::SIZE),
@@ -64,12 +64,12 @@ impl Operation {
         }
     }
 
-    /// Bytes of a result.
+    /// Returns the size of a result, in bytes.
     pub fn result_bytes(self) -> usize {
         self.elements().1
     }
 
-    /// Finds the batches in a request's body. `None`: it is malformed, or its reply could be too long.
+    /// Returns the batches in a request body, or `None` if it is malformed or its reply could be too large.
     pub fn batches(self, body: &[u8]) -> Option<Vec<Range<usize>>> {
         let (event, result) = self.elements();
         if self == GetChangeEvents {
@@ -89,7 +89,7 @@ impl Operation {
         (most <= MAX_BODY_BYTES).then_some(batches)
     }
 
-    /// Carries out a request whose body was found good. `time` is that of its last event. Returns the reply's body.
+    /// Executes a validated request, and returns the reply body. `time` is the timestamp of its last event.
     pub fn run<H: History>(self, ledger: &mut Ledger<H>, time: u64, body: &[u8]) -> Vec<u8> {
         let mut reply = Vec::new();
         if self == GetChangeEvents {
@@ -163,7 +163,7 @@ impl Operation {
         }
     }
 
-    /// The number of events in a body that was found good.
+    /// Returns the number of events in a validated body.
     pub fn events(self, body: &[u8]) -> usize {
         let (event, _) = self.elements();
         let batches = self.batches(body).unwrap_or_default();
@@ -171,7 +171,7 @@ impl Operation {
     }
 }
 
-/// The largest number of results of a batch that is one filter with its limit at a place.
+/// Returns the maximum number of results for a batch of one filter, whose limit field is at offset `at`.
 fn limit<const N: usize>(events: &[u8], at: usize) -> Option<usize> {
     let filter: &[u8; N] = events.try_into().ok()?;
     let limit = u32::from_le_bytes(filter[at..at + 4].try_into().expect("four bytes"));

@@ -16,12 +16,12 @@ pub struct LedgerSection {
 }
 
 impl LedgerSection {
-    /// Returns true if the node keeps a ledger.
+    /// Returns whether the ledger is enabled.
     pub fn is_on(&self) -> bool {
         self.enabled || self.listen.is_some()
     }
 
-    /// Tells what cannot work, naming the key.
+    /// Returns an error message that names the key if the configuration is invalid.
     pub fn fault(&self, is_insecure: bool) -> Option<String> {
         let listen = self.listen.filter(|listen| !listen.ip().is_loopback())?;
         (!is_insecure).then(|| {

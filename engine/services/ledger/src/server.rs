@@ -24,36 +24,36 @@ use tokio::{
     sync::watch,
 };
 
-/// The versions of clients that are served: 0.17, whatever its patch level.
+/// The supported client versions: 0.17, at any patch level.
 const RELEASES: std::ops::RangeInclusive<u32> = 0x1100..=0x11ff;
-/// Operations from this number on are refused if they are unknown. Others are no client's.
+/// The first client operation code. Unknown codes from here on cause eviction; lower unknown codes are ignored.
 const FIRST_OPERATION: u8 = 128;
-/// Most connections at a time; a further one is closed at once, and its client tries again.
+/// Maximum number of concurrent connections. Further ones are closed immediately, and their clients retry.
 const MAX_CONNECTIONS: usize = 1024;
-/// The longest time that a body may take to come, and an answer to be taken.
+/// The timeout for reading a request body or writing a reply.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The pause after a failure, and the shortest pause between two looks for reservations that ran out.
+/// The backoff after a failure, and the minimum interval between checks for expired reservations.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The ledger's port for TigerBeetle's clients.
+/// The ledger's server for TigerBeetle clients.
 #[derive(Clone)]
 pub struct TigerBeetleServer {
-    /// The world that it lives in.
+    /// The host environment.
     pub host: Host,
     /// The group's replica, whose disk machine is the [`Books`](crate::Books).
     pub books: DiskHandle,
-    /// The time at which the next reservation runs out, as [`Books::next_expiry`](crate::Books::next_expiry) tells it.
+    /// The next reservation expiry time, from [`Books::next_expiry`](crate::Books::next_expiry).
     pub next_expiry: watch::Receiver<u64>,
     /// The members of the cluster.
     pub members: watch::Receiver<Arc<Cluster>>,
-    /// The cluster's number, as clients are told it.
+    /// The cluster id that clients must use.
     pub cluster: u64,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
 impl TigerBeetleServer {
-    /// Serves clients until the task is aborted, and releases what has run out.
+    /// Serves clients and expires reservations until the task is aborted.
     pub async fn serve(self, mut listener: Listener) {
         let expiry = self.clone();
         self.host.spawn("ledger-expiry", async move {
@@ -83,7 +83,7 @@ impl TigerBeetleServer {
         }
     }
 
-    /// Answers one client after the other frame, until it goes or cannot be understood.
+    /// Serves one client frame by frame, until it disconnects or sends an invalid frame.
     async fn talk(&self, mut stream: Stream) -> io::Result<()> {
         let mut body = Vec::new();
         loop {
@@ -106,7 +106,7 @@ impl TigerBeetleServer {
             };
             let answer = match answer {
                 Ok(Some(answer)) => answer,
-                // It asks again after a while.
+                // The client retries later.
                 Ok(None) => continue,
                 Err(RequestError::Stopped) => return Ok(()),
                 Err(_) => continue,
@@ -116,7 +116,7 @@ impl TigerBeetleServer {
         }
     }
 
-    /// Tells where answers come from. Clients turn to the node that the view names.
+    /// Returns the cluster, view and leader to report. Clients switch to the node that the view identifies.
     fn origin(&self) -> Origin {
         let standing = *self.books.standing().borrow();
         let members = self.members.borrow();
@@ -187,7 +187,7 @@ impl TigerBeetleServer {
         })
     }
 
-    /// Replicates a request. While there is no leader it waits, as clients expect.
+    /// Replicates a request. Waits while there is no leader, as clients expect.
     async fn ask(&self, request: &Request<'_>) -> Result<Answer, RequestError> {
         let entry = Entry::Request(request.clone()).encode();
         let until = self.host.now().saturating_add(TIMEOUT);
@@ -198,13 +198,13 @@ impl TigerBeetleServer {
                 }
                 Err(RequestError::Stopped) => return Err(RequestError::Stopped),
                 Err(error) if self.host.now() >= until => return Err(error),
-                // Carried out or not: a second time changes nothing.
+                // The request is idempotent, so a retry is safe even if it was applied.
                 Err(_) => self.host.sleep(PAUSE).await,
             }
         }
     }
 
-    /// Releases the amounts of reservations that have run out, while this node leads. [`serve`](Self::serve) does it, too.
+    /// Expires reservations while this node is the leader. [`serve`](Self::serve) also does this.
     pub async fn end_reservations(self) {
         let mut task = Expiry {
             server: &self,
@@ -246,7 +246,7 @@ impl Task for Expiry<'_> {
     }
 }
 
-/// The reason to refuse a request before anybody is asked.
+/// Returns the reason to evict the client without replicating its request, if any.
 fn eviction(request: &Request<'_>) -> Option<Eviction> {
     if request.release < *RELEASES.start() {
         return Some(Eviction::ReleaseTooLow);

@@ -1,31 +1,31 @@
-//! Clients that have registered, so that a request which is sent again is not carried out again.
+//! Client sessions, which deduplicate retried requests.
 
 use crate::{answer::Request, operation::REGISTER};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Most clients that are known. One more takes the place of the one that was silent for longest.
+/// Maximum number of sessions. A new one evicts the least recently active.
 const MAX_SESSIONS: usize = 256;
 
-/// The reasons for which a client is told to give up.
+/// The reason that a client is evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[repr(u8)]
 pub enum Eviction {
-    /// It has not registered, or was displaced.
+    /// The client has not registered, or its session was displaced.
     NoSession = 1,
-    /// Its version is not served any more.
+    /// The client's version is too old.
     ReleaseTooLow = 2,
-    /// Its version is not served yet.
+    /// The client's version is too new.
     ReleaseTooHigh = 3,
     /// There is no such operation.
     InvalidOperation = 4,
-    /// The body of its request is malformed.
+    /// The request body is malformed.
     InvalidBody = 5,
-    /// The body of its request has the wrong size.
+    /// The request body has the wrong size.
     InvalidBodySize = 6,
-    /// It has registered again since.
+    /// The client has since registered a newer session.
     SessionTooLow = 7,
-    /// Its version has changed since it registered.
+    /// The client's version has changed since it registered.
     ReleaseMismatch = 8,
 }
 
@@ -41,7 +41,7 @@ struct Session {
 }
 
 impl Session {
-    /// Records the client's next request, or a repetition of its last one.
+    /// Records the client's next request, or a retry of its last one.
     fn advance(&mut self, last: Last) {
         assert!(
             matches!(last.request.checked_sub(self.last.request), Some(0 | 1)),
@@ -60,15 +60,15 @@ pub(crate) struct Last {
     pub checksum: u128,
     pub commit: u64,
     pub timestamp: u64,
-    /// The reply's body. Empty where the ledger can be asked again without changing anything.
+    /// The reply body. Empty for a read-only request, which can simply be executed again.
     pub body: Vec<u8>,
 }
 
 /// The decision about a request.
 pub(crate) enum Verdict<'a> {
-    /// Carry it out.
+    /// Execute the request.
     Run,
-    /// Answer as before.
+    /// Repeat the previous reply.
     Again(&'a Last),
     Evict(Eviction),
     Ignore,
@@ -107,7 +107,7 @@ impl Sessions {
         }
     }
 
-    /// Remembers a request that was carried out.
+    /// Records an executed request.
     pub fn note(&mut self, request: &Request<'_>, last: Last) {
         if let Some(session) = self.0.get_mut(&request.client) {
             return session.advance(last);

@@ -1,6 +1,6 @@
-//! Checks that a new flag file holds nothing that the readers skip.
+//! Checks that a new flag file contains no members that the parsers ignore.
 //!
-//! [`FlagSet::read`] must go on reading every file that was ever stored, so it cannot reject more than it used to.
+//! [`FlagSet::read`] must still accept every file that was ever stored, so it cannot become stricter.
 
 use crate::{
     Fault, FlagSet, Format,
@@ -14,7 +14,7 @@ use strsim::osa_distance;
 
 /// The members of one kind of JSON object. Names are separated by spaces.
 struct Shape {
-    /// Members that the reader implements, besides `nested`.
+    /// Members that the parser implements, besides `nested`.
     read: &'static str,
     /// Members that hold an object of another shape, or a list of them.
     nested: &'static [(&'static str, &'static Shape)],
@@ -22,11 +22,11 @@ struct Shape {
     inert: &'static str,
     /// Members that cannot change a result while they have this value.
     neutral: &'static [(&'static str, bool)],
-    /// With one of these members the object is recognised, and an unknown member is a warning. Without any, it is an error.
+    /// If any of these members is present, an unknown member is a warning. Otherwise it is an error.
     recognised_by: &'static str,
 }
 
-/// An object that decides who gets what, so that any unknown member is an error.
+/// An object that affects targeting, so any unknown member is an error.
 const STRICT: Shape = Shape {
     read: "",
     nested: &[],
@@ -35,7 +35,7 @@ const STRICT: Shape = Shape {
     recognised_by: "",
 };
 
-/// The reader checks the members of flagd's flags and rules itself.
+/// The parser itself checks the members of flagd's flags and rules.
 const FLAGD: Shape = Shape {
     read: "flags metadata $evaluators $bucketing",
     inert: "$schema $id $comment",
@@ -96,7 +96,7 @@ const SEGMENT: Shape = Shape {
     ..STRICT
 };
 
-/// Its `features` are an object of [`FEATURE`]s by name. Visual experiments run in browsers, which are sent them unchanged.
+/// `features` maps names to [`FEATURE`]s. Visual experiments run in browsers and are passed through unchanged.
 const GROWTHBOOK: Shape = Shape {
     read: "features savedGroups",
     inert: "status dateUpdated experiments flagSetVersion",
@@ -137,11 +137,11 @@ const RULE: Shape = Shape {
 };
 
 impl FlagSet {
-    /// Returns the faults for which a new file should be rejected although it can be read: members that would be ignored, and
-    /// rules that are too large to evaluate. `definition` is the file that the set was read from.
+    /// Returns the reasons to reject a new file even though it parses: members that would be ignored, and rules that
+    /// are too large to evaluate. `definition` is the file that the set was parsed from.
     pub fn audit(&self, definition: &str) -> Vec<Fault> {
         let source = Source(definition.trim_start_matches('\u{feff}'));
-        // Client libraries are sent the file as a `Value`, which cannot hold all that is syntactically JSON.
+        // Client libraries are sent the file as a `Value`, which cannot represent all syntactically valid JSON.
         if let Err(error) = serde_json::from_str::<Value>(source.0) {
             return vec![Fault {
                 line: error.line(),
@@ -190,7 +190,7 @@ impl FlagSet {
 
 struct Audit<'t> {
     source: Source<'t>,
-    /// The file has no flags, so applying it would remove all.
+    /// Whether the file has no flags, so that applying it would remove all flags.
     is_empty: bool,
     /// A member is reported once, not for every flag that has it.
     reported: BTreeSet<(String, bool)>,
@@ -245,7 +245,7 @@ impl Shape {
             || neutral.any(|(known, own)| *known == name && value.get().parse() == Ok(*own))
     }
 
-    /// The error for a member that is known to hold something that matters.
+    /// Returns the error for an unsupported member that is known to affect results.
     fn diagnose(&self, name: &str) -> Option<String> {
         if name.starts_with("encrypted") {
             return Some(

@@ -1,23 +1,23 @@
-//! The place of a user, or of any other unit, in a percentage rollout.
+//! Bucketing of users, or other units, for percentage rollouts.
 
-/// A way to place units. A flag set names the one of the client libraries that evaluate it themselves.
+/// A bucketing algorithm. A flag set selects the one used by the client libraries that evaluate it locally.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Algorithm {
-    /// flagd's: MurmurHash3 for 32 bits of the salt and the unit in UTF-8.
+    /// flagd: 32-bit MurmurHash3 of the salt and the unit in UTF-8.
     #[default]
     Murmur3,
-    /// Unleash's for switching a feature on: MurmurHash3 of the salt, a colon and the unit, in steps of one percent.
+    /// Unleash rollouts: MurmurHash3 of the salt, a colon and the unit, in steps of 1%.
     Unleash,
-    /// Unleash's for choosing a variant: the same with another seed, among any number of buckets.
+    /// Unleash variants: the same hash with a different seed and any number of buckets.
     UnleashVariants,
-    /// GrowthBook's second one: FNV-1a for 32 bits, in steps of a hundredth of a percent.
+    /// GrowthBook hash version 2: 32-bit FNV-1a, in steps of 0.01%.
     GrowthBook,
 }
 
 /// The seed with which Unleash's libraries choose variants.
 const UNLEASH_VARIANTS: u32 = 86_028_157;
 
-/// An algorithm and a salt, ready to place units. Places under another salt have nothing to do with these.
+/// An algorithm initialized with a salt. Buckets under different salts are independent.
 #[derive(Clone, Debug)]
 pub struct Salted(State);
 
@@ -29,7 +29,7 @@ enum State {
 }
 
 impl Salted {
-    /// Prepares a salt, such as the name of a flag.
+    /// Initializes `algorithm` with a salt, such as a flag name.
     pub fn new(algorithm: Algorithm, salt: &str) -> Salted {
         let hash = |seed, parts: &[&str]| {
             let mut hash = Murmur3::new(seed);
@@ -44,7 +44,7 @@ impl Salted {
         })
     }
 
-    /// The bucket of a unit, if there are `total` of the same width.
+    /// Returns the bucket of `unit` among `total` equal buckets.
     pub fn bucket(&self, unit: &str, total: u32) -> u32 {
         let scaled =
             |place: u32, places: u64| (u64::from(place) * u64::from(total) / places) as u32;
@@ -56,7 +56,7 @@ impl Salted {
     }
 }
 
-/// The bucket of a unit under a salt, if there are `total` of the same width.
+/// Returns the bucket of `unit` under `salt`, among `total` equal buckets.
 pub fn bucket(algorithm: Algorithm, salt: &str, unit: &str, total: u32) -> u32 {
     Salted::new(algorithm, salt).bucket(unit, total)
 }
@@ -67,7 +67,7 @@ fn growthbook(salt: &str, unit: &str) -> u32 {
     fnv(&fnv(&format!("{salt}{unit}")).to_string()) % GROWTHBOOK_PLACES
 }
 
-/// GrowthBook's place of a unit, from 0 to below 1, in a version of its algorithm. `None`: there is no such version.
+/// Returns GrowthBook's hash of `unit`, at least 0 and below 1, or `None` for an unknown hash `version`.
 pub(crate) fn growthbook_place(salt: &str, unit: &str, version: u64) -> Option<f64> {
     match version {
         1 => Some(f64::from(fnv(&format!("{unit}{salt}")) % 1_000) / 1_000.0),
@@ -76,18 +76,18 @@ pub(crate) fn growthbook_place(salt: &str, unit: &str, version: u64) -> Option<f
     }
 }
 
-/// FNV-1a for 32 bits, of UTF-16 units as JavaScript has them.
+/// Computes 32-bit FNV-1a over UTF-16 code units, as in JavaScript.
 fn fnv(text: &str) -> u32 {
     text.encode_utf16().fold(0x811c_9dc5, |hash, unit| {
         (hash ^ u32::from(unit)).wrapping_mul(0x0100_0193)
     })
 }
 
-/// MurmurHash3_x86_32 of text that comes in pieces.
+/// An incremental MurmurHash3_x86_32 hasher.
 #[derive(Clone, Copy, Debug, Default)]
 struct Murmur3 {
     hash: u32,
-    /// Bytes that do not fill a block yet, the first of them lowest.
+    /// Bytes that do not fill a block yet, in little-endian order.
     rest: u32,
     length: u32,
 }
@@ -100,7 +100,7 @@ impl Murmur3 {
         }
     }
 
-    /// The hash once a last piece has come.
+    /// Appends `last` and returns the hash.
     fn of(mut self, last: &str) -> u32 {
         self.write(last.as_bytes());
         self.finish()

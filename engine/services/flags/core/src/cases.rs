@@ -1,4 +1,4 @@
-//! The rules of a flag as a list of cases, for client libraries that know no JSONLogic.
+//! Flattens a flag's rules into a list of cases, for client libraries without JSONLogic support.
 
 use crate::{
     Flag, FlagSet,
@@ -11,10 +11,10 @@ use semver::{Prerelease, Version};
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// Most cases of a flag.
+/// Maximum number of cases per flag.
 const MAX_CASES: usize = 200;
 
-/// Users for whom a condition holds, and for whom no earlier case does.
+/// A condition and its result. The first matching case applies.
 #[derive(Debug)]
 pub(crate) struct Case<'a> {
     pub when: Condition<'a>,
@@ -23,15 +23,15 @@ pub(crate) struct Case<'a> {
 
 #[derive(Debug)]
 pub(crate) enum Then<'a> {
-    /// A variant. `None`: the default one.
+    /// A variant, or `None` for the default variant.
     Variant(Option<&'a str>),
     Split(Shares<'a>),
 }
 
-/// Variants by percentages. Those who lack the attribute go on to the next case.
+/// A percentage split. Users without the attribute fall through to the next case.
 #[derive(Debug)]
 pub(crate) struct Shares<'a> {
-    /// The attribute that places a user.
+    /// The attribute used for bucketing.
     pub by: &'a str,
     /// Each variant and its weight.
     pub parts: Vec<(&'a str, u32)>,
@@ -43,40 +43,40 @@ pub(crate) enum Condition<'a> {
     All(Vec<Condition<'a>>),
     Any(Vec<Condition<'a>>),
     Not(Box<Condition<'a>>),
-    /// The value of an attribute, whose name may have dots.
+    /// A test on an attribute, whose name may be a dotted path.
     Test(String, Test<'a>),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Test<'a> {
-    /// It is one of these texts, numbers, or true and false.
+    /// The value is one of these strings, numbers or booleans.
     In(Vec<&'a Value>),
-    /// It has this part, if it is a text, or this item, if it is a list.
+    /// The value is a string with this substring, or a list with this item.
     Contains(&'a str),
     Affix(Side, &'a str),
     Number(Range, f64),
-    /// Same, Above or Below.
+    /// A version comparison: `Same`, `Above` or `Below`.
     Version(Range, Cow<'a, Version>),
 }
 
 type Refused = String;
 
-/// The reason why a library cannot draw the percentages of a set.
+/// Returns the error for a library whose bucketing algorithm differs from the set's.
 pub(crate) fn drawn_otherwise(library: &str) -> Refused {
     format!(
         "the flag uses a different bucketing algorithm; set `\"$bucketing\": \"{library}\"` in the file to match this library"
     )
 }
 
-/// The reason why a library cannot evaluate a flag whose rules ask for another one.
+/// Returns the error for a flag that depends on another flag, which the library cannot evaluate.
 pub(crate) fn needs(flag: &str) -> Refused {
     format!("the flag depends on flag `{flag}`")
 }
 
-/// The cases of a flag in flagd's format.
+/// Returns the cases of a flag in flagd's format.
 ///
 /// # Errors
-/// When only a server can evaluate it: the reason.
+/// Returns the reason if the flag can only be evaluated on the server.
 pub(crate) fn cases<'a>(set: &'a FlagSet, flag: &'a Flag) -> Result<Vec<Case<'a>>, Refused> {
     let mut reader = Reader {
         set,
@@ -204,7 +204,7 @@ fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> 
     };
     let parts = split.variants.iter().zip(weights);
     let parts = parts.map(|(variant, weight)| Some((chosen(flag, variant)??, *weight)));
-    // Of weights that are all 0, every library makes something else.
+    // Libraries disagree on the result when all weights are 0.
     (*total > 0).then_some(())?;
     Some(Shares {
         by,
@@ -213,7 +213,7 @@ fn shares<'a>(flag: &'a Flag, split: &Split, by: &'a str) -> Option<Shares<'a>> 
     })
 }
 
-/// The variant that a rule names outright. `Some(None)`: the default one.
+/// Returns the variant that a rule names literally, or `Some(None)` for the default variant.
 fn chosen<'a>(flag: &'a Flag, node: &Node) -> Option<Option<&'a str>> {
     match node {
         Node::Value(Value::Null) => Some(None),
@@ -231,7 +231,7 @@ fn value(node: &Node) -> Option<&Value> {
     }
 }
 
-/// The names on the way to an attribute that has no default in the rule.
+/// Returns the path of an attribute that has no default value in the rule.
 fn simple(attribute: &Attribute) -> Option<Vec<&str>> {
     match (&attribute.name, &attribute.or) {
         (Name::Known(path), Node::Value(Value::Null)) if !path.is_empty() => {
@@ -279,7 +279,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
         (range, Some(number)) => test(attribute, Test::Number(range, number)),
         (Range::Same, None) => {
             let same = test(attribute, Test::In(vec![constant]))?;
-            // A number that looks like the text.
+            // Also match the number that the string converts to.
             let number = Val::from(constant)
                 .number()
                 .filter(|_| !is_strict && constant.is_string());
@@ -295,7 +295,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
     }
 }
 
-/// A comparison of versions, by the three that all libraries have.
+/// Expresses a version comparison with the three operators that all libraries support.
 fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
     let (Node::Attribute(attribute), Other::Known(wanted)) = (&versions.one, &versions.other)
     else {
@@ -311,7 +311,7 @@ fn version(versions: &Versions) -> Result<Condition<'_>, Refused> {
         parts.collect::<Result<_, _>>().map(Condition::Any)
     };
     let between = |first: Version, end: Version| {
-        // Before all others, pre-releases included.
+        // The lowest version with these numbers, pre-releases included.
         let lowest = |version: Version| {
             Cow::Owned(Version {
                 pre: Prerelease::new("0").expect("a pre-release"),

@@ -17,11 +17,11 @@ use std::fmt;
 pub enum Library {
     /// flagd's evaluators in most languages.
     Flagd,
-    /// flagd's evaluator for Python, which hashes users in a way of its own.
+    /// flagd's Python evaluator, which hashes users differently.
     FlagdPython,
-    /// Unleash's.
+    /// Unleash's client libraries.
     Unleash,
-    /// GrowthBook's.
+    /// GrowthBook's client libraries.
     GrowthBook,
 }
 
@@ -46,27 +46,28 @@ impl fmt::Display for Library {
     }
 }
 
-/// A flag file for a library.
+/// A flag file exported for a library.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Given {
     /// The file.
     pub file: Value,
-    /// The flags to which the library would give other values. They are not in the file, so that callers get their own defaults.
+    /// Flags that the library would evaluate differently. They are omitted from the file, so callers get their own
+    /// defaults.
     pub left_out: Vec<LeftOut>,
 }
 
-/// A flag that a library is not given.
+/// A flag omitted from an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeftOut {
-    /// Its name.
+    /// The flag name.
     pub flag: String,
     /// The reason.
     pub reason: String,
 }
 
 impl FlagSet {
-    /// Writes the set for a library, so that it gives the same values as [`evaluate`](FlagSet::evaluate). `definition` is the
-    /// file that the set was read from.
+    /// Exports the set for a library, so that it produces the same values as [`evaluate`](FlagSet::evaluate).
+    /// `definition` is the file that the set was parsed from.
     pub fn give(&self, definition: &str, library: Library) -> Given {
         let definition = definition.trim_start_matches('\u{feff}');
         let mut file: Value = serde_json::from_str(definition).unwrap_or_default();
@@ -116,7 +117,7 @@ impl FlagSet {
         }
     }
 
-    /// The flags that are on as a library has them, and the others.
+    /// Converts the enabled flags with `write`. Returns the converted flags and the omitted ones.
     fn written(
         &self,
         write: impl Fn(&FlagSet, &Flag) -> Result<Value, String>,
@@ -142,7 +143,8 @@ fn whole(file: Value) -> Given {
     }
 }
 
-/// Takes the flags out of flagd's file: by their names, each with its state, as every one of its libraries reads them.
+/// Takes the flags out of a flagd file, keyed by name and each with an explicit state: the form that all flagd
+/// libraries accept.
 fn by_name(file: &mut Value) -> Map<String, Value> {
     let named = match file.get_mut("flags").map(Value::take) {
         Some(Value::Array(flags)) => {
@@ -164,8 +166,8 @@ fn by_name(file: &mut Value) -> Map<String, Value> {
     flags.collect()
 }
 
-/// Lets comparisons hold only for attributes that are there. For flagd's libraries, a missing one is less than 1, and like 0 and
-/// false.
+/// Makes comparisons match only if the attribute is present. flagd's libraries treat a missing attribute as less than
+/// 1, and loosely equal to 0 and false.
 fn guard(rule: &mut Value) {
     let members = match rule {
         Value::Array(items) => return items.iter_mut().for_each(guard),
@@ -199,7 +201,8 @@ fn guard(rule: &mut Value) {
     };
 }
 
-/// Writes Unleash's features as all of its libraries read them. Some read nothing if one number or member is not as they expect.
+/// Normalizes Unleash features so that all of its libraries accept them. Some reject the whole file over one unexpected
+/// number or member.
 fn strict(file: &mut Value) {
     texts(file);
     for feature in file["features"].as_array_mut().into_iter().flatten() {
@@ -217,7 +220,7 @@ fn strict(file: &mut Value) {
             };
             let is_default = |name: &str, value: &Value| name == "stickiness" && *value == "";
             parameters.retain(|name, value| !value.is_null() && !is_default(name, value));
-            // Without it, each library draws in its own way.
+            // Without `groupId`, libraries bucket users differently.
             if parameters.get("groupId").is_none_or(|group| group == "") {
                 parameters.insert("groupId".to_owned(), name.clone());
             }
@@ -225,7 +228,7 @@ fn strict(file: &mut Value) {
     }
 }
 
-/// Makes texts of the numbers, of true and of false where Unleash has texts.
+/// Converts numbers and booleans to strings where Unleash expects strings.
 fn texts(value: &mut Value) {
     let text = |value: &mut Value| {
         let plain = value
@@ -269,7 +272,7 @@ fn texts(value: &mut Value) {
     }
 }
 
-/// Checks that one of flagd's libraries gives the same values.
+/// Checks that a flagd library would produce the same values.
 fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, String> {
     if matches!(flag.rules, Rules::Unleash(_) | Rules::GrowthBook(_)) {
         return Err(format!("the file is in {} format", set.format));
@@ -277,7 +280,7 @@ fn flagd(set: &FlagSet, flag: &Flag, library: Library) -> Result<Value, String> 
     if let Some(need) = flag.needs.first() {
         return Err(needs(&need.flag));
     }
-    // The rules that it shares are all looked at, also those that it does not use.
+    // Conservatively checks all shared rules, including those that the flag does not use.
     let has_percentages = |rules: &str| rules.contains("\"fractional\"");
     let is_shared = flag.source.contains("\"$ref\"") && has_percentages(&set.shared_source);
     match has_percentages(&flag.source) || is_shared {

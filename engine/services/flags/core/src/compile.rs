@@ -1,4 +1,4 @@
-//! Reads rules: JSONLogic with flagd's operators.
+//! Compiles rules: JSONLogic with flagd's operators.
 
 use crate::{
     MAX_NAME_BYTES,
@@ -15,7 +15,7 @@ use crate::{
 use serde_json::{Value, value::RawValue};
 use std::collections::BTreeMap;
 
-/// Most rules inside each other, shared ones included.
+/// Maximum nesting depth of rules, including shared rules.
 const MAX_DEPTH: usize = 60;
 
 /// Every operator.
@@ -62,18 +62,18 @@ const OPERATORS: [&str; 40] = [
     "$ref",
 ];
 
-/// Reads the rules of a set.
+/// The compiler for the rules of a set.
 pub(crate) struct Compiler<'t> {
     pub source: Source<'t>,
     pub faults: Vec<Fault>,
     names: BTreeMap<String, Shared<'t>>,
     shared: Vec<Node>,
-    /// Other flags that the rules of the last flag ask for.
+    /// The flags that the most recently compiled flag depends on.
     pub needs: Vec<Need>,
-    /// The member that is being read.
+    /// The path of the member being compiled.
     field: String,
     depth: usize,
-    /// The greatest depth since somebody has set it back.
+    /// The maximum depth reached since the last reset.
     deepest: usize,
 }
 
@@ -82,12 +82,12 @@ pub(crate) struct Compiler<'t> {
 enum Shared<'t> {
     Unread(&'t RawValue),
     Reading,
-    /// Its place, and how many rules are inside each other in it.
+    /// A compiled rule: its index and its nesting depth.
     Read(usize, usize),
     Broken(String),
 }
 
-/// The message of a fault that makes rules unreadable.
+/// The message of an error that makes rules invalid.
 type Broken = String;
 
 impl<'t> Compiler<'t> {
@@ -104,7 +104,7 @@ impl<'t> Compiler<'t> {
         }
     }
 
-    /// Takes the rules that others may refer to.
+    /// Compiles the shared rules, which other rules may refer to.
     pub fn share(&mut self, rules: &'t RawValue) -> Result<(), Fault> {
         let source = self.source;
         let fault = |reason: String| source.fault(rules, "$evaluators", reason);
@@ -129,13 +129,13 @@ impl<'t> Compiler<'t> {
             .collect();
         let names: Vec<String> = self.names.keys().cloned().collect();
         for name in names {
-            // Its fault is noted.
+            // The error is already recorded.
             let _ = self.refer(&name);
         }
         Ok(())
     }
 
-    /// Reads the rules of a flag.
+    /// Compiles the rules of a flag.
     pub fn rules(
         &mut self,
         field: &str,
@@ -159,7 +159,7 @@ impl<'t> Compiler<'t> {
         (self.shared, self.faults)
     }
 
-    /// Notes a fault and returns its message.
+    /// Records an error and returns its message.
     fn fault(&mut self, place: &RawValue, reason: impl Into<String>) -> Broken {
         let fault = self.source.fault(place, self.field.as_str(), reason);
         let message = fault.to_string();
@@ -167,13 +167,13 @@ impl<'t> Compiler<'t> {
         message
     }
 
-    /// Notes a fault for which flagd has a rule never choose anything.
+    /// Records an error for which flagd evaluates the rule to null.
     fn nothing(&mut self, place: &RawValue, reason: impl Into<String>) -> Result<Node, Broken> {
         self.fault(place, reason);
         Ok(Node::Value(Value::Null))
     }
 
-    /// Reads a part of the rule, which has a name or number there.
+    /// Compiles a subrule, with `name` (a key or an index) appended to the field path.
     fn part(&mut self, name: &str, rule: &'t RawValue) -> Result<Node, Broken> {
         let length = self.field.len();
         self.field.push_str(name);
@@ -291,7 +291,7 @@ impl<'t> Compiler<'t> {
             "$ref" => match value(given) {
                 Value::String(name) => match self.refer(&name) {
                     Ok(place) => Ok(Node::Shared(place)),
-                    // Its own fault was noted there.
+                    // The error was already recorded at the shared rule.
                     Err(fault) if matches!(self.names.get(&name), Some(Shared::Broken(_))) => {
                         Err(fault)
                     }
@@ -513,7 +513,7 @@ impl<'t> Compiler<'t> {
             _ => value(given),
         };
         match name {
-            // Shared rules are read first, and belong to no flag.
+            // Shared rules are compiled first, and belong to no flag.
             _ if self.field.starts_with("$evaluators") => Err(self.fault(
                 given,
                 "is allowed only in a flag's rules, not in `$evaluators`",
@@ -530,7 +530,7 @@ impl<'t> Compiler<'t> {
         }
     }
 
-    /// The place of a shared rule.
+    /// Returns the index of a shared rule, compiling it if necessary.
     fn refer(&mut self, name: &str) -> Result<usize, Broken> {
         match self.names.get(name).cloned() {
             None => Err(format!("rule `{name}` not found in `$evaluators`")),
@@ -567,7 +567,7 @@ impl<'t> Compiler<'t> {
     }
 }
 
-/// Puts the places of variants where a rule names them outright. Returns a name that is unknown.
+/// Replaces literal variant names with variant indexes. Returns the first unknown name.
 fn settle(node: &mut Node, place: &impl Fn(&str) -> Option<usize>) -> Option<String> {
     let name = match node {
         Node::Value(Value::String(name)) => name.clone(),
@@ -583,7 +583,7 @@ fn settle(node: &mut Node, place: &impl Fn(&str) -> Option<usize>) -> Option<Str
             let mut unknown = split.variants.iter_mut().map(|part| settle(part, place));
             return unknown.by_ref().fold(None, Option::or);
         }
-        // These are true or false, which chooses a variant of that name.
+        // These evaluate to true or false, which selects the variant of that name.
         Node::Compare(..) | Node::In(_) | Node::Not(_) | Node::Affix(..) | Node::Version(_) => {
             return place("true").is_none().then(|| "true".to_owned());
         }
@@ -609,7 +609,7 @@ fn known(weight: &Node) -> Option<Val<'_>> {
     }
 }
 
-/// A value that is no rule.
+/// Parses a literal value.
 fn value(text: &RawValue) -> Value {
     serde_json::from_str(text.get()).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Finds flags that would exceed the step limit of an evaluation, before they are put into force.
+//! Detects flags that would exceed the evaluation step limit, before they are applied.
 
 use crate::{
     Answer, Flag, FlagSet,
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 /// Far above the limit, and low enough that no sum or product of costs overflows.
 const CAP: u64 = 1 << 24;
 
-/// The longest evaluation of a rule, if every list in the context has one item.
+/// The worst-case cost of a rule, assuming that every list in the context has one item.
 #[derive(Clone, Copy, Default)]
 struct Cost {
     steps: u64,
@@ -25,7 +25,7 @@ struct Estimator<'s> {
     flags: BTreeMap<&'s str, u64>,
 }
 
-/// The first flag whose rules are too large to evaluate.
+/// Returns the first flag whose rules are too large to evaluate.
 pub(crate) fn too_expensive(set: &FlagSet) -> Option<&Flag> {
     let mut estimator = Estimator {
         set,
@@ -59,12 +59,12 @@ impl<'s> Estimator<'s> {
         steps
     }
 
-    /// The steps to evaluate all of some rules.
+    /// Returns the steps needed to evaluate all of `nodes`.
     fn sum(&mut self, nodes: impl IntoIterator<Item = &'s Node>) -> u64 {
         nodes.into_iter().map(|node| self.cost(node).steps).sum()
     }
 
-    /// The cost of evaluating one of some rules.
+    /// Returns the maximum cost of evaluating one of `nodes`.
     fn max(&mut self, nodes: impl IntoIterator<Item = &'s Node>) -> Cost {
         let costs = nodes.into_iter().map(|node| self.cost(node));
         costs.fold(Cost::default(), |max, cost| Cost {
@@ -73,7 +73,7 @@ impl<'s> Estimator<'s> {
         })
     }
 
-    /// The steps to evaluate `rule` for each item of `list`, and the number of items.
+    /// Returns the steps needed to evaluate `rule` for each item of `list`, and the number of items.
     fn each(&mut self, list: &'s Node, rule: &'s Node) -> (u64, u64) {
         let list = self.cost(list);
         let passes = list.items * self.cost(rule).steps;

@@ -1,23 +1,23 @@
-//! Flags whose rules ask for the variants of other flags.
+//! Dependencies between flags.
 
 use crate::{Fault, Flag, set::Rules};
 use std::collections::BTreeSet;
 
-/// Most flags that need each other in a row. More count as a circle.
+/// Maximum length of a dependency chain. A longer chain is treated as a cycle.
 pub(crate) const MAX_CHAIN: usize = 20;
 
-/// Another flag that rules ask for.
+/// A dependency on another flag.
 #[derive(Debug)]
 pub(crate) struct Need {
     pub flag: Box<str>,
-    /// A fault at that place of the file, without a reason.
+    /// The location of the reference, as an error with an empty reason.
     pub place: Fault,
 }
 
-/// Returns a fault for each flag that needs one that is not there, or itself in the end. The rules of such a flag are not used.
+/// Returns an error for each flag with a missing or circular dependency, and marks its rules as invalid.
 pub(crate) fn check(flags: &mut [Flag]) -> Vec<Fault> {
     let names: BTreeSet<Box<str>> = flags.iter().map(|flag| flag.key.clone()).collect();
-    // Those whose needs are all settled, round by round.
+    // Flags whose dependencies are all resolved. Each round adds one level.
     let mut settled: BTreeSet<Box<str>> = BTreeSet::new();
     for _ in 0..=MAX_CHAIN {
         let is_ready = |flag: &&Flag| flag.needs.iter().all(|need| settled.contains(&need.flag));

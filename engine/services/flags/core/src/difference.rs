@@ -7,26 +7,26 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Difference {
     /// The flag.
     pub flag: String,
-    /// True if the old set has it.
+    /// Whether the flag is in the old set.
     pub was_there: bool,
-    /// True if the new set has it.
+    /// Whether the flag is in the new set.
     pub is_there: bool,
-    /// From which answer to which, and for how many of the contexts.
+    /// The changed results, each with the affected contexts.
     pub moves: Vec<Move>,
 }
 
-/// Contexts that get another answer.
+/// A change of result and the contexts that it affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
     /// The variant before, or the reason why there was none.
     pub from: String,
     /// The variant afterwards, or the reason why there is none.
     pub to: String,
-    /// The places of the contexts.
+    /// The indexes of the contexts.
     pub contexts: Vec<usize>,
 }
 
-/// Compares two sets: which flags differ, and for which of the contexts. `time` is in seconds since the epoch.
+/// Returns the flags that differ between two sets, and the affected contexts. `time` is in seconds since the epoch.
 pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -> Vec<Difference> {
     let keys: BTreeSet<&str> = old.flags().chain(new.flags()).map(Flag::key).collect();
     let mut all = Vec::new();
@@ -38,7 +38,7 @@ pub fn difference(old: &FlagSet, new: &FlagSet, contexts: &[Value], time: u64) -
         if is_same_text && is_alone && is_same_rest {
             continue;
         }
-        // Who gets a new flag is no change for anybody.
+        // Results are not compared for added or removed flags.
         let contexts = if was.is_some() && is.is_some() {
             contexts
         } else {

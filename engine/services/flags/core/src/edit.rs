@@ -1,10 +1,10 @@
 use crate::source::{Fault, Members, Source, items};
 use serde_json::{Value, value::RawValue};
 
-/// Switches a flag on or off in the text of a flag file, and leaves everything else as it is written.
+/// Enables or disables a flag in the text of a flag file, preserving all other text.
 ///
 /// # Errors
-/// When the text is no flag file, or has no such flag.
+/// Fails if the text is not a valid flag file or the flag is not found.
 pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
     let source = Source(text.trim_start_matches('\u{feff}'));
     let whole = source.read()?;
@@ -23,8 +23,8 @@ pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
     Ok(with_member(source, (flag, &members), member, state))
 }
 
-/// Returns the rules and the variants of a flag; a flag without rules has `{}`. `None`: there is no such flag, or the file is not in
-/// flagd's format with flagd's bucketing.
+/// Returns the rules (`{}` if it has none) and the variants of a flag. Returns `None` if the flag is not found, or the
+/// file does not use flagd's format and bucketing.
 pub fn rules_and_variants(text: &str, key: &str) -> Option<(Value, Value)> {
     let file = Members::of(Source(text.trim_start_matches('\u{feff}')).read().ok()?)?;
     let is_flagd = file
@@ -39,7 +39,7 @@ pub fn rules_and_variants(text: &str, key: &str) -> Option<(Value, Value)> {
     ))
 }
 
-/// Gives a flag in flagd's format other rules, and leaves everything else as it is written. `None`: there is no such flag.
+/// Replaces the rules of a flag in flagd's format, preserving all other text. Returns `None` if the flag is not found.
 pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
     let source = Source(text.trim_start_matches('\u{feff}'));
     let (flag, members) = find(&Members::of(source.read().ok()?)?, key)?;
@@ -51,7 +51,7 @@ pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
     ))
 }
 
-/// Returns the file with another value for a member of a flag.
+/// Returns the file with one member of a flag set to `value`.
 fn with_member(
     source: Source<'_>,
     (flag, members): (&RawValue, &Members<'_>),
@@ -60,7 +60,7 @@ fn with_member(
 ) -> String {
     let (at, old, new) = match members.get(member) {
         Some(old) => (source.offset(old.get()), old.get().len(), value.to_owned()),
-        // The first member; a flag has others.
+        // Insert as the first member. A flag always has others, so the comma is valid.
         None => (
             source.offset(flag.get()) + 1,
             0,
@@ -71,9 +71,9 @@ fn with_member(
     [before, &new, after].concat()
 }
 
-/// The text and the members of a flag.
+/// Returns the text and the members of a flag.
 fn find<'t>(file: &Members<'t>, key: &str) -> Option<(&'t RawValue, Members<'t>)> {
-    // Unleash's list has names.
+    // Unleash identifies features by `name`.
     let (flags, name) = match file.get("flags") {
         Some(flags) => (flags, "key"),
         None => (file.get("features")?, "name"),

@@ -10,33 +10,33 @@ use std::{fmt, sync::atomic::AtomicU64};
 /// The value of a flag for one context.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer<'a> {
-    /// The value. `None`: the caller's own default.
+    /// The value, or `None` if the caller should use its own default.
     pub value: Option<&'a Value>,
     /// The name of the variant.
     pub variant: Option<&'a str>,
     /// The reason.
     pub reason: Reason,
-    /// The fault, if the reason is [`Reason::Error`].
+    /// The error, if the reason is [`Reason::Error`].
     pub error: Option<(ErrorCode, String)>,
 }
 
-/// Why somebody gets a variant, as OpenFeature names it.
+/// An OpenFeature resolution reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// The flag has no rules.
     Static,
-    /// A rule has chosen the variant.
+    /// A rule selected the variant.
     TargetingMatch,
-    /// No rule has chosen any.
+    /// No rule selected a variant.
     Default,
-    /// The flag is switched off.
+    /// The flag is disabled.
     Disabled,
-    /// There is none that could be given.
+    /// Evaluation failed.
     Error,
 }
 
 impl Reason {
-    /// The name in the protocols.
+    /// Returns the name used on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             Reason::Static => "STATIC",
@@ -48,21 +48,21 @@ impl Reason {
     }
 }
 
-/// A kind of fault, as OpenFeature names it.
+/// An OpenFeature error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorCode {
     /// There is no such flag.
     FlagNotFound,
     /// The flag has values of another type.
     TypeMismatch,
-    /// The flag's rules cannot be read.
+    /// The flag's rules are invalid.
     ParseError,
-    /// Anything else.
+    /// Any other error.
     General,
 }
 
 impl ErrorCode {
-    /// The name in the protocols.
+    /// Returns the name used on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             ErrorCode::FlagNotFound => "FLAG_NOT_FOUND",
@@ -73,35 +73,35 @@ impl ErrorCode {
     }
 }
 
-/// A step on the way to an answer, told to people.
+/// A step in a human-readable evaluation trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// An attribute of the context was looked at.
+    /// A context attribute was read.
     Attribute {
         /// Its name.
         name: String,
-        /// Its value, if it is there.
+        /// Its value, if present.
         value: Option<String>,
     },
-    /// A condition was judged.
+    /// A condition was evaluated.
     Condition {
-        /// The condition as it is written.
+        /// The source text of the condition.
         rule: String,
-        /// True if it holds.
+        /// Whether it matched.
         holds: bool,
     },
-    /// Another flag was asked.
+    /// Another flag was evaluated.
     Flag {
         /// Its name.
         name: String,
         /// Its variant, if it has one.
         variant: Option<String>,
     },
-    /// A percentage rollout has placed the unit.
+    /// A percentage rollout assigned the unit to a bucket.
     Bucket {
         /// The text that is hashed.
         unit: String,
-        /// Its bucket, from 0.
+        /// Its zero-based bucket.
         bucket: u32,
         /// The number of buckets.
         total: u32,
@@ -143,7 +143,7 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// The answer for which callers have their own default.
+    /// Returns a result without a value, so that callers use their own default.
     pub(crate) fn nothing(reason: Reason) -> Answer<'a> {
         Answer {
             value: None,
@@ -153,13 +153,13 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// The answer of rules that need too many steps.
+    /// Returns the result for rules that exceed the step limit.
     pub(crate) fn too_long() -> Answer<'a> {
         let message = format!("evaluation exceeded {MAX_STEPS} steps");
         Answer::failed(ErrorCode::General, message)
     }
 
-    /// Turns the answer into a fault if its value is not of this type.
+    /// Turns the result into an error if its value is not of type `kind`.
     #[must_use]
     pub fn of(self, kind: Kind) -> Answer<'a> {
         match self.value.and_then(Kind::of) {
@@ -173,14 +173,14 @@ impl<'a> Answer<'a> {
 }
 
 impl FlagSet {
-    /// Says what a flag is in a context: a JSON object in which `targetingKey` names the user. `time` is in seconds since the
-    /// epoch.
+    /// Evaluates a flag for a context: a JSON object in which `targetingKey` identifies the user. `time` is in seconds
+    /// since the epoch.
     pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> Answer<'_> {
         self.run(key, context, time, None, None)
     }
 
-    /// Like [`evaluate`](FlagSet::evaluate), but draws anew on each call where Unleash does: for the stickiness `random`, and for
-    /// users without an id. A draw increments `draws`, which may start at any value, and hashes it.
+    /// Like [`evaluate`](FlagSet::evaluate), but picks a random bucket on each call where Unleash does: for `random`
+    /// stickiness, and for users without an id. Each pick increments and hashes `draws`, which may start at any value.
     pub fn evaluate_with_draws(
         &self,
         key: &str,
@@ -191,7 +191,7 @@ impl FlagSet {
         self.run(key, context, time, Some(draws), None)
     }
 
-    /// Says the same, and how it came about.
+    /// Evaluates a flag and also returns the evaluation trace.
     pub fn explain<'a>(&'a self, key: &str, context: &Value, time: u64) -> (Answer<'a>, Vec<Step>) {
         let mut steps = Vec::new();
         let answer = self.run(key, context, time, None, Some(&mut steps));
@@ -245,7 +245,7 @@ impl FlagSet {
 }
 
 impl Flag {
-    /// The answer with the default variant, if there is one.
+    /// Returns the result for the default variant, if there is one.
     pub(crate) fn by_default(&self, reason: Reason) -> Answer<'_> {
         match &self.default {
             Some(name) => self.answer(name, reason),
@@ -253,7 +253,7 @@ impl Flag {
         }
     }
 
-    /// The answer with a variant.
+    /// Returns the result for the variant `name`.
     pub(crate) fn answer(&self, name: &str, reason: Reason) -> Answer<'_> {
         match self.place(name) {
             Some(place) => self.at(place, reason),

@@ -1,4 +1,4 @@
-//! Reads flagd's flag files.
+//! Parses flagd's flag files.
 
 use crate::{
     Flag, FlagSet, Kind, MAX_FLAGS, MAX_NAME_BYTES,
@@ -19,7 +19,7 @@ const ALGORITHMS: [(&str, Algorithm); 3] = [
     ("growthbook", Algorithm::GrowthBook),
 ];
 
-/// Reads a file whose members are known. Returns all faults, too.
+/// Parses a file from its top-level members. Also returns all diagnostics.
 pub(crate) fn read(
     source: Source<'_>,
     whole: &RawValue,
@@ -92,7 +92,7 @@ impl<'t> Reader<'t> {
         self.compiler.source.fault(place, field, reason)
     }
 
-    /// The flags and their names: an object, or a list of flags with a `key`.
+    /// Returns the flags and their names, from an object or from a list of flags that each have a `key`.
     fn flags(&self, flags: &'t RawValue) -> Result<Vec<(Cow<'t, str>, &'t RawValue)>, Fault> {
         let named = match (Members::of(flags), items(flags)) {
             (Some(members), _) => members,
@@ -136,7 +136,7 @@ impl<'t> Reader<'t> {
             return Err(self.fault(flag, field(name), "duplicate key"));
         }
         for (name, value) in &members.0 {
-            // Lists of flags have their names there.
+            // In a list of flags, `key` holds the name.
             if MEMBERS.contains(&name.as_ref()) || name == "key" {
                 continue;
             }
@@ -255,7 +255,7 @@ impl<'t> Reader<'t> {
             }
             variants.push((name.into(), read));
         }
-        // Some clients read floats only where all values are such.
+        // Some clients read floats only if all values are floats.
         if variants
             .iter()
             .any(|(_, value): &(Box<str>, Value)| value.is_f64())
@@ -287,14 +287,14 @@ impl<'t> Reader<'t> {
     }
 }
 
-/// The names of variants and their values, by name.
+/// Variant names and values, sorted by name.
 type Variants = Box<[(Box<str>, Value)]>;
 
 fn place(variants: &Variants, name: &str) -> Option<usize> {
     variants.iter().position(|(known, _)| **known == *name)
 }
 
-/// Returns true for rules that are not there: `null` and `{}`.
+/// Returns whether the rules are empty: `null` or `{}`.
 fn is_empty(rules: &RawValue) -> bool {
     rules.get() == "null" || Members::of(rules).is_some_and(|members| members.0.is_empty())
 }

@@ -1,4 +1,4 @@
-//! GrowthBook's features: read from its files, and evaluated as its client libraries do.
+//! Parses GrowthBook's features and evaluates them as its client libraries do.
 
 mod condition;
 mod feature;
@@ -16,7 +16,7 @@ use condition::Groups;
 use feature::FeatureFile;
 use serde_json::{Map, value::RawValue};
 
-/// Reads a file whose members are known. Returns all faults, too.
+/// Parses a file from its top-level members. Also returns all diagnostics.
 pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,

@@ -1,8 +1,9 @@
-//! Feature flags: a set of flags is read once, and then says quickly who gets which variant.
+//! Feature flags: parses a flag set once, then evaluates it quickly for each user.
 //!
-//! [`FlagSet::read`] takes the files of flagd, Unleash and GrowthBook. [`FlagSet::evaluate`] is a pure function of the set, a
-//! context and the time: it needs a bounded number of steps, and never fails because of a context. [`bucket`] decides who belongs
-//! to which part of a percentage rollout. [`FlagSet::give`] writes the set for client libraries that evaluate it themselves.
+//! [`FlagSet::read`] parses flagd, Unleash and GrowthBook files. [`FlagSet::evaluate`] is a pure function of the set, a
+//! context and the time: it takes a bounded number of steps, and no context can make it fail. [`bucket`] assigns users
+//! to the buckets of a percentage rollout. [`FlagSet::give`] exports the set for client libraries that evaluate it
+//! locally.
 
 mod audit;
 pub mod bucket;

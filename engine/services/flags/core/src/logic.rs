@@ -1,4 +1,4 @@
-//! Rules, and how they are evaluated.
+//! The rule syntax tree and its evaluator.
 
 use crate::{
     Flag, FlagSet,
@@ -13,18 +13,18 @@ use semver::Version;
 use serde_json::Value;
 use std::{borrow::Cow, cmp::Ordering};
 
-/// Most steps of one evaluation.
+/// Maximum number of steps per evaluation.
 pub(crate) const MAX_STEPS: u32 = 50_000;
-/// Bytes that are written in one step.
+/// Number of bytes that count as one step.
 const STEP_BYTES: usize = 64;
-/// Items of a list that are read in one step.
+/// Number of list items that count as one step.
 pub(crate) const ITEMS_PER_STEP: usize = 8;
 
 /// A rule, or a part of one.
 #[derive(Debug)]
 pub(crate) enum Node {
     Value(Value),
-    /// A variant of the flag, by its place.
+    /// A variant of the flag, by index.
     Variant(usize),
     List(Box<[Node]>),
     /// A list without computed items.
@@ -43,7 +43,7 @@ pub(crate) enum Node {
     Join(Box<[Node]>),
     Part(Box<[Node]>),
     Merge(Box<[Node]>),
-    /// The names that the context lacks. With a number: none if it has so many of them.
+    /// The names missing from the context. With a minimum count: empty if at least that many are present.
     Missing(Option<Box<Node>>, Box<[Node]>),
     Each(Pass, Box<[Node; 2]>),
     Fold(Box<[Node; 3]>),
@@ -52,29 +52,29 @@ pub(crate) enum Node {
     Split(Box<Split>),
     /// The variant of another flag in the same context.
     VariantOf(Box<str>),
-    /// A shared rule, by its place.
+    /// A shared rule, by index.
     Shared(usize),
 }
 
-/// A condition, and what follows from it.
+/// A condition and its result.
 #[derive(Debug)]
 pub(crate) struct Branch {
     pub condition: Node,
     pub then: Node,
-    /// The condition as it is written.
+    /// The source text of the condition.
     pub source: Box<str>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Attribute {
     pub name: Name,
-    /// Stands for an attribute that is missing or null.
+    /// The fallback for a missing or null attribute.
     pub or: Node,
 }
 
 #[derive(Debug)]
 pub(crate) enum Name {
-    /// Names from the outer one inwards. Without any, it is everything.
+    /// Path segments, outermost first. An empty path selects the whole value.
     Known(Box<[Box<str>]>),
     Computed(Node),
 }
@@ -134,7 +134,7 @@ pub(crate) enum Other {
 /// A percentage rollout.
 #[derive(Debug)]
 pub(crate) struct Split {
-    /// Names the unit. Without it, it is the flag's key and the targeting key.
+    /// The bucketing unit. Defaults to the flag key followed by the targeting key.
     pub by: Option<Node>,
     pub variants: Box<[Node]>,
     pub weights: Weights,
@@ -143,12 +143,12 @@ pub(crate) struct Split {
 /// The weights of the variants of a rollout.
 #[derive(Debug)]
 pub(crate) enum Weights {
-    /// With their sum.
+    /// Constant weights and their sum.
     Known(Box<[u32]>, u32),
     Computed(Box<[Node]>),
 }
 
-/// The values in which names of a rule are looked up.
+/// The scope in which a rule's variables are resolved.
 #[derive(Clone, Copy)]
 pub(crate) enum Data<'a, 'd> {
     Context(&'a Value),
@@ -182,11 +182,11 @@ impl<'a> Data<'a, '_> {
     }
 }
 
-/// The evaluation needs too many steps.
+/// The evaluation exceeded the step limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TooLong;
 
-/// An evaluation under way.
+/// The state of one evaluation.
 pub(crate) struct Run<'a, 'n> {
     pub set: &'a FlagSet,
     pub flag: &'a Flag,
@@ -194,7 +194,7 @@ pub(crate) struct Run<'a, 'n> {
     /// Seconds since the epoch.
     pub time: u64,
     pub steps: u32,
-    /// Notes for people, if somebody wants them.
+    /// The evaluation trace, if requested.
     pub notes: Option<&'n mut Vec<Step>>,
 }
 
@@ -207,7 +207,7 @@ impl<'a> Run<'a, '_> {
         Ok(())
     }
 
-    /// Follows conditions and percentages to the rule that counts. `None`: there is none for this context.
+    /// Follows conditions and percentage splits to a leaf rule. Returns `None` if none applies to this context.
     pub fn follow(
         &mut self,
         mut node: &'a Node,
@@ -491,7 +491,7 @@ impl<'a> Run<'a, '_> {
         })
     }
 
-    /// The name of the variant that another flag has. Null, if it has none.
+    /// Returns the name of the variant that another flag evaluates to, or null if there is none.
     fn variant_of(&mut self, name: &str) -> Evaluated<'a> {
         let Some(other) = self.set.get(name).filter(|other| other.is_on) else {
             return Ok(Val::Null);
@@ -565,19 +565,20 @@ impl<'a> Run<'a, '_> {
     }
 }
 
-/// The name of the user, if there is one.
+/// Returns the targeting key, unless it is missing or empty.
 fn targeting_key(context: &Value) -> Option<&str> {
     let key = context.as_object()?.get("targetingKey")?;
     key.as_str().filter(|key| !key.is_empty())
 }
 
-/// The attribute of a name with dots.
+/// Returns the attribute at a dotted path.
 fn find<'a>(data: Data<'a, '_>, name: &str) -> Val<'a> {
     let path = name.split('.').filter(|part| !part.is_empty());
     data.find(path)
 }
 
-/// Weights and their sum; negative ones count as 0. `None`: they are no whole numbers, or too many.
+/// Returns the weights and their sum, with negative weights as 0. Returns `None` if a weight is not an integer or the
+/// sum is too large.
 pub(crate) fn sum_up(weights: &[Val<'_>]) -> Option<(Vec<u32>, u32)> {
     let mut total = 0_u32;
     let each = weights.iter().map(|weight| {
@@ -617,7 +618,7 @@ fn count<'a>(how: Arithmetic, values: &[Val<'a>]) -> Val<'a> {
     }
 }
 
-/// `substr`: from a place on, or from the end if it is negative; so many characters, or all but so many at the end.
+/// Implements `substr`. A negative start counts from the end; a negative length omits that many trailing characters.
 fn part_of<'a>(values: &[Val<'a>]) -> Val<'a> {
     let Some(whole) = values.first() else {
         return Val::Null;

@@ -14,7 +14,7 @@ pub(crate) struct Pattern {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Folding {
-    /// The regex engine does all that is needed.
+    /// The regex engine needs no extra case folding.
     Unneeded,
     /// The pattern is folded, and each input must be.
     Input,
@@ -23,7 +23,7 @@ enum Folding {
 }
 
 impl Pattern {
-    /// `None`: the syntax is invalid or unsupported.
+    /// Compiles a case-sensitive pattern. Returns `None` if the syntax is invalid or unsupported.
     pub fn exact(source: &str) -> Option<Pattern> {
         Some(Pattern {
             regex: Regex::new(source).ok()?,
@@ -31,7 +31,7 @@ impl Pattern {
         })
     }
 
-    /// `None`: the syntax is invalid or unsupported.
+    /// Compiles a case-insensitive pattern. Returns `None` if the syntax is invalid or unsupported.
     pub fn ignoring_case(source: &str) -> Option<Pattern> {
         let has_escape = ["\\u", "\\U", "\\x"]
             .iter()
@@ -56,7 +56,7 @@ impl Pattern {
         Some(Pattern { regex, folding })
     }
 
-    /// Whether non-ASCII letters match only in the case in which the pattern has them.
+    /// Returns whether non-ASCII letters are still matched case-sensitively.
     pub fn is_inexact(&self) -> bool {
         self.folding == Folding::Impossible
     }

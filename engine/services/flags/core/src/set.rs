@@ -11,34 +11,34 @@ use rustc_hash::FxBuildHasher;
 use serde_json::{Map, Value, value::RawValue};
 use std::{collections::HashMap, fmt};
 
-/// Longest name of a flag, variant or shared rule, bytes.
+/// Maximum length of a flag, variant or shared rule name, in bytes.
 pub const MAX_NAME_BYTES: usize = 1024;
-/// Most flags of a set.
+/// Maximum number of flags in a set.
 pub const MAX_FLAGS: usize = 10_000;
 
 /// Flags that are defined together.
 #[derive(Debug, Default)]
 pub struct FlagSet {
-    /// By name.
+    /// Sorted by name.
     flags: Vec<Flag>,
     places: HashMap<Box<str>, usize, FxBuildHasher>,
     pub(crate) format: Format,
     pub(crate) algorithm: Algorithm,
     pub(crate) shared: Vec<Node>,
-    /// Parts of the file that all flags may use, as they are written.
+    /// The source text of the definitions shared by all flags.
     pub(crate) shared_source: Box<str>,
     pub(crate) metadata: Map<String, Value>,
 }
 
-/// A format of flag files.
+/// A flag file format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Format {
-    /// flagd's: an object with `flags`.
+    /// flagd: an object with `flags`.
     #[default]
     Flagd,
-    /// Unleash's: an object with a list of `features`, as its client API gives it.
+    /// Unleash: an object with a `features` list, as returned by its client API.
     Unleash,
-    /// GrowthBook's: an object with an object of `features`, as its API gives it.
+    /// GrowthBook: an object with a `features` object, as returned by its API.
     GrowthBook,
 }
 
@@ -57,31 +57,31 @@ impl fmt::Display for Format {
 pub struct Flag {
     pub(crate) key: Box<str>,
     pub(crate) is_on: bool,
-    /// By name.
+    /// Sorted by name.
     pub(crate) variants: Box<[(Box<str>, Value)]>,
     pub(crate) default: Option<Box<str>>,
     pub(crate) rules: Rules,
-    /// Other flags that its rules ask.
+    /// The flags that its rules depend on.
     pub(crate) needs: Vec<Need>,
-    /// Places users in its percentage rollouts.
+    /// The hasher for its percentage rollouts.
     pub(crate) salted: Salted,
     pub(crate) source: Box<str>,
     pub(crate) metadata: Map<String, Value>,
 }
 
-/// The rules of a flag. They decide who gets which variant.
+/// The targeting rules of a flag, which select a variant for each user.
 #[derive(Debug)]
 pub(crate) enum Rules {
-    /// Everybody gets the default variant.
+    /// All users get the default variant.
     None,
     Logic(Node),
     Unleash(unleash::Toggle),
     GrowthBook(growthbook::Feature),
-    /// The rules cannot be read, for this reason.
+    /// The rules are invalid. Holds the error message.
     Broken(String),
 }
 
-/// A variant that rules hold themselves.
+/// A variant stored inline in a rule.
 #[derive(Clone, Debug)]
 pub(crate) struct Variant {
     pub name: Box<str>,
@@ -104,7 +104,7 @@ impl Variant {
 pub enum Kind {
     /// True or false.
     Boolean,
-    /// A text.
+    /// A string.
     String,
     /// A number.
     Number,
@@ -113,7 +113,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The type of a value. `None`: no flag has such values.
+    /// Returns the type of a value, or `None` for null and arrays.
     pub fn of(value: &Value) -> Option<Kind> {
         match value {
             Value::Bool(_) => Some(Kind::Boolean),
@@ -137,37 +137,37 @@ impl fmt::Display for Kind {
 }
 
 impl Flag {
-    /// Its name.
+    /// Returns the flag's name.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// Returns false if it is switched off.
+    /// Returns whether the flag is enabled.
     pub fn is_on(&self) -> bool {
         self.is_on
     }
 
-    /// The names of its variants, and their values.
+    /// Returns the variant names and values.
     pub fn variants(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.variants.iter().map(|(name, value)| (&**name, value))
     }
 
-    /// The variant for those whom no rule gives another one. `None`: they get the caller's default.
+    /// Returns the variant used when no rule selects one, or `None` if the caller's default applies.
     pub fn default_variant(&self) -> Option<&str> {
         self.default.as_deref()
     }
 
-    /// Returns true if rules decide who gets which variant.
+    /// Returns whether the flag has targeting rules.
     pub fn has_rules(&self) -> bool {
         !matches!(self.rules, Rules::None)
     }
 
-    /// Notes for people and programs: those of the set, and its own.
+    /// Returns the flag's metadata, merged with that of the set.
     pub fn metadata(&self) -> &Map<String, Value> {
         &self.metadata
     }
 
-    /// The place of a variant.
+    /// Returns the index of a variant.
     pub(crate) fn place(&self, name: &str) -> Option<usize> {
         let place = self
             .variants
@@ -175,7 +175,7 @@ impl Flag {
         place.ok()
     }
 
-    /// The variant of a name.
+    /// Returns the variant called `name`.
     pub(crate) fn variant(&self, name: &str) -> Option<(&str, &Value)> {
         let (name, value) = &self.variants[self.place(name)?];
         Some((name, value))
@@ -183,7 +183,7 @@ impl Flag {
 }
 
 impl FlagSet {
-    /// Makes a set of flags with different names.
+    /// Creates a set from flags with distinct names.
     pub(crate) fn new(mut flags: Vec<Flag>) -> FlagSet {
         flags.sort_by(|one, other| one.key.cmp(&other.key));
         let places = flags.iter().enumerate();
@@ -196,11 +196,11 @@ impl FlagSet {
         }
     }
 
-    /// Reads a flag file in any [`Format`]. Returns all faults, too; whoever stores a set should refuse one with faults. Where a
-    /// rule has one, the rest of the set works, as it does in flagd.
+    /// Parses a flag file in any [`Format`], and also returns all diagnostics. Callers should not store a set that has
+    /// errors. As in flagd, an invalid rule does not affect the rest of the set.
     ///
     /// # Errors
-    /// When nothing of it can be used.
+    /// Fails if the file as a whole is unusable.
     pub fn read(text: &str) -> Result<(FlagSet, Vec<Fault>), Fault> {
         let source = Source(text.trim_start_matches('\u{feff}'));
         let whole = source.read()?;
@@ -220,28 +220,28 @@ impl FlagSet {
         }
     }
 
-    /// The flag of this name.
+    /// Returns the flag called `key`.
     pub fn get(&self, key: &str) -> Option<&Flag> {
         self.places.get(key).map(|place| &self.flags[*place])
     }
 
-    /// All flags, by name.
+    /// Returns all flags, sorted by name.
     pub fn flags(&self) -> impl Iterator<Item = &Flag> {
         self.flags.iter()
     }
 
-    /// Notes of the set.
+    /// Returns the set's metadata.
     pub fn metadata(&self) -> &Map<String, Value> {
         &self.metadata
     }
 
-    /// Returns true for a file that has nothing but what flagd knows.
+    /// Returns whether the file uses only standard flagd features.
     pub fn is_plain(&self) -> bool {
         let is_alone = |flag: &Flag| flag.needs.is_empty();
         self.algorithm == Algorithm::default() && self.flags.iter().all(is_alone)
     }
 
-    /// The format of the flag file.
+    /// Returns the format of the flag file.
     pub fn format(&self) -> Format {
         self.format
     }

@@ -5,16 +5,16 @@ use serde::{
 use serde_json::value::RawValue;
 use std::{borrow::Cow, fmt};
 
-/// A fault of a flag file.
+/// An error or warning in a flag file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// The member, such as `flags.banner.variants`. Empty if the text is no JSON.
+    /// The field path, such as `flags.banner.variants`. Empty if the text is not valid JSON.
     pub field: String,
     /// The reason.
     pub reason: String,
-    /// True if the set works as it is written, and probably not as it was meant.
+    /// Whether this is only a warning: the set is valid but may not behave as intended.
     pub is_doubt: bool,
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Fault {
 pub(crate) struct Source<'t>(pub &'t str);
 
 impl<'t> Source<'t> {
-    /// Checks that the text is JSON, and returns all of it.
+    /// Checks that the text is JSON, and returns the root value.
     pub fn read(self) -> Result<&'t RawValue, Fault> {
         serde_json::from_str(self.0).map_err(|error| {
             let text = error.to_string();
@@ -55,7 +55,7 @@ impl<'t> Source<'t> {
         })
     }
 
-    /// A fault at a value of this text.
+    /// Creates an error located at a value in this text.
     pub fn fault(
         self,
         place: &RawValue,
@@ -70,7 +70,7 @@ impl<'t> Source<'t> {
         }
     }
 
-    /// Reads a part of the text as a type. `field` is its place in the file.
+    /// Deserializes a part of the text. `field` is its path in the file.
     pub fn typed<T: DeserializeOwned>(self, part: &RawValue, field: &str) -> Result<T, Fault> {
         let mut json = serde_json::Deserializer::from_str(part.get());
         serde_path_to_error::deserialize(&mut json).map_err(|error| {
@@ -94,35 +94,35 @@ impl<'t> Source<'t> {
         })
     }
 
-    /// The place at which a part of the text begins, in bytes.
+    /// Returns the byte offset of `part` within the text.
     pub fn offset(self, part: &str) -> usize {
         part.as_ptr() as usize - self.0.as_ptr() as usize
     }
 
-    /// The line on which a part of the text begins.
+    /// Returns the line on which `part` begins.
     fn line(self, part: &str) -> usize {
         let before = &self.0.as_bytes()[..self.offset(part)];
         1 + before.iter().filter(|byte| **byte == b'\n').count()
     }
 }
 
-/// The members of a JSON object, in order; those of the same name, too.
+/// The members of a JSON object in source order, including duplicates.
 pub(crate) struct Members<'t>(pub Vec<(Cow<'t, str>, &'t RawValue)>);
 
 impl<'t> Members<'t> {
-    /// `None`: the value is no object, or a name in it has an unpaired surrogate.
+    /// Parses an object. Returns `None` if the value is not an object, or a key has an unpaired surrogate.
     pub fn of(value: &'t RawValue) -> Option<Members<'t>> {
         let is_object = value.get().starts_with('{');
         is_object.then(|| serde_json::from_str(value.get()).ok())?
     }
 
-    /// The value of a member, if there is one.
+    /// Returns the value of a member, if present.
     pub fn get(&self, name: &str) -> Option<&'t RawValue> {
         let found = self.0.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| *value)
     }
 
-    /// A name that stands twice, if there is one.
+    /// Returns a duplicate key, if there is one.
     pub fn repeated(&self) -> Option<&str> {
         let mut names: Vec<&str> = self.0.iter().map(|(name, _)| name.as_ref()).collect();
         names.sort_unstable();
@@ -162,7 +162,7 @@ impl<'de: 't, 't> Deserialize<'de> for Members<'t> {
     }
 }
 
-/// The items of a JSON array. `None`: the value is none.
+/// Returns the items of a JSON array, or `None` if the value is not an array.
 pub(crate) fn items(value: &RawValue) -> Option<Vec<&RawValue>> {
     let is_array = value.get().starts_with('[');
     is_array.then(|| serde_json::from_str(value.get()).expect("it was read as JSON"))

@@ -1,4 +1,4 @@
-//! Unleash's features: read from its files, and evaluated as its client libraries do.
+//! Parses Unleash's features and evaluates them as its client libraries do.
 
 mod constraint;
 pub(crate) mod export;
@@ -19,10 +19,10 @@ use serde_json::{Map, value::RawValue};
 use std::collections::BTreeMap;
 use toggle::ToggleFile;
 
-/// Constraints that strategies share, by their numbers.
+/// Constraints shared between strategies, by segment id.
 type Segments = BTreeMap<i64, Vec<Constraint>>;
 
-/// Takes notes of faults while a file is read.
+/// The diagnostics collected while parsing a file.
 struct Notes<'t> {
     source: Source<'t>,
     place: &'t RawValue,
@@ -35,7 +35,7 @@ impl Notes<'_> {
             .push(self.source.fault(self.place, field, reason));
     }
 
-    /// Notes a part that works as Unleash's libraries have it, and probably not as it was meant.
+    /// Records a warning about a part that behaves as in Unleash's libraries, but probably not as intended.
     fn doubt(&mut self, field: &str, reason: impl Into<String>) {
         let mut fault = self.source.fault(self.place, field, reason);
         fault.is_doubt = true;
@@ -43,7 +43,7 @@ impl Notes<'_> {
     }
 }
 
-/// Reads a file whose members are known. Returns all faults, too.
+/// Parses a file from its top-level members. Also returns all diagnostics.
 pub(crate) fn read(
     source: Source<'_>,
     members: &Members<'_>,

@@ -1,7 +1,7 @@
 use serde_json::Value;
 use std::{borrow::Cow, cmp::Ordering, fmt::Write};
 
-/// A value in a rule. Numbers are doubles, whichever way they came: some clients can send no others.
+/// A value in a rule. All numbers are doubles, because some clients can send no other type.
 #[derive(Clone, Debug)]
 pub(crate) enum Val<'a> {
     Null,
@@ -26,7 +26,7 @@ impl<'a> From<&'a Value> for Val<'a> {
 }
 
 impl<'a> Val<'a> {
-    /// Returns true for all values but null, false, 0, and empty texts and lists.
+    /// Returns whether the value is truthy: anything but null, false, 0, an empty string or an empty list.
     pub fn is_true(&self) -> bool {
         match self {
             Val::Null => false,
@@ -38,7 +38,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The value as a number, if it is or looks like one.
+    /// Converts the value to a number, if possible.
     pub fn number(&self) -> Option<f64> {
         match self {
             Val::Bool(value) => Some(f64::from(u8::from(*value))),
@@ -59,7 +59,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// Appends the value as text. Null has none.
+    /// Appends the value as text. Null appends nothing.
     pub fn write(&self, out: &mut String) {
         match self {
             Val::Null => {}
@@ -78,7 +78,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The value as text.
+    /// Converts the value to text.
     pub fn into_text(self) -> Cow<'a, str> {
         match self {
             Val::Text(text) => text,
@@ -92,7 +92,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The items of a list; of anything else, none.
+    /// Returns the items of a list. Other values have no items.
     pub fn items(&self) -> Cow<'_, [Val<'a>]> {
         match self {
             Val::List(items) => Cow::Borrowed(items),
@@ -105,7 +105,7 @@ impl<'a> Val<'a> {
         matches!(self, Val::List(_) | Val::Json(Value::Array(_)))
     }
 
-    /// A member of an object, or an item of a list by its number.
+    /// Returns an object member by name, or a list item by index.
     pub fn member(&self, name: &str) -> Val<'a> {
         let place = || name.parse::<usize>().ok();
         match self {
@@ -117,7 +117,7 @@ impl<'a> Val<'a> {
         .unwrap_or(Val::Null)
     }
 
-    /// `===`: the same type and the same value. Lists and objects are not compared.
+    /// Strict equality (`===`): the same type and value. Lists and objects are never equal.
     pub fn is_same(&self, other: &Val<'_>) -> bool {
         match (self, other) {
             (Val::Null, Val::Null) => true,
@@ -128,7 +128,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// `==`: the same value, also if one is a text that looks like the other.
+    /// Loose equality (`==`): also true if both values convert to the same number, unless both are strings.
     pub fn is_like(&self, other: &Val<'_>) -> bool {
         match (self, other) {
             (Val::Text(one), Val::Text(other)) => one == other,
@@ -137,7 +137,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The order of two texts, or of two numbers. `None`: these cannot be compared.
+    /// Compares two strings or two numbers. Returns `None` if the values are not comparable.
     pub fn order(&self, other: &Val<'_>) -> Option<Ordering> {
         match (self, other) {
             (Val::Text(one), Val::Text(other)) => Some(one.as_ref().cmp(other.as_ref())),
@@ -146,11 +146,11 @@ impl<'a> Val<'a> {
     }
 }
 
-/// Writes a number as JavaScript does, which most clients of flags are written in or follow.
+/// Formats a number as JavaScript does, since most flag clients use or follow JavaScript.
 fn write_number(number: f64, out: &mut String) {
     let size = number.abs();
     let _ = match size {
-        // Without a sign.
+        // Negative zero is written without a sign.
         0.0 => write!(out, "0"),
         1e-6..1e21 => write!(out, "{number}"),
         _ if size.is_finite() && size > 1.0 => {

@@ -1,7 +1,7 @@
 use semver::Version;
 use std::cmp::Ordering;
 
-/// A comparison of versions.
+/// A version comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Range {
     Same,
@@ -17,7 +17,7 @@ pub(crate) enum Range {
 }
 
 impl Range {
-    /// The operators, as they are written.
+    /// The list of operators, for error messages.
     pub const NAMES: &str = "=, !=, <, <=, >, >=, ^ and ~";
 
     pub fn named(name: &str) -> Option<Range> {
@@ -38,12 +38,12 @@ impl Range {
         match self {
             Range::Major => one.major == other.major,
             Range::Minor => (one.major, one.minor) == (other.major, other.minor),
-            // The build does not count (semver.org, section 10).
+            // Build metadata is ignored (semver.org, section 10).
             _ => self.allows(one.cmp_precedence(other)),
         }
     }
 
-    /// Returns true if the comparison holds for two values in this order.
+    /// Returns whether `order` satisfies the operator.
     pub fn allows(self, order: Ordering) -> bool {
         match self {
             Range::Same => order.is_eq(),
@@ -57,7 +57,7 @@ impl Range {
     }
 }
 
-/// Reads a version as people write it: `v1.2.3`, `1.2` and `1` are versions, too.
+/// Parses a version leniently: `v1.2.3`, `1.2` and `1` are also accepted.
 pub(crate) fn read(text: &str) -> Option<Version> {
     let text = text.strip_prefix(['v', 'V']).unwrap_or(text);
     if let Ok(version) = Version::parse(text) {

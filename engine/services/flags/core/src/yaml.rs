@@ -1,4 +1,4 @@
-//! Turns YAML into JSON.
+//! Converts YAML to JSON.
 
 use crate::{Fault, unleash::export::for_clients};
 use saphyr::Scalar;
@@ -6,14 +6,14 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::json;
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// Most bytes of JSON. A few lines of YAML can repeat themselves to any length.
+/// Maximum size of the JSON output, in bytes. Aliases can expand a few lines of YAML to any length.
 const MAX_BYTES: usize = 16 << 20;
 
-/// Returns the text as JSON: as it is, unless it is YAML, whose values stay on their lines, or an export of Unleash's, which becomes the
-/// file that its clients are sent.
+/// Returns the text as JSON. YAML is converted with line numbers preserved, and an Unleash export is converted to the
+/// client API format. Other text is returned unchanged.
 ///
 /// # Errors
-/// When it is no YAML either, or has what JSON cannot say.
+/// Fails if the text is not valid YAML either, or cannot be represented in JSON.
 pub fn to_json(text: &str) -> Result<Cow<'_, str>, Fault> {
     let json = written_as_json(text)?;
     match for_clients(&json) {
@@ -54,7 +54,7 @@ struct Writer {
     /// The number of line breaks so far.
     lines: usize,
     open: Vec<Open>,
-    /// Values that have a name, and where they are.
+    /// The byte range in `json` of each anchored value.
     anchors: BTreeMap<usize, (usize, usize)>,
     documents: usize,
 }
@@ -62,7 +62,7 @@ struct Writer {
 /// A list or an object that is being written.
 struct Open {
     is_object: bool,
-    /// Names and values so far.
+    /// The number of keys and values written so far.
     parts: usize,
     anchor: usize,
     start: usize,
@@ -116,7 +116,7 @@ impl Writer {
                 let Some(known) = known else {
                     return Err(fault(line, "this alias is recursive"));
                 };
-                // Of its lines, none is here.
+                // Remove line breaks so that later line numbers stay correct.
                 let known = known.replace('\n', " ");
                 self.json.push_str(&known);
             }
@@ -154,14 +154,14 @@ impl Writer {
         Ok(())
     }
 
-    /// Returns true if the next part is the name of a member.
+    /// Returns whether the next item is an object key.
     fn is_name(&self) -> bool {
         self.open
             .last()
             .is_some_and(|open| open.is_object && open.parts.is_multiple_of(2))
     }
 
-    /// Writes the mark before the next part, and goes to its line.
+    /// Writes the separator before the next item, and advances to its line.
     fn separate(&mut self, line: usize) {
         if let Some(open) = self.open.last_mut() {
             match (open.is_object, open.parts) {

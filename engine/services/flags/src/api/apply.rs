@@ -1,4 +1,4 @@
-//! Changes of a flag set.
+//! Operations that change a flag set.
 
 use super::{WRITES, default_set, live, read::find};
 use crate::{Command, Flags, FlagsError, LiveSet, drafts::is_protected};
@@ -16,13 +16,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{fmt::Write, sync::Arc};
 
-/// Longest name of a set, bytes.
+/// Maximum length of a set name, in bytes.
 const MAX_SET_BYTES: usize = 64;
-/// The data version whose programs read all that flag files may have.
+/// The data version from which nodes support all flag file features.
 const NEWS: u32 = 5;
-/// Most tries of a switch while others change the set, too.
+/// Maximum number of attempts to enable or disable a flag under concurrent changes.
 const TRIES: usize = 10;
-/// Reasons for refusing to change an existing set.
+/// The errors that a change to an existing set can return.
 pub(super) const OF_CHANGES: &[&[P]] = &[
     &[
         P::NotFound,
@@ -178,7 +178,7 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
     }
 }
 
-/// Refuses changes of a protected set that nobody has approved.
+/// Rejects unapproved changes to a protected set.
 async fn check_unprotected(asked: &RequestContext<'_>, set: &str) -> Result<(), Problem> {
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| is_protected(reader, &name);
@@ -197,12 +197,12 @@ async fn check_unprotected(asked: &RequestContext<'_>, set: &str) -> Result<(), 
 /// A flag file as JSON, its flags, and its warnings.
 type Checked = (String, FlagSet, Vec<FaultReply>);
 
-/// Reads a new flag file, which may have warnings but no errors.
+/// Parses a new flag file, which may have warnings but no errors.
 pub(super) fn read(definition: &str) -> Result<Checked, Problem> {
     check(definition, |finding| finding)
 }
 
-/// Reads a file that was accepted before. Findings of the audit are warnings, so that they never block a kill switch or rollback.
+/// Parses a previously accepted file. Audit findings are warnings, so that they never block a kill switch or rollback.
 pub(super) fn read_stored(definition: &str) -> Result<Checked, Problem> {
     check(definition, |finding| Fault {
         is_doubt: true,
@@ -236,7 +236,7 @@ pub(super) async fn check_nodes(
     known.map_err(|error| asked.backend.not_carried_out(error))
 }
 
-/// The problem for a rejected flag file. It lists all errors.
+/// Returns the problem for a rejected flag file, listing all errors.
 fn refused(faults: Vec<Fault>) -> Problem {
     let told: Vec<String> = faults.iter().take(20).map(Fault::to_string).collect();
     let more = match faults.len() - told.len() {
@@ -266,7 +266,7 @@ async fn apply(
     };
     let carried = asked.propose::<Flags>(&command).await?;
     let (version, is_new) = carried.outcome.map_err(to_problem)?;
-    // Whoever asks this node next finds the change. If it cannot be sure of that now, it will say so then.
+    // Read-your-writes on this node. If the refresh fails, the next read reports the error.
     let _ = live(asked.parts).set(&set, Some(version)).await;
     let reply = InForceReply {
         set,
@@ -279,7 +279,7 @@ async fn apply(
     Ok(Answer::from(reply).replayed(carried.replayed))
 }
 
-/// The flags that were off before, and are on.
+/// Returns the flags that were disabled and are now enabled.
 pub(super) fn switched_on(before: Option<&Arc<LiveSet>>, flags: &FlagSet) -> Vec<String> {
     let was_off = |key: &str| {
         let before = before.and_then(|before| before.flags.get(key));

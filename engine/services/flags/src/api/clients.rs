@@ -1,4 +1,4 @@
-//! Tells what client libraries that evaluate flags themselves are sent.
+//! Reports which flags are withheld from client libraries that evaluate locally.
 
 use super::{READS, live, read::ListFlagsRequest};
 use holdfast_api::{
@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt::Write};
 
-/// Most flags that are named beside a reason.
+/// Maximum number of flags listed per reason.
 const SHOWN: usize = 10;
 
 /// The flags of a set that are withheld from some client libraries.

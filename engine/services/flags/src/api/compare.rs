@@ -1,4 +1,4 @@
-//! Compares a flag file with the one in force.
+//! Compares a flag file with the active version.
 
 use super::{
     WRITES,
@@ -20,9 +20,9 @@ use serde_json::{Map, Value, json};
 use std::borrow::Cow;
 use std::fmt::Write;
 
-/// Most contexts of a comparison.
+/// Maximum number of contexts per comparison.
 const MAX_CONTEXTS: usize = 10_000;
-/// Users that are made up for a comparison without contexts.
+/// Number of users generated for a comparison without contexts.
 const MADE_UP: usize = 1_000;
 
 /// A request to compare a flag file with the active version.
@@ -128,7 +128,7 @@ fn show_compare(reply: &ComparedReply) -> String {
     text
 }
 
-/// Compares a flag file with the one in force, for these contexts or for users that are made up.
+/// Compares a flag file with the active version, for the given contexts or for generated users.
 pub(super) async fn compare(
     asked: &RequestContext<'_>,
     set: &str,
@@ -149,7 +149,7 @@ pub(super) async fn compare(
         Err(problem) if problem.kind == P::NotFound => None,
         old => Some(old?),
     };
-    // The rules of running experiments stay. A file that changes their flags is compared as it is.
+    // Applying preserves the rules of running experiments. A file that changes their flags is compared unmodified.
     if let Some(Ok(Cow::Owned(kept))) = old.as_ref().map(|old| holds::kept(&old.holds, &definition))
     {
         new = read(&kept)?.1;

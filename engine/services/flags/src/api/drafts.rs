@@ -1,4 +1,4 @@
-//! Drafts of flag files, which somebody else approves.
+//! Drafts: flag files that await approval.
 
 use super::{
     ComparedReply, WRITES,
@@ -305,7 +305,7 @@ async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerRes
     else {
         unreachable!("an approval applies a version");
     };
-    // Whoever asks this node next finds the change.
+    // Refresh so that the next read on this node sees the change.
     let _ = super::live(asked.parts).set(&set, Some(version)).await;
     let applied = super::read::find(&asked, &set, Some(version)).await?;
     let (_, flags, warnings) = read_stored(&applied.definition)?;

@@ -1,4 +1,4 @@
-//! Asks what a flag is for somebody, and why.
+//! Operations that evaluate a flag and explain the result.
 
 use super::{READS, default_set, live};
 use holdfast_api::{
@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::{Map, Value};
 use std::{borrow::Cow, fmt, fmt::Write};
 
-/// Attributes of a user: an object, or its JSON as text.
+/// A user's attributes: an object, or a string containing its JSON.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(transparent)]
 pub struct ContextParameter(pub Map<String, Value>);
@@ -108,7 +108,7 @@ async fn evaluate(
         .set(&request.set, request.at_least)
         .await?;
     let mut context = request.context.0;
-    // The command line takes one of digits for a number.
+    // The command line parses an all-digit targeting key as a number.
     if let Some(key) = context
         .get_mut("targetingKey")
         .filter(|key| key.is_number())

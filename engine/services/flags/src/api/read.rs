@@ -79,7 +79,7 @@ async fn handle_show(asked: RequestContext<'_>, request: ShowRequest) -> Handler
     }))
 }
 
-/// Reads a version of a set, or the newest.
+/// Reads the given version of a set, or the latest.
 pub(super) async fn find(
     asked: &RequestContext<'_>,
     set: &str,

@@ -1,8 +1,8 @@
-//! The checks of a new account, in their order.
+//! Validation of new accounts, in order of precedence.
 
 use crate::{Account, AccountStatus, CreateResult, History, Ledger, batch::Creation};
 
-/// Ends a function with the status of the first condition that holds.
+/// Returns early with the status of the first condition that is true.
 macro_rules! refuse {
     ($statuses:ident: $($condition:expr => $status:ident,)*) => {$(
         if $condition {
@@ -56,7 +56,7 @@ impl<H: History> Ledger<H> {
     }
 }
 
-/// Compares a new account with the one that has its id.
+/// Compares a new account with the existing account that has the same id.
 fn compare(old: &Account, new: &Account) -> Creation<AccountStatus> {
     refuse! { AccountStatus:
         old.flags != new.flags => ExistsWithDifferentFlags,

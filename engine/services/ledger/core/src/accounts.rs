@@ -7,15 +7,15 @@ use crate::{
 };
 use std::hint::black_box;
 
-/// All accounts in order of time, and the sums that must be equal.
+/// All accounts in timestamp order, and the totals that must balance.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accounts {
     all: Vec<Account>,
     ids: Positions,
-    /// Has the accounts of finished batches only, since those of a failed chain go again.
+    /// Indexes only completed batches, because a failed chain removes its accounts.
     fields: Fields,
     indexed: usize,
-    /// The sums over all accounts.
+    /// Debits minus credits, summed over all accounts.
     differences: Differences,
 }
 
@@ -29,9 +29,9 @@ impl Accounts {
         self.ids.find(id, |place| self.all[place as usize].id == id)
     }
 
-    /// Reads the accounts of some transfers, if they exist, so that they are near when they are asked for.
+    /// Prefetches the accounts of `transfers` into the CPU cache.
     ///
-    /// Each loop waits for many reads at once. Reads that decide what is read next would come one after another.
+    /// Uses two loops so that the loads in each are independent and overlap. Dependent loads would run serially.
     #[inline]
     pub(crate) fn touch(&self, transfers: &[Transfer]) {
         let mut seen = 0;
@@ -65,7 +65,7 @@ impl Accounts {
         self.all.push(account);
     }
 
-    /// Removes all accounts but the first `count`. None of the others is in a finished batch.
+    /// Truncates to the first `count` accounts. The removed ones must not belong to a completed batch.
     pub(crate) fn keep(&mut self, count: usize) {
         while self.all.len() > count {
             let account = self.all.pop().expect("there are more than count");
@@ -97,7 +97,7 @@ impl Accounts {
             .wrapping_sub(before.pending);
     }
 
-    /// Tells whether all debits together are equal to all credits, posted and pending ones.
+    /// Returns whether total debits equal total credits, both posted and pending.
     pub(crate) fn is_balanced(&self) -> bool {
         self.differences == Differences::default()
     }
@@ -112,7 +112,7 @@ impl Accounts {
         );
     }
 
-    /// Ends a batch: its accounts can be asked for. Returns them.
+    /// Completes a batch: indexes its accounts for queries and returns them.
     pub(crate) fn finish(&mut self) -> &[Account] {
         let new = self.indexed..self.all.len();
         for place in new.clone() {
@@ -122,7 +122,7 @@ impl Accounts {
         &self.all[new]
     }
 
-    /// The accounts that a query asks for, in its order, and no more than its limit.
+    /// Returns the accounts that match a query, in its order and up to its limit.
     pub(crate) fn query(&self, query: &Query) -> Vec<Account> {
         let from = self
             .all
@@ -140,7 +140,7 @@ impl Accounts {
         matching.take(query.limit).copied().collect()
     }
 
-    /// Tells whether an account was created at exactly this time.
+    /// Returns whether an account has exactly this timestamp.
     pub(crate) fn has_one_of(&self, timestamp: u64) -> bool {
         let found = self
             .all
@@ -149,7 +149,7 @@ impl Accounts {
     }
 }
 
-/// Debits less credits.
+/// Debits minus credits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Differences {
     posted: u128,

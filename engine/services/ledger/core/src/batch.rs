@@ -1,10 +1,10 @@
-//! The rules that hold for batches of accounts and of transfers: times, imports and chains.
+//! Rules common to account and transfer batches: timestamps, imports and linked chains.
 
 use crate::{
     Account, AccountStatus, CreateResult, History, Ledger, MAX_TIMESTAMP, Transfer, TransferStatus,
 };
 
-/// The number of events that are announced at once.
+/// The number of events prefetched at once.
 const AHEAD: usize = 32;
 
 /// A record that a batch creates.
@@ -15,20 +15,20 @@ pub(crate) trait Create: Sized {
     fn flags(&self) -> u16;
     fn timestamp(&self) -> u64;
 
-    /// Checks the record and creates it. `now` is the time of the event.
+    /// Validates and creates the record. `now` is the event's timestamp.
     fn create<H: History>(&self, ledger: &mut Ledger<H>, now: u64) -> Creation<Self::Status>;
 
-    /// Tells the ledger which records come next.
+    /// Prefetches the data needed by the next records.
     fn announce<H: History>(_ledger: &Ledger<H>, _next: &[Self]) {}
 
-    /// Does what remains to be done after a failure, when its effects are undone.
+    /// Runs after a failed event has been rolled back.
     fn fail<H: History>(&self, _ledger: &mut Ledger<H>, _status: Self::Status) {}
 }
 
-/// The status of a record that exists now, with that record's time; or why it does not.
+/// The status and timestamp of a created or existing record, or the reason for failure.
 pub(crate) type Creation<S> = Result<CreateResult<S>, S>;
 
-/// The statuses that both kinds of records have, under their own numbers.
+/// The statuses common to accounts and transfers. Their numeric codes differ.
 pub(crate) struct Statuses<S> {
     created: S,
     linked_event_failed: S,
@@ -61,7 +61,7 @@ impl Create for Account {
     const STATUSES: Statuses<AccountStatus> = statuses!(AccountStatus);
 
     fn flags(&self) -> u16 {
-        // The bit that marks an import is another one than in transfers.
+        // Accounts and transfers use different bits for the imported flag.
         let imported = if self.has(Account::IMPORTED) {
             Transfer::IMPORTED
         } else {
@@ -118,7 +118,7 @@ struct Link {
 }
 
 impl<H: History> Ledger<H> {
-    /// Runs a batch whose last event has the time `time`.
+    /// Executes a batch whose last event has the timestamp `time`.
     pub(crate) fn run<R: Create>(
         &mut self,
         time: u64,
@@ -180,7 +180,7 @@ impl<H: History> Ledger<H> {
     }
 }
 
-/// Checks that a record is imported if the first of its batch is, and that its timestamp fits.
+/// Checks that a record is imported if and only if the first of its batch is, and that its timestamp is valid.
 #[inline]
 fn check_time<R: Create>(record: &R, first: &R, time: u64) -> Result<(), R::Status> {
     let is_import = |record: &R| record.flags() & Transfer::IMPORTED != 0;

@@ -1,4 +1,4 @@
-//! Linked events: what is needed to undo them, and what the history must not know before they have succeeded.
+//! Linked events: the undo log, and the events withheld from the history until the chain succeeds.
 
 use crate::{
     Account, Balances, Event, Found, History, Ledger, Outcome, Transfer,
@@ -6,20 +6,20 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// The chain that is being worked on. Empty between batches.
+/// The chain being executed. Empty between batches.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Chain {
     is_open: bool,
-    /// The number of accounts before it.
+    /// The number of accounts when the chain started.
     accounts: usize,
-    /// The time of the newest transfer before it.
+    /// The timestamp of the newest transfer when the chain started.
     newest_transfer: u64,
-    /// Accounts as they were before each change, by place.
+    /// The index and previous state of each changed account.
     changed: Vec<(u32, Account)>,
     reservations: Vec<Reservation>,
-    /// The events that the history gets if the chain succeeds.
+    /// The events to append to the history if the chain succeeds.
     events: Vec<Event>,
-    /// The places of the transfers in `events`, by id.
+    /// The index in `events` of each transfer, by id.
     ids: BTreeMap<u128, usize>,
 }
 
@@ -45,7 +45,7 @@ impl<H: History> Ledger<H> {
         self.chain.newest_transfer = self.newest_transfer;
     }
 
-    /// Ends a chain that has succeeded.
+    /// Commits a successful chain.
     pub(crate) fn commit_chain(&mut self) {
         self.chain.is_open = false;
         self.chain.changed.clear();
@@ -57,7 +57,7 @@ impl<H: History> Ledger<H> {
         self.chain.events = events;
     }
 
-    /// Ends a chain that has failed: everything is as it was before.
+    /// Rolls back a failed chain.
     pub(crate) fn undo_chain(&mut self) {
         self.chain.is_open = false;
         self.chain.events.clear();
@@ -75,7 +75,7 @@ impl<H: History> Ledger<H> {
         self.newest_transfer = self.chain.newest_transfer;
     }
 
-    /// Records why two accounts have changed, in the history at once, or when their chain has succeeded.
+    /// Records the event that changed two accounts. Inside a chain, it reaches the history only on commit.
     #[inline(always)]
     pub(crate) fn record(&mut self, places: [u32; 2], transfer: Transfer, timestamp: u64) {
         let (debit, credit) = (self.accounts.at(places[0]), self.accounts.at(places[1]));
@@ -129,7 +129,7 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// Looks for an id, in this chain and before.
+    /// Looks up a transfer id in the open chain, then in the history.
     #[inline]
     pub(crate) fn find_transfer(&self, id: u128) -> Found {
         let place = self
@@ -143,7 +143,7 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// The end of a reservation, in this chain or before.
+    /// Returns how a reservation ended, checking the open chain, then the history.
     pub(crate) fn outcome(&self, pending_id: u128) -> Option<Outcome> {
         let mut transfers = self.chain.events.iter().map(|event| &event.transfer);
         let end = transfers.find(|transfer| transfer.pending_id == pending_id);

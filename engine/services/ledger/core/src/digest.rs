@@ -1,6 +1,6 @@
 //! A fast hash that is the same on every machine and in every run.
 
-/// Odd numbers without a pattern: digits of pi.
+/// Arbitrary constants: digits of pi.
 const KEYS: [u64; 4] = [
     0x243f_6a88_85a3_08d3,
     0x1319_8a2e_0370_7345,
@@ -8,28 +8,28 @@ const KEYS: [u64; 4] = [
     0x082e_fa98_ec4e_6c89,
 ];
 
-/// Mixes two numbers into one: both halves of their product.
+/// Mixes two numbers by XORing the halves of their 128-bit product.
 #[inline(always)]
 fn fold(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     product as u64 ^ (product >> 64) as u64
 }
 
-/// The hash of a key.
+/// Hashes a key.
 #[inline(always)]
 pub(crate) fn hash(key: u128) -> u64 {
     fold(key as u64 ^ KEYS[0], (key >> 64) as u64 ^ KEYS[1])
 }
 
-/// A hash of records in their order. It finds mistakes, and is no protection against people who look for collisions.
+/// An order-dependent hash of records. It detects accidental errors but is not collision-resistant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digest(pub(crate) u64);
 
 impl Digest {
-    /// Adds a record: a multiple of 32 bytes.
+    /// Adds a record, whose length must be a multiple of 32 bytes.
     #[inline]
     pub(crate) fn add(&mut self, record: &[u8]) {
-        // Two lanes and one late step let the processor hash a record while it still works on the one before.
+        // Two lanes, merged only at the end, let the CPU overlap the hashing of consecutive records.
         let (mut left, mut right) = (KEYS[2], KEYS[3]);
         let (blocks, rest) = record.as_chunks::<32>();
         debug_assert!(rest.is_empty(), "records are multiples of 32 bytes");
@@ -42,7 +42,7 @@ impl Digest {
         self.add_number(left ^ right.rotate_left(32));
     }
 
-    /// Adds a number of 128 bits.
+    /// Adds a 128-bit number.
     #[inline(always)]
     pub(crate) fn add_long(&mut self, number: u128) {
         self.0 = fold(

@@ -1,39 +1,39 @@
-//! Events as few bytes: most of their numbers are 0 or small, and new memory costs more time than packing them.
+//! Compact event encoding. Most fields are 0 or small, and packing them is cheaper than allocating more memory.
 
 use crate::{Balances, Event, Transfer, digest::Digest, records::Field as _};
 
-/// The number of events in one piece of memory. A long list grows by pieces and is never moved.
+/// The number of events per chunk. A list grows by adding chunks, so it is never moved as a whole.
 const CHUNK: usize = 1 << 12;
 
-/// The bytes that every event has: timestamp, id, accounts, ledger, code, flags and the lengths of the values.
+/// The size of the fixed header: timestamp, id, accounts, ledger, code, flags and value lengths.
 const HEAD: usize = 44;
 
-/// The number of values that follow the head.
+/// The number of values that follow the header.
 const VALUES: usize = 15;
 
-/// The bytes of a value, by the two bits that tell its length.
+/// The size of a value in bytes, indexed by its 2-bit length code.
 const LENGTHS: [usize; 4] = [0, 4, 8, 16];
 
-/// The largest number of bytes of an event.
+/// Maximum size of a packed event, in bytes.
 const MOST: usize = HEAD + VALUES * 16;
 
-/// The largest number of bytes in a chunk.
+/// Maximum size of a chunk, in bytes.
 pub(crate) const MAX_CHUNK: usize = CHUNK * MOST;
 
-/// A list of events in ascending order of time.
+/// A list of events in timestamp order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Events {
     chunks: Vec<Chunk>,
-    /// The digest of the events before the first one here.
+    /// The digest of the events that precede this list.
     before: u64,
-    /// The sum of all events' hashes, with those before.
+    /// The sum of the hashes of all events, including the preceding ones.
     digest: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Chunk {
     starts: Vec<u32>,
-    /// The events, and room for others.
+    /// The packed events, followed by spare capacity.
     bytes: Vec<u8>,
     end: usize,
 }
@@ -66,7 +66,7 @@ impl Events {
 
     #[cold]
     fn start_chunk(&mut self) {
-        // The next events will be about as long as the last ones.
+        // Assume that the new chunk will be about as large as the previous one.
         let before = self.chunks.last().map_or(0, |chunk| chunk.end);
         let (starts, bytes) = match before {
             0 => (Vec::new(), Vec::new()),
@@ -82,7 +82,7 @@ impl Events {
         });
     }
 
-    /// An empty list that continues one with this digest.
+    /// Creates an empty list that continues one with the given digest.
     pub(crate) fn after(digest: u64) -> Events {
         Events {
             chunks: Vec::new(),
@@ -91,27 +91,27 @@ impl Events {
         }
     }
 
-    /// The digest of the list that this one continues.
+    /// Returns the digest of the list that this one continues.
     pub(crate) fn before_digest(&self) -> u64 {
         self.before
     }
 
-    /// All events as they were packed.
+    /// Returns all events in packed form.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Packed<'_>> {
         self.chunks().flat_map(Packed::all)
     }
 
-    /// The events of each chunk as they were packed.
+    /// Returns the packed bytes of each chunk.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &[u8]> {
         self.chunks.iter().map(|chunk| &chunk.bytes[..chunk.end])
     }
 
-    /// A hash of all events, with those of the list that this one continues.
+    /// Returns a hash of all events, including those of the list that this one continues.
     pub(crate) fn digest(&self) -> u64 {
         self.digest
     }
 
-    /// An event as [`pack`] wrote it, and perhaps some bytes more.
+    /// Returns an event as written by [`pack`], possibly followed by other bytes.
     #[inline]
     pub(crate) fn packed(&self, place: usize) -> &[u8] {
         let chunk = &self.chunks[place / CHUNK];
@@ -127,14 +127,14 @@ impl Events {
         u128::from_le_bytes(self.packed(place)[8..24].try_into().expect("16 bytes"))
     }
 
-    /// The numbers of the debit account and the credit account of an event.
+    /// Returns the numbers of an event's debit and credit accounts.
     #[inline]
     pub(crate) fn accounts(&self, place: usize) -> (u32, u32) {
         let accounts = u64::take(&self.packed(place)[24..32]);
         (accounts as u32, (accounts >> 32) as u32)
     }
 
-    /// Counts the events before a time.
+    /// Returns the number of events before `time`.
     pub(crate) fn before(&self, time: u64) -> usize {
         let (mut from, mut to) = (0, self.len());
         while from < to {
@@ -152,7 +152,7 @@ impl Events {
 struct Packer<'a> {
     bytes: &'a mut [u8; MOST],
     end: usize,
-    /// Two bits for each value.
+    /// A 2-bit length code for each value.
     lengths: u32,
     place: u32,
     hash: Digest,
@@ -181,7 +181,7 @@ impl Packer<'_> {
     }
 }
 
-/// Writes an event, and returns the number of its bytes and their hash.
+/// Packs an event, and returns its size in bytes and its hash.
 #[inline(always)]
 fn pack(event: &Event, bytes: &mut [u8; MOST]) -> (usize, u64) {
     let transfer = &event.transfer;
@@ -231,12 +231,12 @@ fn pack(event: &Event, bytes: &mut [u8; MOST]) -> (usize, u64) {
     (end, hash.0)
 }
 
-/// An event as few bytes. The crate's README draws them.
+/// A packed event. The crate's README shows the layout.
 #[derive(Clone, Copy, Debug)]
 pub struct Packed<'a>(&'a [u8]);
 
 impl<'a> Packed<'a> {
-    /// Finds the first of several events, and the bytes after it. `None`: the bytes end early.
+    /// Splits off the first event and returns it with the remaining bytes, or `None` if it is truncated.
     #[inline]
     pub fn first(bytes: &'a [u8]) -> Option<(Packed<'a>, &'a [u8])> {
         let length = bytes.first_chunk::<HEAD>().map(packed_length)?;
@@ -244,7 +244,7 @@ impl<'a> Packed<'a> {
         Some((Packed(event), rest))
     }
 
-    /// Finds several events that follow each other.
+    /// Iterates over consecutive packed events.
     pub fn all(mut bytes: &'a [u8]) -> impl Iterator<Item = Packed<'a>> {
         std::iter::from_fn(move || {
             let (event, rest) = Packed::first(bytes)?;
@@ -253,31 +253,31 @@ impl<'a> Packed<'a> {
         })
     }
 
-    /// Its bytes.
+    /// Returns the packed bytes.
     pub fn bytes(self) -> &'a [u8] {
         self.0
     }
 
-    /// The time of the event.
+    /// Returns the event's timestamp.
     #[inline]
     pub fn timestamp(self) -> u64 {
         u64::take(&self.0[..8])
     }
 
-    /// Unpacks it. `account` tells the id of the account with a number.
+    /// Unpacks the event. `account` maps an account number to its id.
     pub fn unpack(self, account: impl Fn(u32) -> u128) -> Event {
         unpack(self.0, account)
     }
 }
 
-/// The number of bytes of an event, by its head.
+/// Returns the size of a packed event, given its header.
 fn packed_length(head: &[u8; HEAD]) -> usize {
     let lengths = u32::from_le_bytes(*head.last_chunk().expect("4 bytes"));
     let length = |place: usize| LENGTHS[(lengths >> (2 * place) & 3) as usize];
     HEAD + (0..VALUES).map(length).sum::<usize>()
 }
 
-/// Reads an event. `account` has the id of the account with a number.
+/// Unpacks an event. `account` maps an account number to its id.
 pub(crate) fn unpack(bytes: &[u8], account: impl Fn(u32) -> u128) -> Event {
     let (head, mut rest) = bytes.split_first_chunk::<HEAD>().expect("it has a head");
     let number = |from: usize, to: usize| {

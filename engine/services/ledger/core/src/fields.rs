@@ -1,14 +1,14 @@
-//! An index over the fields that queries ask for.
+//! A secondary index over the queryable fields.
 
 use crate::{Account, Event, Query, Side, Transfer, list::List, positions::Positions};
 
-/// The values of the fields that both accounts and transfers have, and that a query can ask for. 0 asks for nothing.
+/// The values of the queryable fields common to accounts and transfers. In a query, 0 matches any value.
 pub type Keys = [u128; 5];
 
 macro_rules! keys {
     ($($record:ident)*) => {$(
         impl $record {
-            /// The values of the fields that a [`Query`] can ask for.
+            /// Returns the values of the fields that a [`Query`] can filter on.
             #[inline]
             pub fn keys(&self) -> Keys {
                 let (data_64, data_32) = (self.user_data_64.into(), self.user_data_32.into());
@@ -22,7 +22,7 @@ macro_rules! keys {
 keys!(Account Transfer);
 
 impl Query {
-    /// Tells whether a transfer has every value and the account that are asked for.
+    /// Returns whether a transfer matches the query's account and field values.
     pub fn has(&self, event: &Event) -> bool {
         let is_of_account = self.account.is_none_or(|(account, side)| {
             (side != Side::Credit && event.debit_account_number == account)
@@ -31,7 +31,7 @@ impl Query {
         is_of_account && self.matches(&event.transfer.keys())
     }
 
-    /// Tells whether a record has every value that is asked for.
+    /// Returns whether a record matches the query's field values.
     pub(crate) fn matches(&self, record: &Keys) -> bool {
         let mut pairs = self.keys.iter().zip(record);
         pairs.all(|(asked, value)| *asked == 0 || asked == value)
@@ -43,7 +43,7 @@ impl Query {
 struct Lists {
     places: Positions,
     lists: Vec<(u128, List)>,
-    /// The list that grew last. Records that follow each other often have the same ledger and code.
+    /// The most recently appended list. Consecutive records often have the same ledger and code.
     last: usize,
 }
 
@@ -72,7 +72,7 @@ impl Lists {
         self.lists.len() - 1
     }
 
-    /// The positions of the records with a value; `None` if there are none.
+    /// Returns the positions of the records with `value`, or `None` if there are none.
     fn get(&self, value: u128) -> Option<&List> {
         let holds = |place: u32| self.lists[place as usize].0 == value;
         let place = self.places.find(value, holds)?;
@@ -85,7 +85,7 @@ impl Lists {
 pub(crate) struct Fields([Lists; 5]);
 
 impl Fields {
-    /// Adds a record. Positions ascend.
+    /// Adds a record. Positions must be increasing.
     #[inline]
     pub(crate) fn add(&mut self, keys: &Keys, position: u32) {
         for (place, lists) in self.0.iter_mut().enumerate() {
@@ -95,7 +95,7 @@ impl Fields {
         }
     }
 
-    /// The shortest list that has every record with these keys.
+    /// Returns the shortest list that contains every record matching `keys`.
     pub(crate) fn shortest(&self, keys: &Keys) -> Shortest<'_> {
         let mut shortest = Shortest::All;
         for (lists, key) in self.0.iter().zip(keys).filter(|(_, key)| **key != 0) {
@@ -111,11 +111,11 @@ impl Fields {
     }
 }
 
-/// The records that a query must look at.
+/// The candidate records that a query must scan.
 pub(crate) enum Shortest<'a> {
     /// No record matches.
     Nothing,
-    /// Those of a list.
+    /// The records in one list.
     Of(&'a List),
     /// All records: no key is given.
     All,

@@ -1,43 +1,43 @@
-//! The filters of queries as clients send them, and as a [`Query`] once they are found valid.
+//! Query filters in wire format, and their validated form, [`Query`].
 
 use crate::{MAX_RESULTS, MAX_TIMESTAMP, fields::Keys, records::record};
 use std::ops::RangeInclusive;
 
 record! {
-    /// Asks for transfers or balances of one account. A field that is 0 asks for nothing.
+    /// A filter for the transfers or balances of one account. A field that is 0 is ignored.
     AccountFilter 128 {
         /// The account.
         account_id: u128,
-        /// The transfer's value.
+        /// Matches the transfer's `user_data_128`.
         user_data_128: u128,
-        /// The transfer's value.
+        /// Matches the transfer's `user_data_64`.
         user_data_64: u64,
-        /// The transfer's value.
+        /// Matches the transfer's `user_data_32`.
         user_data_32: u32,
-        /// The transfer's value.
+        /// Matches the transfer's `code`.
         code: u16,
-        /// 0.
+        /// Must be zero.
         reserved: [u8; 58],
-        /// The earliest time, or 0.
+        /// The minimum timestamp, or 0 for no bound.
         timestamp_min: u64,
-        /// The latest time, or 0.
+        /// The maximum timestamp, or 0 for no bound.
         timestamp_max: u64,
-        /// The largest number of results.
+        /// Maximum number of results.
         limit: u32,
-        /// A sum of the flags below.
+        /// A bitmask of the flags below.
         flags: u32,
     }
 }
 
 impl AccountFilter {
-    /// Asks for transfers that debit the account.
+    /// Selects transfers that debit the account.
     pub const DEBITS: u32 = 1;
-    /// Asks for transfers that credit the account.
+    /// Selects transfers that credit the account.
     pub const CREDITS: u32 = 2;
-    /// Asks for the newest first.
+    /// Sorts results newest first.
     pub const REVERSED: u32 = 4;
 
-    /// Makes a query of it, for an account with the number `account`; `None` if it is invalid.
+    /// Converts the filter to a query on account number `account`. Returns `None` if it is invalid.
     pub fn query(&self, account: u32) -> Option<Query> {
         let side = match self.flags & !Self::REVERSED {
             Self::DEBITS => Side::Debit,
@@ -60,25 +60,25 @@ impl AccountFilter {
 }
 
 record! {
-    /// Asks for accounts or transfers. A field that is 0 asks for nothing.
+    /// A filter for accounts or transfers. A field that is 0 is ignored.
     QueryFilter 64 {
-        /// The record's value.
+        /// Matches the record's `user_data_128`.
         user_data_128: u128,
-        /// The record's value.
+        /// Matches the record's `user_data_64`.
         user_data_64: u64,
-        /// The record's value.
+        /// Matches the record's `user_data_32`.
         user_data_32: u32,
-        /// The record's value.
+        /// Matches the record's `ledger`.
         ledger: u32,
-        /// The record's value.
+        /// Matches the record's `code`.
         code: u16,
-        /// 0.
+        /// Must be zero.
         reserved: [u8; 6],
-        /// The earliest time, or 0.
+        /// The minimum timestamp, or 0 for no bound.
         timestamp_min: u64,
-        /// The latest time, or 0.
+        /// The maximum timestamp, or 0 for no bound.
         timestamp_max: u64,
-        /// The largest number of results.
+        /// Maximum number of results.
         limit: u32,
         /// 0, or the flag below.
         flags: u32,
@@ -86,10 +86,10 @@ record! {
 }
 
 impl QueryFilter {
-    /// Asks for the newest first.
+    /// Sorts results newest first.
     pub const REVERSED: u32 = 1;
 
-    /// Makes a query of it; `None` if it is invalid.
+    /// Converts the filter to a query. Returns `None` if it is invalid.
     pub fn query(&self) -> Option<Query> {
         if self.flags & !Self::REVERSED != 0 || self.reserved != [0; 6] {
             return None;
@@ -107,21 +107,21 @@ impl QueryFilter {
 }
 
 record! {
-    /// Asks for changes in order of time.
+    /// A filter for change events, which are returned in timestamp order.
     ChangeEventsFilter 64 {
-        /// The earliest time, or 0.
+        /// The minimum timestamp, or 0 for no bound.
         timestamp_min: u64,
-        /// The latest time, or 0.
+        /// The maximum timestamp, or 0 for no bound.
         timestamp_max: u64,
-        /// The largest number of results.
+        /// Maximum number of results.
         limit: u32,
-        /// 0.
+        /// Must be zero.
         reserved: [u8; 44],
     }
 }
 
 impl ChangeEventsFilter {
-    /// The times that it asks for, and the largest number of results; `None` if it is invalid.
+    /// Returns the timestamp range and the result limit, or `None` if the filter is invalid.
     pub(crate) fn query(&self) -> Option<(RangeInclusive<u64>, usize)> {
         let times = times(self.timestamp_min, self.timestamp_max)?;
         let limit = limit(self.limit, crate::MAX_CHANGE_EVENTS)?;
@@ -129,38 +129,38 @@ impl ChangeEventsFilter {
     }
 }
 
-/// The side on which an account takes part in a transfer.
+/// The side of a transfer that an account is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// It is debited.
+    /// The account is debited.
     Debit,
-    /// It is credited.
+    /// The account is credited.
     Credit,
-    /// One of both.
+    /// Either side.
     Either,
 }
 
 /// The order of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// In order of time.
+    /// Ascending timestamp order.
     OldestFirst,
-    /// Against the order of time.
+    /// Descending timestamp order.
     NewestFirst,
 }
 
-/// A valid filter.
+/// A validated filter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// The number of an account that takes part, and its side.
+    /// The number of the account to match, and its side.
     pub account: Option<(u32, Side)>,
     /// The values of user_data_128, user_data_64, user_data_32, ledger and code, or 0 for any.
     pub keys: Keys,
-    /// The times between which the records were created.
+    /// The range of creation timestamps.
     pub times: RangeInclusive<u64>,
-    /// The largest number of results.
+    /// Maximum number of results.
     pub limit: usize,
-    /// Their order.
+    /// The order of results.
     pub order: Order,
 }
 

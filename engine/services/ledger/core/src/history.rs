@@ -1,18 +1,18 @@
-//! The trait for everything that grows without end: it need not lie in memory.
+//! The storage trait for data that grows without bound and need not fit in memory.
 
 use crate::{Account, Query, Transfer};
 use std::ops::RangeInclusive;
 
-/// The four sums of an account.
+/// The four balance totals of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Balances {
-    /// Debits that are reserved.
+    /// Pending (reserved) debits.
     pub debits_pending: u128,
-    /// Debits that are final.
+    /// Posted debits.
     pub debits_posted: u128,
-    /// Credits that are reserved.
+    /// Pending (reserved) credits.
     pub credits_pending: u128,
-    /// Credits that are final.
+    /// Posted credits.
     pub credits_posted: u128,
 }
 
@@ -28,29 +28,29 @@ impl Balances {
     }
 }
 
-/// A change of balances: a transfer, or the end of a reservation that ran out.
+/// A balance change: a transfer, or the expiry of a reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// The transfer, or the pending transfer that ran out.
+    /// The transfer, or the pending transfer that expired.
     pub transfer: Transfer,
     /// The debit account's balances right after the event.
     pub debit_account: Balances,
     /// The credit account's balances right after the event.
     pub credit_account: Balances,
-    /// The time of the event: the transfer's own, or a later one if it ran out.
+    /// The event's timestamp: the transfer's own, or a later one for an expiry.
     pub timestamp: u64,
     /// The debit account's flags right after the event.
     pub debit_account_flags: u16,
     /// The credit account's flags right after the event.
     pub credit_account_flags: u16,
-    /// The number of the debit account: how many were created before it.
+    /// The number of the debit account: its zero-based index in creation order.
     pub debit_account_number: u32,
     /// The number of the credit account.
     pub credit_account_number: u32,
 }
 
 impl Event {
-    /// The balances of one of its two accounts right after the event.
+    /// Returns the balances of one of the two accounts right after the event.
     pub fn balances_of(&self, account_id: u128) -> Balances {
         match self.transfer.debit_account_id == account_id {
             true => self.debit_account,
@@ -58,37 +58,37 @@ impl Event {
         }
     }
 
-    /// Tells whether a reservation ran out.
+    /// Returns whether the event is the expiry of a reservation.
     #[inline]
     pub fn is_expiry(&self) -> bool {
         self.timestamp != self.transfer.timestamp
     }
 }
 
-/// The fate of an id.
+/// The result of looking up a transfer id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// No transfer has had it.
+    /// The id is unused.
     Nothing,
-    /// It belongs to a transfer.
+    /// The id belongs to this transfer.
     Transfer(Transfer),
-    /// A transfer with it failed for a reason that may pass. No later one may have it.
+    /// The id is burnt: a transfer with it failed with a transient error, and it cannot be reused.
     Burnt,
 }
 
-/// The end of a reservation.
+/// The way a reservation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// A transfer made it final.
+    /// A transfer posted it.
     Posted,
-    /// A transfer gave it up.
+    /// A transfer voided it.
     Voided,
-    /// It ran out.
+    /// It expired.
     Expired,
 }
 
 impl Outcome {
-    /// The end that a transfer put to the reservation that it names.
+    /// Returns the outcome that a posting or voiding transfer gives its reservation.
     pub fn of(end: &Transfer) -> Self {
         match end.has(Transfer::POST_PENDING_TRANSFER) {
             true => Outcome::Posted,
@@ -97,42 +97,42 @@ impl Outcome {
     }
 }
 
-/// Keeps all transfers with the balances after them, and answers questions about them.
+/// Stores all transfers with the resulting balances, and serves queries on them.
 ///
-/// Nothing that was added changes or goes. Transfers come in order of time, and so do expiries; an imported transfer may be
-/// older than an expiry that came before it. No two events have the same time.
+/// The history is append-only. Transfers are appended in timestamp order, and so are expiries; an imported transfer may
+/// be older than a previously appended expiry. Event timestamps are unique.
 ///
-/// Its answers decide what the ledger does. So they depend only on what was added. A history that cannot be read answers every
-/// question about an id with [`Found::Burnt`], and its owner gives the ledger up: a replica that went on would no longer be equal
-/// to the others.
+/// Lookup results determine the ledger's behavior, so they must depend only on what was appended. After a read error, a
+/// history returns [`Found::Burnt`] for every id, and its owner must discard the ledger: a replica that continued would
+/// diverge from the others.
 pub trait History {
-    /// Adds an account that events can name: the first one has the number 0, the next one 1, and so on.
+    /// Adds an account that events can refer to. Accounts are numbered consecutively from 0.
     fn add_account(&mut self, id: u128);
 
     /// Adds an event.
     fn append(&mut self, event: &Event);
 
-    /// Adds an id that no transfer has and none may have.
+    /// Marks an unused id as permanently unusable.
     fn burn(&mut self, id: u128);
 
-    /// Looks for an id.
+    /// Looks up a transfer id.
     fn find(&self, id: u128) -> Found;
 
-    /// The end of the reservation that a pending transfer made; `None` while it is open.
+    /// Returns how a pending transfer ended, or `None` while it is open.
     fn outcome(&self, pending_id: u128) -> Option<Outcome>;
 
-    /// Tells whether there is an event with exactly this time.
+    /// Returns whether an event has exactly this timestamp.
     fn has_event_at(&self, timestamp: u64) -> bool;
 
-    /// Shows the transfers that a query asks for, in its order, and no more than its limit. Expiries are not among them.
+    /// Calls `show` for each transfer that matches a query, in its order and up to its limit. Expiries are excluded.
     fn transfers(&self, query: &Query, show: &mut dyn FnMut(&Event));
 
-    /// Shows the first `limit` events between two times, in order of time.
+    /// Calls `show` for the first `limit` events in `times`, in timestamp order.
     fn events(&self, times: RangeInclusive<u64>, limit: usize, show: &mut dyn FnMut(&Event));
 
-    /// A hash of everything that was added. Histories with the same content have the same.
+    /// Returns a hash of the content. Equal histories have equal digests.
     fn digest(&self) -> u64;
 
-    /// Says which transfers come next: a hint that their ids will be asked for.
+    /// Hints that the ids of these transfers will be looked up next.
     fn expect(&self, _transfers: &[Transfer]) {}
 }

@@ -2,7 +2,7 @@
 
 use crate::{Account, Transfer};
 
-/// Checks the accounts as a transfer or an expiry has left them, before the history records it.
+/// Asserts the invariants after a transfer or an expiry, before the history records it.
 #[inline(always)]
 pub(crate) fn assert_transfer(transfer: &Transfer, debit: &Account, credit: &Account) {
     assert!(

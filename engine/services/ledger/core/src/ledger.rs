@@ -6,38 +6,38 @@ use crate::{
 /// The largest valid timestamp.
 pub const MAX_TIMESTAMP: u64 = (1 << 63) - 1;
 
-/// The most accounts, transfers or balances in one answer.
+/// Maximum number of accounts, transfers or balances per response.
 pub const MAX_RESULTS: usize = 8_189;
 
-/// The most change events in one answer.
+/// Maximum number of change events per response.
 pub const MAX_CHANGE_EVENTS: usize = 2_730;
 
 /// A ledger: accounts, and the rules by which transfers change them.
 ///
 /// Its methods are of three kinds:
-/// - [`create_accounts`](Ledger::create_accounts), [`create_transfers`](Ledger::create_transfers) and
-///   [`expire`](Ledger::expire) change it. All replicas call them in the same order and with the same times;
-///   [`request_time`](Ledger::request_time) makes such a time from what a clock shows. So does [`limit`](Ledger::limit).
-/// - Lookups and queries change nothing. One that is invalid has no results.
-/// - [`digest`](Ledger::digest), `write` and `read` compare it with others, store it and bring it back.
+/// - [`create_accounts`](Ledger::create_accounts), [`create_transfers`](Ledger::create_transfers),
+///   [`expire`](Ledger::expire) and [`limit`](Ledger::limit) mutate it. All replicas must call them in the same order
+///   and with the same timestamps; [`request_time`](Ledger::request_time) derives a timestamp from a clock reading.
+/// - Lookups and queries are read-only. An invalid query returns no results.
+/// - [`digest`](Ledger::digest), `write` and `read` compare, save and restore its state.
 ///
-/// Call [`expire`](Ledger::expire) when the clock reaches [`next_expiry`](Ledger::next_expiry). Until then the amounts of
-/// reservations that have run out stay in the accounts' pending sums.
+/// Call [`expire`](Ledger::expire) when the clock reaches [`next_expiry`](Ledger::next_expiry). Until then, expired
+/// reservations still count towards the accounts' pending balances.
 #[derive(Clone, Debug)]
 pub struct Ledger<H> {
     pub(crate) accounts: Accounts,
     pub(crate) reservations: Reservations,
     pub(crate) limits: Limits,
     pub(crate) history: H,
-    /// The time of the last request: no later event may have it or an earlier one.
+    /// The timestamp of the last request. Later events must have greater timestamps.
     pub(crate) last_timestamp: u64,
-    /// The time of the newest transfer, which an imported one must not have or precede.
+    /// The timestamp of the newest transfer. An imported transfer must have a greater one.
     pub(crate) newest_transfer: u64,
     pub(crate) chain: Chain,
 }
 
 impl<H: History> Ledger<H> {
-    /// An empty ledger with an empty history.
+    /// Creates an empty ledger. `history` must be empty.
     pub fn new(history: H) -> Self {
         Ledger {
             accounts: Accounts::default(),
@@ -50,7 +50,7 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// Exchanges the history for another with the same content.
+    /// Replaces the history with another that has the same content.
     #[inline]
     pub fn map_history<G>(self, change: impl FnOnce(H) -> G) -> Ledger<G> {
         Ledger {
@@ -64,25 +64,26 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// Its history.
+    /// Returns the history.
     pub fn history(&self) -> &H {
         &self.history
     }
 
-    /// The open reservations from an id on, in order of their ids.
+    /// Returns the open reservations in id order, starting at `from`.
     pub fn open_reservations(&self, from: u128) -> impl Iterator<Item = &Transfer> {
         self.reservations.from(from)
     }
 
-    /// The time of a request with some events that is run when the clock shows `clock`. The clock may stand or go back.
+    /// Returns the timestamp for a request with `events` events at clock reading `clock`. The clock need not be
+    /// monotonic.
     pub fn request_time(&self, clock: u64, events: usize) -> u64 {
         clock.max(self.last_timestamp + 1) + events as u64
     }
 
-    /// Creates accounts, each or with its chain.
+    /// Creates accounts. Each succeeds or fails independently, or with its linked chain.
     ///
     /// # Panics
-    /// When `time` is not later than that of the request before by the number of accounts.
+    /// Panics if `time` does not exceed the previous request's timestamp by at least the number of accounts.
     pub fn create_accounts(
         &mut self,
         time: u64,
@@ -91,10 +92,10 @@ impl<H: History> Ledger<H> {
         self.run(time, accounts)
     }
 
-    /// Creates transfers, each or with its chain.
+    /// Creates transfers. Each succeeds or fails independently, or with its linked chain.
     ///
     /// # Panics
-    /// When `time` is not later than that of the request before by the number of transfers.
+    /// Panics if `time` does not exceed the previous request's timestamp by at least the number of transfers.
     pub fn create_transfers(
         &mut self,
         time: u64,

@@ -1,10 +1,10 @@
-//! A double-entry ledger with the rules of TigerBeetle: accounts, transfers, and reservations that are posted, voided or
-//! run out.
+//! A double-entry ledger with TigerBeetle's semantics: accounts, transfers, and reservations (pending transfers) that
+//! are posted, voided or expired.
 //!
-//! - [`Ledger`] applies batches and answers queries. It has no clock and no I/O: the same calls give the same state.
-//! - [`History`] keeps what grows without end: transfers, the balances after them, and ids that may not be used again.
-//!   [`Memory`] is a history in memory.
-//! - [`Account`], [`Transfer`] and the other records have the names and the bytes of TigerBeetle's client protocol.
+//! - [`Ledger`] applies batches and serves queries. It is deterministic, with no clock and no I/O.
+//! - [`History`] stores the data that grows without bound: transfers, the resulting balances, and ids that cannot be
+//!   reused. [`Memory`] is an in-memory history.
+//! - [`Account`], [`Transfer`] and the other records use the names and byte layout of TigerBeetle's client protocol.
 
 mod account;
 mod accounts;

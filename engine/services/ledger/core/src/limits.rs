@@ -1,4 +1,4 @@
-//! A lowest and a highest balance for single accounts, beside the limits that an account's flags set.
+//! Per-account minimum and maximum balances, in addition to the limits set by account flags.
 
 use crate::{
     Account, History, Ledger, TransferStatus, account::refuse, digest::Digest, records::record,
@@ -6,22 +6,22 @@ use crate::{
 use std::collections::BTreeMap;
 
 record! {
-    /// The lowest and the highest balance of an account. A balance is credits less debits, reserved amounts included where they could
-    /// break the limit.
+    /// The minimum and maximum balance of an account. The balance is credits minus debits, including pending amounts
+    /// that could violate the limit.
     BalanceLimits 64 {
         /// The account.
         account_id: u128,
-        /// The lowest balance to which a debit may lead. `i128::MIN`: there is none.
+        /// The minimum balance after a debit, or `i128::MIN` for no limit.
         floor: i128,
-        /// The highest balance to which a credit may lead. `i128::MAX`: there is none.
+        /// The maximum balance after a credit, or `i128::MAX` for no limit.
         ceiling: i128,
-        /// 0.
+        /// Reserved; zero.
         reserved: [u8; 16],
     }
 }
 
 impl BalanceLimits {
-    /// No limits for an account.
+    /// Returns a record that sets no limits on an account.
     pub fn none(account_id: u128) -> Self {
         BalanceLimits {
             account_id,
@@ -56,7 +56,7 @@ impl Limits {
         self.0.len()
     }
 
-    /// All of them in order of the accounts' ids.
+    /// Returns all limits in account id order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &BalanceLimits> {
         self.0.values()
     }
@@ -68,13 +68,13 @@ impl Limits {
         };
     }
 
-    /// Adds them to a digest of the state. Without any, it stays the same.
+    /// Adds the limits to a state digest. An empty set leaves the digest unchanged.
     pub(crate) fn add_to(&self, digest: &mut Digest) {
         self.iter()
             .for_each(|limits| digest.add(&limits.to_bytes()));
     }
 
-    /// Checks a transfer of an amount. The sums with it fit into 128 bits.
+    /// Checks a transfer of `amount` against the limits. The resulting totals must fit in 128 bits.
     #[cold]
     pub(crate) fn check(
         &self,
@@ -100,8 +100,8 @@ impl Limits {
 }
 
 impl<H: History> Ledger<H> {
-    /// Limits the balance of an account for the transfers that come. A balance beyond a new limit stays as it is. Returns false if there
-    /// is no such account.
+    /// Sets an account's balance limits for future transfers. A balance already outside the limits is unchanged.
+    /// Returns false if the account is not found.
     pub fn limit(&mut self, limits: BalanceLimits) -> bool {
         let is_known = self.accounts.get(limits.account_id).is_some();
         if is_known {
@@ -110,12 +110,12 @@ impl<H: History> Ledger<H> {
         is_known
     }
 
-    /// All limits that were set, in order of the accounts' ids.
+    /// Returns all configured limits in account id order.
     pub fn limits(&self) -> impl Iterator<Item = &BalanceLimits> {
         self.limits.iter()
     }
 
-    /// The limits of an account.
+    /// Returns the limits of an account.
     pub fn limits_of(&self, account_id: u128) -> BalanceLimits {
         let known = self.limits.0.get(&account_id).copied();
         known.unwrap_or_else(|| BalanceLimits::none(account_id))

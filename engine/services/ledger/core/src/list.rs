@@ -1,13 +1,13 @@
-//! Lists of positions: one for each account and for each value that queries can ask for.
+//! Posting lists: the record positions for each account and each queryable value.
 
 use crate::Order;
 use std::ops::Range;
 
-/// The count of numbers that a list holds in itself. It has 48 bytes, and fills a cache line together with its value.
+/// The number of entries stored inline. A list takes 48 bytes, and fills a cache line together with its value.
 const RECENT: usize = 5;
 
-/// Ascending numbers. The newest ones lie in the list itself, so that an addition mostly touches one place in memory even
-/// when thousands of lists grow by turns.
+/// An ascending list of numbers. The newest are stored inline, so an append usually touches one cache line even when
+/// thousands of lists grow in turn.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct List {
     older: Vec<u32>,
@@ -30,7 +30,7 @@ impl List {
         self.count += 1;
     }
 
-    /// The numbers within a range, in the order that is asked for.
+    /// Returns the numbers within `range`, in the given order.
     pub(crate) fn within(&self, range: Range<usize>, order: Order) -> impl Iterator<Item = usize> {
         let recent = &self.recent[..self.count as usize];
         let before = |end: usize| {
@@ -49,7 +49,7 @@ impl List {
 }
 
 impl Order {
-    /// Walks through a range of records that are in order of time.
+    /// Iterates in this order over a range of records that are sorted by timestamp.
     pub(crate) fn walk(self, range: Range<usize>) -> Box<dyn Iterator<Item = usize>> {
         match self {
             Order::OldestFirst => Box::new(range),

@@ -1,4 +1,4 @@
-//! A history in memory.
+//! An in-memory history.
 
 use crate::{
     Event, Found, History, Order, Outcome, Query, Side, Transfer,
@@ -14,10 +14,10 @@ use std::{
     ops::{Range, RangeInclusive},
 };
 
-/// Marks a position as one in the second list of two.
+/// The tag bit for a position in the second of two lists.
 const SECOND: u32 = 1 << 31;
 
-/// A [`History`] in memory, with an index for everything that can be asked.
+/// An in-memory [`History`], with an index for every kind of query.
 ///
 /// [`split_off`](Memory::split_off) is for histories that keep only their newest part in memory.
 #[derive(Clone, Debug, Default)]
@@ -25,32 +25,33 @@ pub struct Memory {
     pub(crate) transfers: Events,
     pub(crate) expiries: Events,
     pub(crate) burnt: Vec<u128>,
-    /// The digest of the ids that were burnt before the first one here.
+    /// The digest of the burnt ids that precede `burnt`.
     pub(crate) burnt_before: u64,
-    /// The sum of the hashes of all of them.
+    /// The sum of the hashes of all burnt ids.
     burnt_digest: u64,
-    /// Places in `transfers`, or in `burnt` if marked, by id.
+    /// Maps an id to an index in `transfers`, or in `burnt` if tagged.
     ids: Positions,
-    /// Places in `transfers`, or in `expiries` if marked, by the id of the reservation that the event ended.
+    /// Maps a reservation id to the event that ended it: an index in `transfers`, or in `expiries` if tagged.
     ends: Positions,
     /// The ids of all accounts, by number.
     pub(crate) accounts: Vec<u128>,
-    /// For each account, the places of its transfers x 2, and 1 more where it is credited. Lacks the newest transfers.
+    /// For each account, its transfers as `2 * index`, plus 1 for a credit. Excludes the newest transfers.
     of_account: Vec<List>,
-    /// The number of transfers that `of_account` has.
+    /// The number of transfers indexed in `of_account`.
     listed: usize,
     fields: Fields,
 }
 
-/// The number of transfers that are listed at once. Queries look through those that are not listed yet.
+/// The number of transfers indexed by account in one batch. Queries scan those not yet indexed.
 const LISTED_AT_ONCE: usize = 1 << 13;
 
-/// The number of groups into which the accounts are divided for that. The lists of one group are near each other in memory,
-/// and it is faster to add to one group after another than to jump between all lists.
+/// The number of account groups used while indexing. A group's lists are close together in memory, so appending group
+/// by group is faster than random access to all lists.
 const GROUPS: usize = 64;
 
 impl Memory {
-    /// Takes everything out but the accounts. What is added from now on continues what was taken: the digest covers both.
+    /// Removes and returns everything but the accounts. Later additions continue the removed part: the digest covers
+    /// both.
     pub fn split_off(&mut self) -> Memory {
         let digests = [
             self.transfers.digest(),
@@ -62,7 +63,7 @@ impl Memory {
         std::mem::replace(self, rest)
     }
 
-    /// An empty history that continues one whose transfers, expiries and burnt ids have these digests.
+    /// Creates an empty history that continues one with these digests of transfers, expiries and burnt ids.
     pub(crate) fn after([transfers, expiries, burnt]: [u64; 3]) -> Memory {
         Memory {
             transfers: Events::after(transfers),
@@ -73,33 +74,33 @@ impl Memory {
         }
     }
 
-    /// The number of transfers, of expiries, and of ids that were burnt.
+    /// Returns the numbers of transfers, expiries and burnt ids.
     pub fn counts(&self) -> [usize; 3] {
         [self.transfers.len(), self.expiries.len(), self.burnt.len()]
     }
 
-    /// All transfers in order of time.
+    /// Returns all transfers in timestamp order.
     pub fn packed_transfers(&self) -> impl Iterator<Item = Packed<'_>> {
         self.transfers.iter()
     }
 
-    /// All reservations that ran out, in order of time.
+    /// Returns all expiries in timestamp order.
     pub fn packed_expiries(&self) -> impl Iterator<Item = Packed<'_>> {
         self.expiries.iter()
     }
 
-    /// All ids that no transfer has and none may have.
+    /// Returns all burnt ids: those of failed transfers, which cannot be reused.
     pub fn burnt(&self) -> &[u128] {
         &self.burnt
     }
 
-    /// The id of the account with a number; 0 if there is none.
+    /// Returns the id of account `number`, or 0 if there is none.
     pub fn account(&self, number: u32) -> u128 {
         let id = self.accounts.get(number as usize);
         id.copied().unwrap_or_default()
     }
 
-    /// The places of all transfers in a range that a query could mean, in its order.
+    /// Returns the indexes in `range` of the transfers that may match a query, in its order.
     fn places(&self, query: &Query, range: Range<usize>) -> Box<dyn Iterator<Item = usize> + '_> {
         let fields = self.fields.shortest(&query.keys);
         match (fields, query.account) {
@@ -113,12 +114,12 @@ impl Memory {
         }
     }
 
-    /// The number of an account's transfers that are listed.
+    /// Returns the number of indexed transfers of an account.
     fn count(&self, account: u32) -> usize {
         self.of_account.get(account as usize).map_or(0, List::len)
     }
 
-    /// The places of all transfers in a range in which an account takes part.
+    /// Returns the indexes in `range` of the transfers that involve an account.
     fn places_of(
         &self,
         account: u32,
@@ -146,7 +147,7 @@ impl Memory {
         }
     }
 
-    /// Lists the newest transfers by account.
+    /// Indexes the newest transfers by account.
     #[cold]
     fn list(&mut self) {
         self.of_account
@@ -195,7 +196,7 @@ impl Memory {
     }
 }
 
-/// The place of a value that is added to a list with `length` others.
+/// Returns the index of the next value in a list of `length` values.
 #[inline]
 fn next(length: usize) -> u32 {
     assert!(length < SECOND as usize, "an index must fit in 31 bits");

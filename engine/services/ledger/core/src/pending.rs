@@ -1,4 +1,4 @@
-//! The end of reservations: posting, voiding and running out.
+//! Posting, voiding and expiry of reservations.
 
 use crate::{
     Account, CreateResult, Found, History, Ledger, MAX_RESULTS, Outcome, Transfer, TransferStatus,
@@ -61,14 +61,15 @@ impl<H: History> Ledger<H> {
         })
     }
 
-    /// The moment at which the next reservation runs out, if there is one.
+    /// Returns the time at which the next reservation expires, if any.
     pub fn next_expiry(&self) -> Option<u64> {
         self.reservations.next_due().map(|(time, _)| time)
     }
 
-    /// Ends reservations that have run out when the clock shows `clock`, and returns their number.
+    /// Expires the reservations that are due at `clock`, and returns their count.
     ///
-    /// It ends no more than [`MAX_RESULTS`] at once. While there are others, [`next_expiry`](Ledger::next_expiry) is past.
+    /// Expires at most [`MAX_RESULTS`] per call. While more are due, [`next_expiry`](Ledger::next_expiry) stays in the
+    /// past.
     pub fn expire(&mut self, clock: u64) -> usize {
         let start = self.request_time(clock, 0);
         let count = self.reservations.count_due(start, MAX_RESULTS);
@@ -85,7 +86,8 @@ impl<H: History> Ledger<H> {
         count
     }
 
-    /// Takes a reservation off the pending sums, posts a part of it, and records why: a transfer, or the reservation itself.
+    /// Subtracts a reservation from the pending balances, posts `posted`, and records `reason`: a transfer, or the
+    /// expired reservation itself.
     fn release(&mut self, pending: &Transfer, posted: u128, reason: Transfer, timestamp: u64) {
         let places = [pending.debit_account_id, pending.credit_account_id];
         let places = places.map(|id| self.accounts.place(id).expect("accounts never go"));
@@ -113,7 +115,7 @@ impl<H: History> Ledger<H> {
 }
 
 impl Transfer {
-    /// A posting or voiding transfer with what it leaves open taken from the pending one.
+    /// Returns a posting or voiding transfer with its unset fields filled in from `pending`.
     pub(crate) fn completed(&self, pending: &Transfer) -> Transfer {
         fn or<T: Default + PartialEq>(own: T, other: T) -> T {
             if own == T::default() { other } else { own }

@@ -2,19 +2,20 @@
 
 use crate::digest::hash;
 
-/// The number of parts of an index. Each grows alone, so that no insertion waits until a large table has been moved.
+/// The number of shards. Each resizes independently, so no insertion has to rehash a large table.
 const PARTS: usize = 256;
 
-/// Positions of records by a key that the records themselves hold.
+/// A hash index of record positions. The keys are stored only in the records.
 ///
-/// An entry is a position and 32 bits of the key's hash: a key that is absent costs one look into memory, mostly.
+/// An entry holds a position and 32 bits of the key's hash, so a miss usually costs one memory access.
 #[derive(Clone, Debug)]
 pub(crate) struct Positions(Vec<Part>);
 
 /// A hash table with open addressing and linear probing.
 #[derive(Clone, Debug, Default)]
 struct Part {
-    /// A power of two of slots, or none. 0 is free; else the upper half is the hash, and the lower the position and 1.
+    /// The length is zero or a power of two. A free slot is 0; otherwise the upper half is the hash and the lower half
+    /// is the position plus 1.
     slots: Vec<u64>,
     taken: usize,
 }
@@ -26,7 +27,7 @@ impl Default for Positions {
 }
 
 impl Positions {
-    /// The position of a key. `holds` tells whether the record at a position has it.
+    /// Returns the position of a key. `holds` checks whether the record at a position has that key.
     #[inline]
     pub(crate) fn find(&self, key: u128, holds: impl Fn(u32) -> bool) -> Option<u32> {
         let (part, short) = place(key);
@@ -35,7 +36,7 @@ impl Positions {
         Some(position(part.slots[slot]))
     }
 
-    /// Adds a key that is not there.
+    /// Inserts a key, which must not be present.
     #[inline]
     pub(crate) fn insert(&mut self, key: u128, position: u32) {
         let (part, short) = place(key);
@@ -48,7 +49,7 @@ impl Positions {
         part.taken += 1;
     }
 
-    /// Removes a key from the position that it has.
+    /// Removes the entry for `key` at `position`.
     pub(crate) fn remove(&mut self, key: u128, position: u32) {
         let (part, short) = place(key);
         let part = &mut self.0[part];
@@ -57,13 +58,13 @@ impl Positions {
         part.taken -= 1;
     }
 
-    /// The position that a key has if it is there; mostly `None` if not.
+    /// Returns the likely position of a key, comparing only hashes. May return a false positive.
     #[inline]
     pub(crate) fn guess(&self, key: u128) -> Option<u32> {
         self.find(key, |_| true)
     }
 
-    /// Reads the place where a key would be, so that it is near when it is asked for.
+    /// Prefetches a key's home slot into the CPU cache.
     #[inline]
     pub(crate) fn touch(&self, key: u128) -> u64 {
         let (part, short) = place(key);
@@ -110,7 +111,7 @@ impl Part {
         }
     }
 
-    /// Frees a slot, and moves later entries up that would no longer be found.
+    /// Frees a slot, and shifts back later entries that would otherwise become unreachable.
     fn free(&mut self, mut free: usize) {
         let mask = self.slots.len() - 1;
         let mut slot = free;
@@ -131,7 +132,7 @@ impl Part {
     }
 }
 
-/// The part of a key, and the bits of its hash that are kept there.
+/// Returns a key's shard and the hash bits stored in its entry.
 #[inline(always)]
 fn place(key: u128) -> (usize, u32) {
     let hash = hash(key);

@@ -6,13 +6,13 @@ use crate::{
 };
 
 impl<H: History> Ledger<H> {
-    /// The accounts with these ids, in the same order. Unknown ids are left out.
+    /// Returns the accounts with these ids, in the same order. Unknown ids are skipped.
     pub fn lookup_accounts(&self, ids: &[u128]) -> Vec<Account> {
         let found = ids.iter().filter_map(|id| self.accounts.get(*id));
         found.copied().collect()
     }
 
-    /// The transfers with these ids, in the same order. Unknown ids are left out.
+    /// Returns the transfers with these ids, in the same order. Unknown ids are skipped.
     pub fn lookup_transfers(&self, ids: &[u128]) -> Vec<Transfer> {
         let found = ids.iter().map(|id| self.history.find(*id));
         let transfers = found.filter_map(|found| match found {
@@ -22,13 +22,13 @@ impl<H: History> Ledger<H> {
         transfers.collect()
     }
 
-    /// Transfers in which an account takes part.
+    /// Returns the transfers that involve an account.
     pub fn get_account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
         let account = self.accounts.place(filter.account_id);
         self.transfers(account.and_then(|account| filter.query(account)))
     }
 
-    /// The transfers in which an account takes part, with the balances after each. The account needs no flag for it.
+    /// Returns the transfers that involve an account, with the balances after each. Does not require the history flag.
     pub fn get_account_events(&self, filter: &AccountFilter) -> Vec<Event> {
         let account = self.accounts.place(filter.account_id);
         self.select(account.and_then(|account| filter.query(account)), |event| {
@@ -36,7 +36,7 @@ impl<H: History> Ledger<H> {
         })
     }
 
-    /// The balances of an account right after each of its transfers, if it has the flag [`HISTORY`](Account::HISTORY).
+    /// Returns an account's balances after each of its transfers, if it has the [`HISTORY`](Account::HISTORY) flag.
     pub fn get_account_balances(&self, filter: &AccountFilter) -> Vec<AccountBalance> {
         let account = self.accounts.place(filter.account_id);
         let account = account.filter(|place| self.accounts.at(*place).has(Account::HISTORY));
@@ -54,18 +54,18 @@ impl<H: History> Ledger<H> {
         })
     }
 
-    /// Accounts by their fields and times.
+    /// Returns the accounts that match a filter.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let accounts = filter.query().map(|query| self.accounts.query(&query));
         accounts.unwrap_or_default()
     }
 
-    /// Transfers by their fields and times.
+    /// Returns the transfers that match a filter.
     pub fn query_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         self.transfers(filter.query())
     }
 
-    /// Transfers and expiries in order of time, with both accounts as they were right after each.
+    /// Returns transfers and expiries in timestamp order, with the state of both accounts after each.
     pub fn get_change_events(&self, filter: &ChangeEventsFilter) -> Vec<ChangeEvent> {
         let mut changes = Vec::new();
         if let Some((times, limit)) = filter.query() {
@@ -79,7 +79,7 @@ impl<H: History> Ledger<H> {
         self.select(query, |event| event.transfer)
     }
 
-    /// Collects what `read` takes from each event that a query asks for.
+    /// Maps each event that matches a query with `read`, and collects the results.
     fn select<T>(&self, query: Option<Query>, read: impl Fn(&Event) -> T) -> Vec<T> {
         let mut found = Vec::new();
         if let Some(query) = query {
@@ -117,7 +117,7 @@ impl<H: History> Ledger<H> {
     }
 }
 
-/// The number that the protocol has for a kind of change.
+/// Returns the protocol code for the event's kind.
 fn kind(event: &Event) -> u8 {
     let transfer = &event.transfer;
     match event.is_expiry() {
@@ -129,7 +129,7 @@ fn kind(event: &Event) -> u8 {
     }
 }
 
-/// An account with the balances and flags that it had.
+/// Returns an account with the given historical balances and flags.
 fn changed(account: &Account, balances: &Balances, flags: u16) -> ChangedAccount {
     ChangedAccount {
         id: account.id,

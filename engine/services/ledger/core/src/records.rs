@@ -1,6 +1,6 @@
-//! Records of fixed size: plain structs whose bytes are their fields in order, little endian.
+//! Fixed-size records: plain structs encoded as their fields in order, little-endian.
 
-/// A value with a fixed number of bytes.
+/// A value with a fixed-size encoding.
 pub(crate) trait Field: Sized {
     const SIZE: usize;
     fn put(&self, bytes: &mut [u8]);
@@ -14,7 +14,7 @@ macro_rules! numbers {
 
             #[inline(always)]
             fn put(&self, bytes: &mut [u8]) {
-                // An assignment is one instruction; a call of `copy_from_slice` also checks itself in debug builds.
+                // An assignment is one instruction; `copy_from_slice` adds checks in debug builds.
                 let bytes: &mut [u8; size_of::<$type>()] = bytes.try_into().expect("a slice of its size");
                 *bytes = self.to_le_bytes();
             }
@@ -43,7 +43,7 @@ impl<const N: usize> Field for [u8; N] {
     }
 }
 
-/// Declares a record: its name, the number of its bytes, and its fields in the order of their bytes.
+/// Declares a record: its name, its size in bytes, and its fields in encoding order.
 macro_rules! record {
     ($(#[$about:meta])* $name:ident $size:literal {
         $($(#[$about_field:meta])* $field:ident: $type:ty,)*
@@ -55,10 +55,10 @@ macro_rules! record {
         }
 
         impl $name {
-            /// The number of its bytes.
+            /// The encoded size in bytes.
             pub const SIZE: usize = $size;
 
-            /// Writes its fields one after another, little endian.
+            /// Encodes the fields in order, little-endian.
             #[inline]
             pub fn to_bytes(self) -> [u8; $size] {
                 let mut bytes = [0; $size];
@@ -66,7 +66,7 @@ macro_rules! record {
                 bytes
             }
 
-            /// Reads what [`to_bytes`](Self::to_bytes) writes.
+            /// Decodes the output of [`to_bytes`](Self::to_bytes).
             #[inline]
             pub fn from_bytes(bytes: &[u8; $size]) -> Self {
                 $crate::records::Field::take(bytes)
@@ -110,33 +110,33 @@ macro_rules! record {
 pub(crate) use record;
 
 record! {
-    /// An account: four sums, and what its owner says about it.
+    /// An account: four balance totals and user-defined attributes.
     Account 128 {
-        /// Its name: any number but 0 and the largest one.
+        /// The unique id. Must not be 0 or `u128::MAX`.
         id: u128,
-        /// Debits that are reserved.
+        /// Pending (reserved) debits.
         debits_pending: u128,
-        /// Debits that are final.
+        /// Posted debits.
         debits_posted: u128,
-        /// Credits that are reserved.
+        /// Pending (reserved) credits.
         credits_pending: u128,
-        /// Credits that are final.
+        /// Posted credits.
         credits_posted: u128,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_128: u128,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_64: u64,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_32: u32,
-        /// 0.
+        /// Must be zero.
         reserved: u32,
-        /// The set of accounts that may have transfers between them, mostly one for each currency.
+        /// The group of accounts that can transfer to each other, usually one per currency.
         ledger: u32,
-        /// The kind of account, as its owner counts them.
+        /// The user-defined account type.
         code: u16,
-        /// A sum of the flags below.
+        /// A bitmask of the flags below.
         flags: u16,
-        /// The time of its creation, in nanoseconds since 1970. No other event has the same.
+        /// The creation time, in nanoseconds since the epoch. Unique across all events.
         timestamp: u64,
     }
 }
@@ -144,20 +144,20 @@ record! {
 impl Account {
     /// Succeeds or fails together with the next event of the batch.
     pub const LINKED: u16 = 1;
-    /// Refuses transfers that would make its debits, reserved ones included, higher than its posted credits.
+    /// Rejects transfers that would make pending plus posted debits exceed posted credits.
     pub const DEBITS_MUST_NOT_EXCEED_CREDITS: u16 = 2;
-    /// Refuses transfers that would make its credits, reserved ones included, higher than its posted debits.
+    /// Rejects transfers that would make pending plus posted credits exceed posted debits.
     pub const CREDITS_MUST_NOT_EXCEED_DEBITS: u16 = 4;
-    /// Lets [`Ledger::get_account_balances`](crate::Ledger::get_account_balances) tell its balances.
+    /// Enables [`Ledger::get_account_balances`](crate::Ledger::get_account_balances) for this account.
     pub const HISTORY: u16 = 8;
-    /// Brings its own timestamp.
+    /// The client supplies the timestamp.
     pub const IMPORTED: u16 = 16;
-    /// Takes part in no transfer, except that reservations may be voided.
+    /// Rejects all transfers, except those that void a reservation.
     pub const CLOSED: u16 = 32;
 
     pub(crate) const ALL_FLAGS: u16 = 63;
 
-    /// Tells whether it has any of `flags`.
+    /// Returns whether any of `flags` is set.
     #[inline]
     pub fn has(&self, flags: u16) -> bool {
         self.flags & flags != 0
@@ -167,31 +167,31 @@ impl Account {
 record! {
     /// A transfer of an amount from the debit account to the credit account.
     Transfer 128 {
-        /// Its name: any number but 0 and the largest one.
+        /// The unique id. Must not be 0 or `u128::MAX`.
         id: u128,
-        /// The account whose debits grow.
+        /// The account to debit.
         debit_account_id: u128,
-        /// The account whose credits grow.
+        /// The account to credit.
         credit_account_id: u128,
         /// The amount in the smallest unit of the currency.
         amount: u128,
-        /// The reservation that it posts or voids, else 0.
+        /// The id of the reservation to post or void, or 0.
         pending_id: u128,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_128: u128,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_64: u64,
-        /// Anything; queries can ask for it.
+        /// Queryable user-defined data.
         user_data_32: u32,
-        /// The seconds after which a reservation runs out, or 0 for never.
+        /// Seconds until a reservation expires, or 0 for never.
         timeout: u32,
         /// The ledger of both accounts.
         ledger: u32,
-        /// The reason of the transfer, as its owner counts them.
+        /// The user-defined reason for the transfer.
         code: u16,
-        /// A sum of the flags below.
+        /// A bitmask of the flags below.
         flags: u16,
-        /// The time of its creation, in nanoseconds since 1970. No other event has the same.
+        /// The creation time, in nanoseconds since the epoch. Unique across all events.
         timestamp: u64,
     }
 }
@@ -201,35 +201,35 @@ impl Transfer {
     pub const LINKED: u16 = 1;
     /// Reserves the amount.
     pub const PENDING: u16 = 2;
-    /// Makes a reservation final, as a whole or in part.
+    /// Posts a reservation, in full or in part.
     pub const POST_PENDING_TRANSFER: u16 = 4;
-    /// Gives a reservation up.
+    /// Voids a reservation.
     pub const VOID_PENDING_TRANSFER: u16 = 8;
-    /// Moves no more than the debit account has left.
+    /// Caps the amount at the debit account's available balance.
     pub const BALANCING_DEBIT: u16 = 16;
-    /// Moves no more than the credit account has left.
+    /// Caps the amount at the credit account's available balance.
     pub const BALANCING_CREDIT: u16 = 32;
     /// Closes the debit account until the reservation ends.
     pub const CLOSING_DEBIT: u16 = 64;
     /// Closes the credit account until the reservation ends.
     pub const CLOSING_CREDIT: u16 = 128;
-    /// Brings its own timestamp.
+    /// The client supplies the timestamp.
     pub const IMPORTED: u16 = 256;
 
     pub(crate) const ALL_FLAGS: u16 = 511;
 
-    /// Tells whether it has any of `flags`.
+    /// Returns whether any of `flags` is set.
     #[inline]
     pub fn has(&self, flags: u16) -> bool {
         self.flags & flags != 0
     }
 
-    /// The moment from which a reservation cannot be posted or voided, if there is one.
+    /// Returns the time from which a reservation can no longer be posted or voided, if it has a timeout.
     pub fn expires_at(&self) -> Option<u64> {
         (self.timeout > 0).then(|| self.timestamp.saturating_add(self.duration()))
     }
 
-    /// The timeout in nanoseconds.
+    /// Returns the timeout in nanoseconds.
     #[inline]
     pub(crate) fn duration(&self) -> u64 {
         u64::from(self.timeout) * 1_000_000_000
@@ -239,17 +239,17 @@ impl Transfer {
 record! {
     /// An account's balances right after a transfer.
     AccountBalance 128 {
-        /// Debits that are reserved.
+        /// Pending (reserved) debits.
         debits_pending: u128,
-        /// Debits that are final.
+        /// Posted debits.
         debits_posted: u128,
-        /// Credits that are reserved.
+        /// Pending (reserved) credits.
         credits_pending: u128,
-        /// Credits that are final.
+        /// Posted credits.
         credits_posted: u128,
-        /// The transfer's time.
+        /// The transfer's timestamp.
         timestamp: u64,
-        /// 0.
+        /// Always zero.
         reserved: [u8; 56],
     }
 }
@@ -257,15 +257,15 @@ record! {
 record! {
     /// An account as it was right after an event.
     ChangedAccount 112 {
-        /// Its name.
+        /// The account id.
         id: u128,
-        /// Debits that are reserved.
+        /// Pending (reserved) debits.
         debits_pending: u128,
-        /// Debits that are final.
+        /// Posted debits.
         debits_posted: u128,
-        /// Credits that are reserved.
+        /// Pending (reserved) credits.
         credits_pending: u128,
-        /// Credits that are final.
+        /// Posted credits.
         credits_posted: u128,
         /// As in the account.
         user_data_128: u128,
@@ -281,9 +281,9 @@ record! {
 }
 
 record! {
-    /// A transfer, or the end of a reservation that ran out, with both accounts as they were right after it.
+    /// A transfer or the expiry of a reservation, with the state of both accounts right after it.
     ChangeEvent 384 {
-        /// The transfer. If a reservation ran out, this and the next fields are those of its pending transfer.
+        /// The transfer id. For an expiry, this and the following fields describe the pending transfer.
         transfer_id: u128,
         /// As in the transfer.
         transfer_amount: u128,
@@ -303,9 +303,9 @@ record! {
         transfer_flags: u16,
         /// As in the transfer.
         ledger: u32,
-        /// 0 for a single transfer, 1 for a reservation, 2 for one that was posted, 3 voided, 4 expired.
+        /// The event type: 0 single-phase transfer, 1 pending, 2 posted, 3 voided, 4 expired.
         kind: u8,
-        /// 0.
+        /// Always zero.
         reserved: [u8; 39],
         /// The debit account.
         debit_account: ChangedAccount,
@@ -313,7 +313,7 @@ record! {
         credit_account: ChangedAccount,
         /// The time of the event.
         timestamp: u64,
-        /// The time of the transfer: an earlier one if a reservation ran out.
+        /// The transfer's timestamp. For an expiry, it is earlier than the event's.
         transfer_timestamp: u64,
         /// The time at which the debit account was created.
         debit_account_timestamp: u64,

@@ -3,11 +3,11 @@
 use crate::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The open reservations by id, and those that can run out by time.
+/// The open reservations by id, and those with a timeout by expiry time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reservations {
     open: BTreeMap<u128, Transfer>,
-    /// The time at which each runs out, the time at which it was made, and its id.
+    /// The expiry time, creation time and id of each.
     due: BTreeSet<(u64, u64, u128)>,
 }
 
@@ -39,22 +39,22 @@ impl Reservations {
         self.open.len()
     }
 
-    /// Those from an id on, in order of their ids.
+    /// Returns the reservations in id order, starting at `id`.
     pub(crate) fn from(&self, id: u128) -> impl Iterator<Item = &Transfer> {
         self.open.range(id..).map(|(_, transfer)| transfer)
     }
 
-    /// All of them in order of their ids.
+    /// Returns all reservations in id order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Transfer> {
         self.open.values()
     }
 
-    /// The time at which the next one runs out, and its id.
+    /// Returns the expiry time and id of the next reservation to expire.
     pub(crate) fn next_due(&self) -> Option<(u64, u128)> {
         self.due.first().map(|(time, _, id)| (*time, *id))
     }
 
-    /// Counts those that have run out by a time, up to `most`.
+    /// Counts the reservations that are due at time `by`, up to `most`.
     pub(crate) fn count_due(&self, by: u64, most: usize) -> usize {
         let due = self.due.iter().take(most);
         due.take_while(|(time, ..)| *time <= by).count()

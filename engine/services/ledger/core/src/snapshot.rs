@@ -1,4 +1,4 @@
-//! The whole state as bytes. The crate's README draws the format.
+//! Snapshot encoding of the whole state. The crate's README shows the format.
 
 use crate::{
     Account, BalanceLimits, History, Ledger, Memory, Transfer,
@@ -8,28 +8,28 @@ use crate::{
 };
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
-/// The first bytes of a ledger. The last one is the version of the format.
+/// The magic bytes of a ledger snapshot. The last byte is the format version.
 const LEDGER: [u8; 8] = *b"HFLEDGR1";
-/// The first bytes of a ledger with limits of single accounts.
+/// The magic bytes of a ledger snapshot with per-account limits.
 const LIMITED: [u8; 8] = *b"HFLEDGR2";
-/// The first bytes of a history.
+/// The magic bytes of a history snapshot.
 const HISTORY: [u8; 8] = *b"HFLEDGH1";
 
 const OTHER_START: &str = "unrecognized header for this version";
 
-/// The reason why a state cannot be read.
+/// An error reading a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The source fails or ends early.
+    /// The source failed or is truncated.
     #[error("cannot read the ledger state: {0}")]
     Io(#[from] io::Error),
-    /// The bytes are not what a ledger wrote.
+    /// The data is corrupt.
     #[error("the ledger state is corrupt: {0}")]
     Damaged(&'static str),
 }
 
 impl<H: History> Ledger<H> {
-    /// A hash of the whole state. Replicas that have done the same have the same.
+    /// Returns a hash of the whole state. Replicas that applied the same requests have equal digests.
     pub fn digest(&self) -> u64 {
         let mut digest = Digest::default();
         digest.add_number(self.last_timestamp);
@@ -47,10 +47,10 @@ impl<H: History> Ledger<H> {
         digest.0
     }
 
-    /// Writes everything but the history, which is stored on its own.
+    /// Writes everything except the history, which is stored separately.
     ///
     /// # Errors
-    /// When the sink fails.
+    /// Fails if writing to `sink` fails.
     pub fn write(&self, sink: &mut dyn Write) -> io::Result<()> {
         let mut sink = BufWriter::new(sink);
         sink.write_all(if self.limits.is_empty() {
@@ -78,10 +78,11 @@ impl<H: History> Ledger<H> {
         sink.flush()
     }
 
-    /// Reads what [`write`](Ledger::write) wrote, and nothing after it. `history` is the history that it had then.
+    /// Reads the output of [`write`](Ledger::write) without consuming later bytes. `history` must be the history at the
+    /// time of writing.
     ///
     /// # Errors
-    /// When the source fails, or when the bytes or the history are not the same.
+    /// Fails on an I/O error, on corrupt data, or if the history does not match.
     pub fn read(source: &mut dyn Read, history: H) -> Result<Self, ReadError> {
         let start: [u8; 8] = take(source)?;
         check(start == LEDGER || start == LIMITED, OTHER_START)?;
@@ -123,7 +124,7 @@ impl Memory {
     /// Writes the history.
     ///
     /// # Errors
-    /// When the sink fails.
+    /// Fails if writing to `sink` fails.
     pub fn write(&self, sink: &mut dyn Write) -> io::Result<()> {
         let mut sink = BufWriter::new(sink);
         sink.write_all(&HISTORY)?;
@@ -151,10 +152,10 @@ impl Memory {
         sink.flush()
     }
 
-    /// Reads what [`write`](Memory::write) wrote, and nothing after it.
+    /// Reads the output of [`write`](Memory::write) without consuming later bytes.
     ///
     /// # Errors
-    /// When the source fails, or when the bytes are not the same.
+    /// Fails on an I/O error or corrupt data.
     pub fn read(source: &mut dyn Read) -> Result<Self, ReadError> {
         expect(source, HISTORY)?;
         let mut before = [0; 3];
@@ -178,7 +179,7 @@ impl Memory {
         Ok(memory)
     }
 
-    /// Reads chunks of events up to an empty one.
+    /// Reads chunks of events until an empty chunk.
     fn read_events(&mut self, source: &mut dyn Read) -> Result<(), ReadError> {
         let accounts = self.accounts.len();
         loop {
@@ -218,7 +219,7 @@ fn take<T: Field>(source: &mut dyn Read) -> io::Result<T> {
     Ok(T::take(&bytes[..T::SIZE]))
 }
 
-/// Reads a number of values and the values. It reserves no memory for those that have not come.
+/// Reads a count followed by that many values. Does not preallocate based on the count.
 fn for_each<T: Field>(
     source: &mut dyn Read,
     mut add: impl FnMut(T) -> Result<(), ReadError>,

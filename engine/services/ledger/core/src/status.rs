@@ -1,4 +1,4 @@
-/// Declares the statuses of one operation, with their names and numbers in the protocol.
+/// Declares the statuses of one operation, with their protocol names and codes.
 macro_rules! statuses {
     ($(#[$about:meta])* $status:ident { $($variant:ident $name:ident $number:literal,)* }) => {
         $(#[$about])*
@@ -9,22 +9,22 @@ macro_rules! statuses {
         }
 
         impl $status {
-            /// All of them, in the order of their numbers.
+            /// All statuses, in code order.
             pub const ALL: &[$status] = &[$($status::$variant,)*];
 
-            /// Its number in the protocol.
+            /// Returns the protocol code.
             pub const fn number(self) -> u32 {
                 self as u32
             }
 
-            /// Its name in the protocol.
+            /// Returns the protocol name.
             pub const fn name(self) -> &'static str {
                 match self {
                     $($status::$variant => stringify!($name),)*
                 }
             }
 
-            /// The status with a number, if there is one.
+            /// Returns the status with this code, if there is one.
             pub const fn from_number(number: u32) -> Option<Self> {
                 match number {
                     $($number => Some($status::$variant),)*
@@ -34,13 +34,13 @@ macro_rules! statuses {
         }
 
         impl CreateResult<$status> {
-            /// Writes its fields one after another, little endian.
+            /// Encodes the fields in order, little-endian.
             pub fn to_bytes(self) -> [u8; 16] {
                 let (status, timestamp) = (self.status.number(), self.timestamp);
                 (u128::from(status) << 64 | u128::from(timestamp)).to_le_bytes()
             }
 
-            /// Reads what [`to_bytes`](Self::to_bytes) writes; `None` if the status has no name.
+            /// Decodes the output of [`to_bytes`](Self::to_bytes). Returns `None` if the status is unknown.
             pub fn from_bytes(bytes: &[u8; 16]) -> Option<Self> {
                 let number = u128::from_le_bytes(*bytes);
                 let status = $status::from_number((number >> 64) as u32)?;
@@ -50,17 +50,17 @@ macro_rules! statuses {
     };
 }
 
-/// The answer to one event of `create_accounts` or `create_transfers`.
+/// The result of one event of `create_accounts` or `create_transfers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CreateResult<S> {
-    /// The time of the event, also when it failed. If its record exists already, the time of that one.
+    /// The event's timestamp, even if it failed. If the record already exists, that record's timestamp.
     pub timestamp: u64,
-    /// Tells whether the record was created, or why not.
+    /// Whether the record was created, or why not.
     pub status: S,
 }
 
 statuses! {
-    /// Says whether an event of `create_accounts` created its account, or why not.
+    /// The status of a `create_accounts` event: created, or the reason for failure.
     AccountStatus {
         LinkedEventFailed linked_event_failed 1,
         LinkedEventChainOpen linked_event_chain_open 2,
@@ -93,7 +93,7 @@ statuses! {
 }
 
 statuses! {
-    /// Says whether an event of `create_transfers` created its transfer, or why not.
+    /// The status of a `create_transfers` event: created, or the reason for failure.
     TransferStatus {
         LinkedEventFailed linked_event_failed 1,
         LinkedEventChainOpen linked_event_chain_open 2,

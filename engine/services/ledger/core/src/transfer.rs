@@ -1,4 +1,4 @@
-//! The checks of a new transfer, in their order, and what it does to its accounts.
+//! Validation of new transfers, in order of precedence, and their effect on accounts.
 
 use crate::{
     Account, CreateResult, Found, History, Ledger, MAX_TIMESTAMP, Transfer, TransferStatus,
@@ -6,7 +6,7 @@ use crate::{
 };
 
 impl TransferStatus {
-    /// Tells whether the reason may pass. An id that failed so stays failed: else a request that is sent twice could fail
+    /// Returns whether the error is transient. Such a failure burns the id; otherwise a duplicated request could fail
     /// first and succeed later.
     pub(crate) fn sticks(self) -> bool {
         matches!(
@@ -41,7 +41,7 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// Returns true if this transfer was made: there is one with its id, and nothing about it is different.
+    /// Returns whether a transfer with the same id and matching fields exists.
     pub fn has_transfer(&self, transfer: &Transfer) -> bool {
         match self.find_transfer(transfer.id) {
             Found::Transfer(old) => self.compare(&old, transfer).is_ok(),
@@ -49,12 +49,12 @@ impl<H: History> Ledger<H> {
         }
     }
 
-    /// Compares a new transfer with the one that has its id.
+    /// Compares a new transfer with the existing transfer that has the same id.
     fn compare(&self, old: &Transfer, new: &Transfer) -> Creation<TransferStatus> {
         let mut new = *new;
         if old.flags == new.flags && old.pending_id == new.pending_id && old.pending_id != 0 {
             let Found::Transfer(pending) = self.find_transfer(old.pending_id) else {
-                // The history cannot be read, and its owner gives the ledger up.
+                // The history is unreadable, so its owner will discard the ledger.
                 return Err(TransferStatus::PendingTransferNotFound);
             };
             new = new.completed(&pending);
@@ -151,7 +151,8 @@ impl<H: History> Ledger<H> {
         })
     }
 
-    /// Tells whether an imported transfer is not newer than all others, or has the time of another event.
+    /// Returns whether an imported transfer is not newer than all other transfers, or shares its timestamp with another
+    /// event.
     pub(crate) fn regresses(&self, new: &Transfer) -> bool {
         let time = new.timestamp;
         time <= self.newest_transfer
@@ -161,7 +162,7 @@ impl<H: History> Ledger<H> {
 }
 
 impl Transfer {
-    /// The time at which it is created if the event has the time `now`.
+    /// Returns the creation timestamp: its own if imported, otherwise `now`.
     #[inline]
     pub(crate) fn time(&self, now: u64) -> u64 {
         match self.has(Transfer::IMPORTED) {
@@ -171,7 +172,7 @@ impl Transfer {
     }
 }
 
-/// Checks what can be seen without looking at accounts.
+/// Runs the checks that do not depend on the accounts.
 #[inline]
 fn check_fields(new: &Transfer) -> Result<(), TransferStatus> {
     let is_pending = new.has(Transfer::PENDING);
@@ -190,7 +191,7 @@ fn check_fields(new: &Transfer) -> Result<(), TransferStatus> {
     Ok(())
 }
 
-/// The amount, lowered to what the accounts have left if the transfer asks for that.
+/// Returns the amount, capped at the available balance for a balancing transfer.
 #[inline]
 fn balanced(new: &Transfer, debit: &Account, credit: &Account) -> u128 {
     let mut amount = new.amount;
@@ -205,7 +206,7 @@ fn balanced(new: &Transfer, debit: &Account, credit: &Account) -> u128 {
     amount
 }
 
-/// Checks that the sums stay within 128 bits, and within the limits of the accounts.
+/// Checks that the totals stay within 128 bits and within the accounts' limits.
 #[inline]
 fn check_amount(
     new: &Transfer,
@@ -221,7 +222,7 @@ fn check_amount(
             overflows(credit.credits_pending) => OverflowsCreditsPending,
         }
     }
-    // Every transfer before has passed the same checks, so that these two fit.
+    // These sums cannot overflow: all earlier transfers passed the same checks.
     let debits = debit.debits_pending + debit.debits_posted;
     let credits = credit.credits_pending + credit.credits_posted;
     refuse! { TransferStatus:

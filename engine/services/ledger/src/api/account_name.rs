@@ -1,4 +1,4 @@
-//! Accounts as clients name them.
+//! Account references in client requests.
 
 use super::{read, tables};
 use crate::journal::id_of;
@@ -9,19 +9,19 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{borrow::Cow, collections::BTreeMap, fmt};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The longest name of an account, in letters.
+/// Maximum length of an account name, in characters.
 const MAX_LETTERS: usize = 200;
 
-/// An account as clients name it: its number, or a name such as `assets:bank`.
+/// A reference to an account: its number, or a name such as `assets:bank`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct AccountName(String);
 
 impl AccountName {
-    /// Reads a number or a name.
+    /// Parses a number or a name.
     ///
     /// # Errors
-    /// Tells what a name must be like.
+    /// Returns a message that describes the valid syntax.
     pub fn parse(text: &str) -> Result<AccountName, &'static str> {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         if is_number && text.parse::<u128>().is_err() {
@@ -42,17 +42,17 @@ impl AccountName {
         )
     }
 
-    /// The number, if it is one.
+    /// Returns the account number, or `None` for a name.
     pub fn number(&self) -> Option<u128> {
         self.0.parse().ok()
     }
 
-    /// The name or number as text.
+    /// Returns the name or number as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The id of an account that is opened with this name.
+    /// Returns the id that a new account with this name gets.
     pub(super) fn new_id(&self) -> u128 {
         let hash = || xxh3_128(self.0.as_bytes()).clamp(1, u128::MAX - 1);
         self.number().unwrap_or_else(hash)
@@ -113,7 +113,8 @@ impl JsonSchema for AccountName {
     }
 }
 
-/// The steps of a look-up. A node that has just started, or is behind, does not know all that is there.
+/// The consistency levels that a lookup tries in turn. A local read can miss on a node that has just started or is
+/// lagging.
 const STEPS: [Consistency; 2] = [Consistency::Stale, Consistency::Linearizable];
 
 /// The ids of accounts that a request names.
@@ -124,7 +125,7 @@ pub(super) struct Ids {
 }
 
 impl Ids {
-    /// Looks the names up. Numbers need none of that.
+    /// Resolves names to ids. Numbers need no lookup.
     pub async fn of<'n>(
         asked: &RequestContext<'_>,
         names: impl IntoIterator<Item = &'n AccountName>,
@@ -177,24 +178,24 @@ impl Ids {
         Ok(self)
     }
 
-    /// The ledger of an account that was looked up. `None`: there is no such account.
+    /// Returns the ledger of an account that was looked up, or `None` if it was not found.
     pub fn ledger(&self, account: u128) -> Option<u32> {
         self.ledgers.get(&account).copied()
     }
 
-    /// The account's id. If there is none, it is the one that an account with this name would get.
+    /// Returns the account's id, or for an unknown name the id that a new account would get.
     pub fn get(&self, name: &AccountName) -> u128 {
         let known = self.ids.get(&name.0);
         known.copied().unwrap_or_else(|| name.new_id())
     }
 }
 
-/// Finds the id of one account.
+/// Resolves one account to its id.
 pub(super) async fn id(asked: &RequestContext<'_>, name: &AccountName) -> Result<u128, Problem> {
     Ok(Ids::of(asked, [name]).await?.get(name))
 }
 
-/// Finds the ids of many accounts at once, for another service. An unknown name gets an id that no account has.
+/// Resolves many accounts to ids, for use by other services. An unknown name maps to an unused id.
 pub fn account_ids<'a>(
     asked: &'a RequestContext<'_>,
     names: &'a [AccountName],

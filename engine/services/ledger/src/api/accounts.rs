@@ -1,4 +1,4 @@
-//! Accounts: open, read and list them.
+//! Operations that open, read and list accounts.
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
@@ -26,7 +26,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The most accounts of a page.
+/// Maximum number of accounts per page.
 const PAGE: usize = 1_000;
 
 /// A constraint on an account's balance. The sign of the balance depends on the account type.
@@ -43,7 +43,7 @@ pub enum BalanceRule {
 }
 
 impl BalanceRule {
-    /// The flag of an account that has the rule.
+    /// Returns the account flag that enforces the rule.
     fn flag(self, class: Option<Class>) -> u16 {
         match (self, Class::counts_debits(class)) {
             (BalanceRule::Any, _) => 0,
@@ -54,7 +54,7 @@ impl BalanceRule {
         }
     }
 
-    /// The rule of an account.
+    /// Returns the rule that an account's flags express.
     fn of(account: &Account, class: Option<Class>) -> BalanceRule {
         let rules = [BalanceRule::NoOverdraft, BalanceRule::NoOverpayment];
         let rule = rules.into_iter().find(|rule| account.has(rule.flag(class)));
@@ -155,8 +155,8 @@ fn is_none_32(value: &u32) -> bool {
     *value == 0
 }
 
-/// Writes a balance as is usual for the account's type: debits less credits for an asset or an expense, and credits less debits for
-/// all others.
+/// Formats a balance with the account type's sign convention: debits minus credits for assets and expenses, otherwise
+/// credits minus debits.
 pub(super) fn balance(class: Option<Class>, debits: u128, credits: u128) -> String {
     let (more, less) = match Class::counts_debits(class) {
         true => (debits, credits),
@@ -195,7 +195,7 @@ impl AccountReply {
 }
 
 impl OpenRequest {
-    /// Finds the account's id, and its name if it is to have one.
+    /// Returns the account's id, and the name to assign, if any.
     async fn names(&self, asked: &RequestContext<'_>) -> Result<(u128, Option<&str>), Problem> {
         let name = match (self.id.number(), &self.name) {
             (None, Some(_)) => {
@@ -217,7 +217,7 @@ impl OpenRequest {
     }
 }
 
-/// Refuses a name or a type that an account cannot get.
+/// Rejects a name or a type that cannot be assigned to the account.
 async fn check_name(
     asked: &RequestContext<'_>,
     id: u128,
@@ -310,7 +310,7 @@ async fn open(asked: RequestContext<'_>, request: OpenRequest) -> HandlerResult<
         AccountStatus::Created | AccountStatus::Exists => {}
         rejection => return Err(refused("the account", rejection.name())),
     }
-    // Last, so that an account that is refused stays as it is.
+    // Name the account last, so that a rejected request leaves it unchanged.
     if let Some(name) = name {
         let command = Command::Name {
             id,
@@ -358,7 +358,7 @@ pub(super) async fn account_of(
         .map(|mut one| one.remove(0))
 }
 
-/// Adds the names.
+/// Builds the replies, adding the account names.
 async fn told(
     asked: &RequestContext<'_>,
     consistency: Consistency,
@@ -376,11 +376,11 @@ pub(super) fn unknown(account: &impl fmt::Display) -> Problem {
     Problem::new(P::NotFound, format!("there is no account `{account}`"))
 }
 
-/// An account with the posted sums that it had at a time, that included.
+/// Returns an account with its posted totals as of `at`, inclusive.
 pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) -> Account {
     let last = ledger.get_account_events(&AccountFilter {
         account_id: account.id,
-        // Zero would be no limit.
+        // Zero would mean no bound.
         timestamp_max: at.clamp(1, u64::MAX - 1),
         limit: 1,
         flags: AccountFilter::DEBITS | AccountFilter::CREDITS | AccountFilter::REVERSED,
@@ -439,7 +439,7 @@ pub struct AccountsReply {
     pub next: Option<String>,
 }
 
-/// The time of the last account of a page.
+/// The timestamp of the last account on a page.
 #[derive(Serialize, Deserialize)]
 struct AccountPosition(u64);
 

@@ -1,4 +1,4 @@
-//! Transactions with many postings as they lie in the ledger: linked transfers, whose ids follow from that of the transaction.
+//! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
 use super::{accounts::balance, create, ledger, read, refused, tables};
 use crate::{
@@ -11,32 +11,32 @@ use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Most transfers of a transaction.
+/// Maximum number of transfers per transaction.
 pub(super) const MAX_PARTS: usize = 4_000;
 
-/// The number that the transfers of a transaction have in common, as `user_data_128`.
+/// Returns the transaction number, which all its transfers carry in `user_data_128`.
 pub(super) fn number_of(transaction: &str) -> u128 {
     xxh3_128(format!("transaction {transaction}").as_bytes()).max(1)
 }
 
-/// The id of a transfer by its place in the transaction.
+/// Derives a transfer's id from its index in the transaction.
 fn part_id(transaction: u128, part: u32) -> u128 {
     let bytes = [&transaction.to_le_bytes()[..], &part.to_le_bytes()].concat();
     xxh3_128(&bytes).clamp(1, u128::MAX - 1)
 }
 
-/// The number of the transaction to which a transfer belongs, if it belongs to one.
+/// Returns the number of the transaction that a transfer belongs to, if any.
 pub(super) fn transaction_of(transfer: &Transfer) -> Option<u128> {
     let transaction = transfer.user_data_128;
     let is_part = transaction != 0 && transfer.id == part_id(transaction, transfer.user_data_32);
     is_part.then_some(transaction)
 }
 
-/// Finds the transfers of a transaction, in their order. There are none if it was not booked.
+/// Returns the transfers of a transaction in order, or none if it was not booked.
 pub(super) fn parts<H: History>(ledger: &Ledger<H>, transaction: u128) -> Vec<Event> {
     let mut parts = Vec::new();
     if let Found::Transfer(first) = ledger.history().find(part_id(transaction, 0)) {
-        // They were made together, and so follow each other.
+        // They were created in one batch, so their timestamps are consecutive.
         let times = first.timestamp..=first.timestamp + MAX_PARTS as u64;
         let mut show = |event: &Event| {
             if transaction_of(&event.transfer) == Some(transaction) {
@@ -48,7 +48,7 @@ pub(super) fn parts<H: History>(ledger: &Ledger<H>, transaction: u128) -> Vec<Ev
     parts
 }
 
-/// Returns true if an event changes posted sums: a transfer that is final, or that posts a reservation.
+/// Returns whether an event changes posted totals: a single-phase transfer, or one that posts a reservation.
 pub(super) fn moves(event: &Event) -> bool {
     let transfer = &event.transfer;
     !event.is_expiry() && !transfer.has(Transfer::PENDING | Transfer::VOID_PENDING_TRANSFER)
@@ -62,14 +62,13 @@ pub(super) struct Side {
     pub amount: u128,
 }
 
-/// Adds up the amounts of some sides, as far as 128 bits go.
+/// Sums the amounts, saturating at `u128::MAX`.
 pub(super) fn sum(sides: &[Side]) -> u128 {
     let amounts = sides.iter().map(|side| side.amount);
     amounts.fold(0, u128::saturating_add)
 }
 
-/// Makes transfers that debit and credit the accounts as a transaction says. Returns `None` if debits and credits are not equal in each
-/// ledger.
+/// Builds the transfers for a transaction's debits and credits. Returns `None` unless they balance in every ledger.
 pub(super) fn transfers(
     transaction: u128,
     code: u16,
@@ -77,7 +76,7 @@ pub(super) fn transfers(
     credits: &[Side],
 ) -> Option<Vec<Transfer>> {
     let in_ledger = |sides: &[Side], ledger| -> Vec<Side> {
-        // The first ones are taken from the end.
+        // Reversed, because items are popped from the end.
         let own = sides.iter().rev().filter(|side| side.ledger == ledger);
         own.copied().collect()
     };
@@ -115,13 +114,13 @@ pub(super) fn transfers(
     Some(transfers)
 }
 
-/// The first transfer for which none was made, and its status.
+/// The transfer that caused a chain to fail, and its status.
 pub(super) struct Cause {
     pub transfer: Transfer,
     pub status: TransferStatus,
 }
 
-/// Makes linked transfers: all or none. Returns their results, which are `Exists` if they were made before.
+/// Creates linked transfers atomically. Returns their results, which are `Exists` if they were already created.
 pub(super) async fn create_all(
     asked: &RequestContext<'_>,
     mut transfers: Vec<Transfer>,
@@ -131,7 +130,7 @@ pub(super) async fn create_all(
     }
     let change = Change::Transfers(&transfers);
     let mut results = create(asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
-    // The others only fail with it.
+    // The other transfers fail only because they are linked to the cause.
     let is_cause = |result: &CreateResult<TransferStatus>| {
         !matches!(
             result.status,
@@ -145,7 +144,7 @@ pub(super) async fn create_all(
         transfer: transfers[place],
         status: results[place].status,
     };
-    // Sent again, the first one exists, and so the others fail with it. They were made together with it.
+    // On a retry the first transfer reports `Exists`, which fails the rest of the chain although it exists too.
     if cause.status == TransferStatus::Exists {
         let found = read(asked, Consistency::Stale, move |ledger| {
             let mut transfers = transfers.iter();
@@ -160,7 +159,7 @@ pub(super) async fn create_all(
     Ok(Err(cause))
 }
 
-/// Describes a transaction and makes its transfers. Sent again, it has no second effect. Returns true if it is new.
+/// Records a transaction's description and creates its transfers. Idempotent. Returns whether it is new.
 pub(super) async fn book(
     asked: &RequestContext<'_>,
     description: Description,
@@ -173,7 +172,7 @@ pub(super) async fn book(
         .outcome
         .map_err(|rejection| refused_words(&name, &rejection))?;
     if let Some(day) = closed {
-        // It was described before the period was closed. If it was booked, too, it is only sent again.
+        // The description predates the closing of the period. Accept this only as a retry of a booked transaction.
         let found = read(asked, Consistency::Linearizable, move |ledger| {
             parts(ledger, id)
         });
@@ -188,13 +187,13 @@ pub(super) async fn book(
 /// The error message for a day in a closed period.
 const CLOSED: &str = "the books are closed until";
 
-/// Returns true if a transaction was refused because its day lies in a closed period.
+/// Returns whether a transaction was rejected because its date is in a closed period.
 pub fn is_of_closed_period(problem: &Problem) -> bool {
     let words = problem.detail.rsplit("was refused: ").next();
     problem.kind == P::WrongStatus && words.is_some_and(|words| words.starts_with(CLOSED))
 }
 
-/// Builds the problem for a rejected name or a description.
+/// Builds the problem for a rejected name or description.
 pub(super) fn refused_words(what: &str, rejection: &JournalError) -> Problem {
     let words = match rejection {
         JournalError::Closed(day) => format!("{CLOSED} {}", date(*day)),
@@ -203,7 +202,7 @@ pub(super) fn refused_words(what: &str, rejection: &JournalError) -> Problem {
     Problem::new(P::WrongStatus, format!("`{what}` was refused: {words}"))
 }
 
-/// Builds the problem for a rejected transfer, alone or in a transaction. `name` tells which.
+/// Builds the problem for a rejected transfer or transaction, identified by `name`.
 pub(super) async fn refused_cause(
     asked: &RequestContext<'_>,
     name: &str,
@@ -228,28 +227,28 @@ pub(super) async fn refused_cause(
     refused(name, status.name())
 }
 
-/// The name of an account, or its number.
+/// Returns the name of an account, or else its number.
 pub(super) fn shown(names: &BTreeMap<u128, Named>, account: u128) -> String {
     let named = names.get(&account).map(|named| named.name.clone());
     named.unwrap_or_else(|| account.to_string())
 }
 
-/// Writes a day as a date.
+/// Formats a day number as a date.
 pub(super) fn date(day: u32) -> String {
     let mut date = holdfast_api::time::format(u64::from(day) * DAY);
     date.truncate(10);
     date
 }
 
-/// The names of accounts and the descriptions of transactions in some events.
+/// The account names and transaction descriptions for a set of events.
 pub(super) struct Words {
     pub accounts: BTreeMap<u128, Named>,
     pub transactions: BTreeMap<u128, Description>,
 }
 
 impl Words {
-    /// Reads them. They were written before the events, but reach a node on another way: what was just booked may still lack its
-    /// words there, unless the read is linearizable.
+    /// Reads the metadata. It is written before the events but replicated separately, so unless the read is
+    /// linearizable it may be missing for a just-booked transaction.
     pub async fn of(
         asked: &RequestContext<'_>,
         consistency: Consistency,
@@ -270,17 +269,17 @@ impl Words {
         .await
     }
 
-    /// The name of an account, if it has one.
+    /// Returns the name of an account, if it has one.
     pub fn name(&self, account: u128) -> Option<String> {
         self.accounts.get(&account).map(|named| named.name.clone())
     }
 
-    /// The description of the transaction to which a transfer belongs.
+    /// Returns the description of the transaction that a transfer belongs to.
     pub fn transaction(&self, transfer: &Transfer) -> Option<&Description> {
         self.transactions.get(&transaction_of(transfer)?)
     }
 
-    /// The balance of one of an event's accounts right after it.
+    /// Returns the balance of one of an event's accounts right after the event.
     pub fn balance(&self, event: &Event, account: u128) -> String {
         let sums = event.balances_of(account);
         let class = self.accounts.get(&account).and_then(|named| named.class);

@@ -1,4 +1,4 @@
-//! The transfers of all accounts in their order, for systems that follow the ledger.
+//! The change feed: the transfers of all accounts in order, for downstream systems.
 
 use super::{
     OF_READS, READS,
@@ -51,7 +51,7 @@ pub struct ChangeReply {
     pub transfer: TransferReply,
 }
 
-/// The time of the last change of a page.
+/// The timestamp of the last change on a page.
 #[derive(Serialize, Deserialize)]
 struct ChangePosition(u64);
 

@@ -1,4 +1,4 @@
-//! The books as text for hledger and beancount.
+//! Plain-text export for hledger and beancount.
 
 use super::{
     booking::{date, shown},
@@ -30,7 +30,7 @@ pub enum ExportFormat {
 
 /// An account in the file.
 struct Exported {
-    /// Its name there.
+    /// Its name in the exported file.
     name: String,
     class: Option<Class>,
     account: Account,
@@ -41,12 +41,12 @@ pub(super) struct Export {
     format: ExportFormat,
     /// The time of the last transfer in the file.
     pub until: u64,
-    /// The accounts by their name or number in the books.
+    /// The accounts, keyed by their name or number in the ledger.
     accounts: BTreeMap<String, Exported>,
 }
 
 impl Export {
-    /// Reads the accounts. `at` is the time of the last transfer, if it was chosen before.
+    /// Loads the accounts. `at` is the timestamp of the last transfer, if an earlier page has fixed it.
     pub async fn begin(
         asked: &RequestContext<'_>,
         format: ExportFormat,
@@ -84,7 +84,7 @@ impl Export {
         })
     }
 
-    /// Writes the currencies and the accounts.
+    /// Formats the currency and account declarations.
     pub fn head(&self) -> String {
         let mut text = String::new();
         let mut line = |words: String| {
@@ -101,7 +101,7 @@ impl Export {
                 line("decimal-mark .".to_owned());
                 for ledger in ledgers {
                     let amount = self.amount(ledger, 0, false);
-                    // A format needs a decimal mark.
+                    // hledger requires a decimal mark in a commodity format.
                     let mark = if amount.contains('.') { "" } else { "." };
                     let (digits, unit) = amount.split_once(' ').expect("an amount has a unit");
                     line(format!("commodity {digits}{mark} {unit}"));
@@ -129,16 +129,16 @@ impl Export {
         text
     }
 
-    /// Writes a transaction.
+    /// Formats a transaction.
     pub fn transaction(&self, told: &TransactionReply) -> String {
         let mut text = String::new();
         let (day, id) = (&told.date, &told.id);
         let described = told.description.replace(char::is_control, " ");
         let written = match self.format {
             ExportFormat::Hledger => {
-                // These end a code and a description.
+                // `)` would end the code, and `;` the description.
                 let (id, described) = (id.replace(')', "]"), described.replace(';', ","));
-                // `not:tag:period-end` leaves the ends of periods out of a report.
+                // The query `not:tag:period-end` excludes closing entries from a report.
                 let end = if told.ends_period {
                     "  ; period-end:"
                 } else {
@@ -182,7 +182,7 @@ impl Export {
         text
     }
 
-    /// Writes what the accounts must have after the last transaction, which has the date `latest`.
+    /// Formats the balance assertions that follow the last transaction, whose date is `latest`.
     pub async fn balances(
         &self,
         asked: &RequestContext<'_>,
@@ -201,7 +201,7 @@ impl Export {
         let mut balances: BTreeMap<(&str, u32), (u128, u128)> = BTreeMap::new();
         for Exported { name, account, .. } in self.accounts.values() {
             let account = sums.get(&account.id).unwrap_or(account);
-            // For beancount, an account has what is in those below it, too.
+            // In beancount, an account's balance includes its subaccounts.
             let above = name.match_indices(':').map(|(end, _)| &name[..end]);
             let above = above.filter(|_| self.format == ExportFormat::Beancount);
             for name in above.chain([&name[..]]) {
@@ -218,7 +218,7 @@ impl Export {
                     let nothing = self.amount(account.ledger, 0, false);
                     writeln!(text, "    {name}  {nothing} = {amount}")
                 }
-                // There it is the balance at the beginning of a day.
+                // Beancount checks a balance at the start of the day.
                 ExportFormat::Beancount => {
                     writeln!(text, "{} balance {name} {amount}", date(latest + 1))
                 }
@@ -228,7 +228,7 @@ impl Export {
         Ok(text)
     }
 
-    /// The currency whose ISO number the ledger has, or a unit of its own.
+    /// Returns the currency whose ISO numeric code equals `ledger`, or a synthetic unit.
     fn unit(&self, ledger: u32) -> String {
         match (currency(ledger), self.format) {
             (Some(currency), _) => currency.code().to_owned(),
@@ -256,7 +256,7 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Makes a name of an account that beancount takes. It begins with one of five words, and its parts with a capital or a digit.
+/// Converts an account name to beancount syntax: one of five roots, then segments that start with a capital or a digit.
 fn for_beancount(name: &str, class: Option<Class>) -> String {
     let root = match class {
         Some(Class::Asset) => "Assets",
@@ -267,7 +267,7 @@ fn for_beancount(name: &str, class: Option<Class>) -> String {
         None => "Equity:Accounts",
     };
     let mut parts: Vec<&str> = name.split(':').filter(|part| !part.is_empty()).collect();
-    // There must be something behind the first word.
+    // Keep at least one segment after the root.
     if parts.len() > 1 && class.is_some() && Class::of_name(parts[0]) == class {
         parts.remove(0);
     }

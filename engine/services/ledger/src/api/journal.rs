@@ -1,4 +1,4 @@
-//! The journal: everything that was booked, page by page, also as a file for plain-text accounting.
+//! The journal: all booked transactions, paginated or exported for plain-text accounting.
 
 use super::{
     OF_READS, READS,
@@ -17,9 +17,9 @@ use holdfast_ledger::{Event, History, MAX_TIMESTAMP, Transfer};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most transactions of a page.
+/// Maximum number of transactions per page.
 const PAGE: usize = 1_000;
-/// The number of events that are read for a page: more than a transaction can have.
+/// The number of events read per page. Exceeds the size of the largest transaction.
 const READ: usize = 2 * MAX_PARTS;
 
 list_request! {
@@ -46,7 +46,7 @@ pub struct JournalReply {
     pub next: Option<String>,
 }
 
-/// The time from which the next page is read.
+/// The timestamp at which the next page starts.
 #[derive(Serialize, Deserialize)]
 struct JournalPosition(u64);
 
@@ -54,8 +54,8 @@ impl Position for JournalPosition {
     const LIST: u8 = 15;
 }
 
-/// Reads up to `limit` transactions that were booked from one time until another, that included. Returns them and the time from
-/// which the next ones are read, if there can be some.
+/// Reads up to `limit` transactions booked between `from` and `until`, inclusive. Also returns the start of the next
+/// page, if there may be one.
 pub(super) async fn page(
     asked: &RequestContext<'_>,
     (from, until): (u64, u64),
@@ -79,8 +79,8 @@ pub(super) async fn page(
     Ok((transactions.collect(), next))
 }
 
-/// Puts the events of each transaction together, and leaves out what moves nothing. Returns the time from which the next ones are
-/// read, if not all fit or more events can follow.
+/// Groups events by transaction, skipping those that post nothing. Also returns the start of the next page, if there
+/// may be one.
 fn group(events: &[Event], limit: usize) -> (Vec<Vec<Event>>, Option<u64>) {
     let mut groups: Vec<Vec<Event>> = Vec::new();
     for event in events {
@@ -101,7 +101,7 @@ fn group(events: &[Event], limit: usize) -> (Vec<Vec<Event>>, Option<u64>) {
     if events.len() < READ {
         return (groups, None);
     }
-    // The last transaction may go on behind the events that were read.
+    // The last transaction may continue beyond the events that were read.
     let is_open = groups.last().is_some_and(|group| is_linked(group));
     let cut = match is_open {
         true => groups.pop().map(|group| group[0].timestamp),
@@ -111,7 +111,7 @@ fn group(events: &[Event], limit: usize) -> (Vec<Vec<Event>>, Option<u64>) {
     (groups, Some(cut.unwrap_or(last + 1)))
 }
 
-/// Returns true if the last transfer is linked to one that comes after it.
+/// Returns whether the last transfer is linked to a following one.
 fn is_linked(group: &[Event]) -> bool {
     group
         .last()
@@ -195,7 +195,7 @@ struct ExportPosition {
     from: u64,
     /// The time of the last transfer in the file.
     until: u64,
-    /// The latest date so far, as a day counted from 1970-01-01.
+    /// The latest date so far, in days since 1970-01-01.
     latest: u32,
 }
 

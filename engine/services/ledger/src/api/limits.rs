@@ -1,4 +1,4 @@
-//! A floor and a ceiling for the balance of an account.
+//! Minimum and maximum account balances.
 
 use super::{
     AccountName, OF_CHANGES, Signed, WRITES, account_name,
@@ -18,7 +18,7 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The data version that brought limits of single accounts.
+/// The data version that introduced per-account limits.
 const SINCE: u32 = 4;
 
 /// The new balance limits of an account.
@@ -35,7 +35,7 @@ pub struct LimitRequest {
     pub ceiling: Option<Signed>,
 }
 
-/// Turns a floor and a ceiling round if the balance of the type is debits less credits. Done twice, it changes nothing.
+/// Swaps and negates the floor and ceiling if the type's balance is debits minus credits. It is its own inverse.
 fn turned(class: Option<Class>, floor: Option<i128>, ceiling: Option<i128>) -> [Option<i128>; 2] {
     match Class::counts_debits(class) {
         true => [ceiling, floor].map(|limit| limit.map(|limit| -limit)),
@@ -43,7 +43,7 @@ fn turned(class: Option<Class>, floor: Option<i128>, ceiling: Option<i128>) -> [
     }
 }
 
-/// The floor and the ceiling of an account, as its type has them.
+/// Returns an account's floor and ceiling in the sign convention of its type.
 pub(super) fn told(
     class: Option<Class>,
     limits: &BalanceLimits,

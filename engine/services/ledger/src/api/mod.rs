@@ -1,4 +1,4 @@
-//! The operations for clients: accounts, transfers and transactions, statements, and reports.
+//! The client API: accounts, transfers, transactions, statements and reports.
 
 mod account_name;
 mod accounts;
@@ -100,7 +100,7 @@ const OF_CHANGES: &[&[P]] = &[&[
     P::Internal,
 ]];
 
-/// The ledger and the code of records that name none.
+/// Returns the default ledger. `first_code` returns the default code.
 fn first_ledger() -> u32 {
     1
 }
@@ -109,7 +109,7 @@ fn first_code() -> u16 {
     1
 }
 
-/// The part of the node that keeps the ledger.
+/// Returns this node's ledger handle.
 fn ledger<'a>(asked: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem> {
     let ledger = asked.parts.get::<LedgerHandle>().ok_or_else(|| {
         let detail = "the ledger is disabled on this node: set `ledger.enabled = true`";
@@ -121,7 +121,7 @@ fn ledger<'a>(asked: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Problem
     }
 }
 
-/// Reads the ledger with its whole history.
+/// Runs a read on the ledger, with access to its full history.
 async fn read<T: Send + 'static>(
     asked: &RequestContext<'_>,
     consistency: Consistency,
@@ -133,7 +133,7 @@ async fn read<T: Send + 'static>(
     found.map_err(|error| Problem::new(P::Internal, error.to_string()))
 }
 
-/// Reads the names and descriptions.
+/// Runs a read on the tables of names and descriptions.
 async fn tables<T: Send + 'static>(
     asked: &RequestContext<'_>,
     consistency: Consistency,
@@ -142,7 +142,7 @@ async fn tables<T: Send + 'static>(
     asked.backend.read_tables(consistency, read).await
 }
 
-/// Replicates a change. Returns the ledger's answer.
+/// Replicates a change and returns the ledger's response.
 async fn propose(asked: &RequestContext<'_>, change: Change<'_>) -> Result<Bytes, Problem> {
     asked.backend.begin_proposal()?;
     let ledger = ledger(asked)?;
@@ -162,7 +162,7 @@ async fn create<T>(
         .ok_or_else(|| Problem::new(P::Internal, "the ledger gives another answer than expected"))
 }
 
-/// The problem for a record that was not created. `what` is the record.
+/// Returns the problem for a record that was not created. `what` names the record.
 fn refused(what: &str, status: &str) -> Problem {
     let kind = match status {
         _ if status.ends_with("not_found") => P::NotFound,
@@ -179,7 +179,7 @@ fn refused(what: &str, status: &str) -> Problem {
             "`expires_after` is allowed only for the kind `pending`"
         }
         "exists_with_different_timeout" => "its id has been used with another `expires_after`",
-        // The flags hold the kind, and the chain of an order that is made as a whole.
+        // The flags encode the kind, and the linking of an atomic batch.
         "exists_with_different_flags" => {
             "its id has been used with another kind or rule, or in an order of several transfers"
         }
@@ -194,7 +194,7 @@ fn refused(what: &str, status: &str) -> Problem {
     Problem::new(kind, format!("{what} was refused: {words} ({status})"))
 }
 
-/// Reads a time of a request, if it has one: as RFC 3339 has it, or a date.
+/// Parses an optional time parameter: an RFC 3339 timestamp or a date.
 fn moment(name: &str, text: Option<&str>) -> Result<Option<u64>, Problem> {
     let read = |text: &str| {
         let time = time::parse_rfc3339(text);
@@ -210,7 +210,7 @@ fn moment(name: &str, text: Option<&str>) -> Result<Option<u64>, Problem> {
     text.map(read).transpose()
 }
 
-/// Reads a date of a request, if it has one, as a day counted from 1970-01-01.
+/// Parses an optional date parameter into days since 1970-01-01.
 fn day(name: &str, text: Option<&str>) -> Result<Option<u32>, Problem> {
     let read = |text: &str| {
         let time = time::parse_rfc3339(&format!("{text}T00:00:00Z"));

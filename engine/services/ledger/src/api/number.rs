@@ -1,10 +1,11 @@
-//! Numbers of 128 bits in JSON. Many programs read numbers there as floats, which have 53 bits, so they are told as text.
+//! 128-bit integers in JSON. They are serialized as strings, because many parsers read JSON numbers as floats with 53
+//! bits of precision.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{borrow::Cow, fmt};
 
-/// A whole number of up to 128 bits: text of digits, also read as a JSON number.
+/// An unsigned 128-bit integer, serialized as a decimal string. Also accepts a JSON number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Number(pub u128);
 
@@ -56,11 +57,11 @@ impl<'de> Deserialize<'de> for Number {
     }
 }
 
-/// A whole number with a sign: text of digits, also read as a JSON number.
+/// A signed integer, serialized as a decimal string. Also accepts a JSON number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Signed(pub i128);
 
-/// The most digits of a number with a sign: all such numbers fit into 128 bits.
+/// Maximum number of digits in a signed integer. All such values fit in 128 bits.
 const MAX_DIGITS: usize = 38;
 
 impl Serialize for Signed {

@@ -1,4 +1,4 @@
-//! Reports for bookkeepers: trial balance, balance sheet and income statement, and the end of a period.
+//! Accounting reports (trial balance, balance sheet and income statement) and period closing.
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
@@ -26,14 +26,14 @@ use std::{
     fmt::Write as _,
 };
 
-/// Most transactions with a date of their own that a report at a date looks through.
+/// Maximum number of explicitly dated transactions that a report scans.
 const MAX_MOVED: usize = 100_000;
-/// The number of transactions that are looked up in one go.
+/// The number of transactions looked up per read.
 const AT_ONCE: usize = 100;
-/// Most transactions that are tried for the end of one period.
+/// Maximum number of attempts to book a period's closing entry.
 const MAX_ENDINGS: u32 = 100;
 
-/// An account in a report: its debits and credits until the date of the report.
+/// An account in a report, with its debits and credits up to the report date.
 #[derive(Clone, Debug)]
 struct Line {
     id: u128,
@@ -49,8 +49,8 @@ struct Books {
     closed_until: Option<u32>,
 }
 
-/// Reads the accounts of a ledger as they were at the end of a day, by the dates of the transactions. Transactions that end a period
-/// count only if `with_endings` is true.
+/// Reads a ledger's accounts as of the end of a day, by accounting date. Includes closing entries only if
+/// `with_endings` is true.
 async fn books(
     asked: &RequestContext<'_>,
     ledger: Option<u32>,
@@ -99,10 +99,10 @@ async fn books(
     })
 }
 
-/// The debits and credits that are to be added to an account's sums, and those that are to be taken off.
+/// Per-account adjustments: the debits and credits to add, and those to subtract.
 type Moves = BTreeMap<u128, [[u128; 2]; 2]>;
 
-/// Sums up the transactions whose date lies on the other side of the report's end than their time.
+/// Sums the transactions whose accounting date and booking time are on opposite sides of the report's cutoff.
 async fn moves(
     asked: &RequestContext<'_>,
     sums: &Sums,
@@ -182,7 +182,7 @@ pub struct TrialBalanceLine {
     pub credit: Number,
 }
 
-/// Writes rows as a table with a heading. The first column is text, the others are amounts.
+/// Formats rows as a table with a header. The first column is text, the others are amounts.
 fn table<const N: usize>(rows: &[[String; N]]) -> String {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
     let widths: Vec<usize> = (0..N).map(|column| width(column).unwrap_or(0)).collect();
@@ -345,7 +345,7 @@ impl Section {
     }
 }
 
-/// Sums up debits and credits.
+/// Returns the total debits and credits.
 fn totals<'l>(lines: impl Iterator<Item = &'l Line>) -> (u128, u128) {
     lines.fold((0, 0), |(debits, credits), line| {
         (
@@ -433,7 +433,7 @@ async fn income(asked: RequestContext<'_>, request: IncomeRequest) -> HandlerRes
         return Err(Problem::bad_request("`from` must not be after `until`"));
     }
     let Books { mut lines, .. } = books(&asked, request.ledger, until, false).await?;
-    // Nothing is booked before the first day.
+    // Nothing can be booked before day 0.
     if let Some(before) = from.and_then(|from| from.checked_sub(1)) {
         let before = books(&asked, request.ledger, Some(before), false)
             .await?
@@ -517,10 +517,11 @@ async fn close(asked: RequestContext<'_>, request: CloseRequest) -> HandlerResul
         return Err(refused_words(&request.date, &JournalError::NotOver));
     }
     let closed = tables(&asked, Consistency::Linearizable, closed_until).await?;
-    // The end of a later period has taken the income of this one, too.
+    // The closing entry of a later period already covers this period's income.
     let taker = taker.filter(|_| closed.is_none_or(|closed| closed <= last));
     let mut transaction = None;
-    // First, so that a rejection leaves the books open, and again for what was booked meanwhile.
+    // Book the closing entry first, so that a rejection leaves the books open, and again afterwards for concurrent
+    // bookings.
     if let Some(taker) = taker {
         transaction = end_period(&asked, last, taker.id, taker.ledger).await?;
     }
@@ -539,8 +540,8 @@ async fn close(asked: RequestContext<'_>, request: CloseRequest) -> HandlerResul
     }))
 }
 
-/// Moves the balances of income and expenses to an account of equity. Returns the id of the last transaction that did so, if there was
-/// anything to move.
+/// Books a closing entry that moves income and expense balances to an equity account. Returns the id of the last such
+/// entry, if there was anything to move.
 async fn end_period(
     asked: &RequestContext<'_>,
     last: u32,
@@ -570,9 +571,9 @@ async fn end_period(
         let transfers = transfers.expect("the account of equity makes both sides equal");
         match booking::book(asked, description, transfers).await? {
             Ok(true) => return Ok(Some(name)),
-            // Somebody else has booked it meanwhile, or it was reversed since.
+            // A concurrent request booked it, or it has since been reversed.
             Ok(false) => known = Some(name),
-            // It was refused before, or booked for what was there then.
+            // This id was rejected earlier, or was booked with different balances.
             Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
             Err(cause) if cause.status.name().starts_with("exists") => {}
             Err(cause) => return Err(refused_cause(asked, &name, &cause).await),
@@ -585,7 +586,7 @@ async fn end_period(
     Err(Problem::new(P::WrongStatus, why))
 }
 
-/// The debits and credits that empty the accounts of income and expenses. `taker` gets the difference.
+/// Returns the debits and credits that zero the income and expense accounts. `taker` receives the difference.
 fn ending(lines: &[Line], taker: u128, ledger: u32) -> [Vec<Side>; 2] {
     let side = |account, amount| Side {
         account,

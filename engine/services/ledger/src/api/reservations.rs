@@ -1,4 +1,4 @@
-//! Reservations that are open: amounts that were reserved, and neither posted nor voided.
+//! Open reservations: pending transfers that are neither posted nor voided.
 
 use super::{
     OF_READS, READS,
@@ -16,7 +16,7 @@ use holdfast_api::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most reservations of a page.
+/// Maximum number of reservations per page.
 const PAGE: usize = 1_000;
 
 /// A page of open reservations.

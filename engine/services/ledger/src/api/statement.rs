@@ -102,7 +102,7 @@ impl StatementEntry {
     }
 }
 
-/// The time of the last transfer of a page.
+/// The timestamp of the last transfer on a page.
 #[derive(Serialize, Deserialize)]
 struct EntryPosition(u64);
 

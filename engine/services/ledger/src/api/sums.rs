@@ -1,28 +1,28 @@
-//! All accounts with their sums, now or as they were.
+//! The current or historical totals of all accounts.
 
 use super::{accounts::as_of, read};
 use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_ledger::{Account, QueryFilter};
 
-/// Most accounts in a report.
+/// Maximum number of accounts in a report.
 const MAX_ACCOUNTS: usize = 100_000;
-/// The number of accounts whose past is looked up in one go.
+/// The number of accounts whose history is looked up per read.
 const AT_ONCE: usize = 256;
 
-/// Accounts with the sums that they had at a time.
+/// Accounts with their totals as of a given time.
 pub(super) struct Sums {
     /// The accounts, in the order in which they were opened.
     pub accounts: Vec<Account>,
-    /// The time of the last transfer that can be in the sums.
+    /// The timestamp of the last transfer that the totals can include.
     pub at: u64,
-    /// True if there are later transfers.
+    /// Whether there are later transfers.
     pub is_past: bool,
 }
 
-/// Reads all accounts of a ledger, or of all if it is 0, with their posted sums at a time.
+/// Reads the accounts of `ledger` (0 for all ledgers), with their posted totals as of `at`.
 ///
 /// # Errors
-/// If there are too many accounts.
+/// Fails if there are too many accounts.
 pub(super) async fn sums(
     asked: &RequestContext<'_>,
     ledger: u32,
@@ -63,7 +63,7 @@ pub(super) async fn sums(
             is_past: false,
         });
     };
-    // A few at a time: meanwhile nobody else can use the ledger.
+    // Read in chunks, because each read blocks all other use of the ledger.
     for some in accounts.chunks_mut(AT_ONCE) {
         let present = some.to_vec();
         let past = read(asked, Consistency::Stale, move |books| {

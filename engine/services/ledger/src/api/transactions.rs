@@ -1,4 +1,4 @@
-//! Transactions: many postings with a description, booked as a whole. Book, read and reverse them.
+//! Operations that book, read and reverse transactions: atomic groups of postings with a description.
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
@@ -30,11 +30,11 @@ use std::{
     fmt::Write as _,
 };
 
-/// The longest id of a transaction, and the longest name of a note, in bytes.
+/// Maximum length of a transaction id or a note key, in bytes.
 const MAX_ID: usize = 200;
-/// The most bytes of a description and its notes.
+/// Maximum combined size of a description and its notes, in bytes.
 const MAX_WORDS: usize = 16 << 10;
-/// Most reversals that are tried for a transaction.
+/// Maximum number of attempts to reverse a transaction.
 const MAX_REVERSALS: u32 = 100;
 
 /// A transaction to book.
@@ -102,7 +102,7 @@ impl BookRequest {
         Err(Problem::bad_request(fault))
     }
 
-    /// Looks the accounts up. Returns the debits and the credits.
+    /// Resolves the accounts, and returns the debits and the credits.
     async fn sides(&self, asked: &RequestContext<'_>) -> Result<[Vec<Side>; 2], Problem> {
         let mut names = Vec::new();
         for (side, amounts) in [("debit", &self.debit), ("credit", &self.credit)] {
@@ -132,7 +132,7 @@ impl BookRequest {
         let (mut seen, mut sides) = (BTreeSet::new(), Vec::new());
         for (name, amount) in &names {
             let id = ids.get(name);
-            // Refused before anything is written, so that the same id can be used once the account is open.
+            // Reject before writing anything, so that the id can be reused once the account is open.
             let ledger = ids.ledger(id).ok_or_else(|| unknown(name))?;
             if !seen.insert(id) {
                 let why = format!("account `{name}` is listed twice");
@@ -148,7 +148,7 @@ impl BookRequest {
         Ok([sides, credits])
     }
 
-    /// Explains that its accounts lie in several ledgers, and names one account of each.
+    /// Builds the error message for a transaction that spans ledgers, naming one account in each.
     fn across_ledgers<'a>(&self, sides: impl Iterator<Item = &'a Side>) -> String {
         let (mut seen, names) = (BTreeSet::new(), self.debit.keys().chain(self.credit.keys()));
         let firsts = names
@@ -206,7 +206,7 @@ pub struct PostingReply {
 }
 
 impl TransactionReply {
-    /// Describes the events of one transaction.
+    /// Builds the reply from the events of one transaction.
     pub(super) fn of(events: &[Event], words: &Words) -> TransactionReply {
         let first = events.first().expect("a transaction has transfers");
         let debits = postings(events, words, |event| event.transfer.debit_account_id);
@@ -227,7 +227,7 @@ impl TransactionReply {
         }
     }
 
-    /// Writes it for people, as journals are written.
+    /// Formats the transaction as a human-readable journal entry.
     pub(super) fn text(&self) -> String {
         let head = format!("{} ({}) {}", self.date, self.id, self.description);
         let mut text = format!("{}\n", head.trim_end());
@@ -255,7 +255,7 @@ impl TransactionReply {
     }
 }
 
-/// Sums up the events that have the same account on one side, in the order of the accounts' first events.
+/// Sums the events by account on one side, in order of each account's first event.
 fn postings(
     events: &[Event],
     words: &Words,
@@ -284,7 +284,7 @@ fn postings(
     })
 }
 
-/// Returns true for ids that the ledger gives: those of reversals and of ends of periods.
+/// Returns whether `id` is reserved for reversals and closing entries.
 fn is_own(id: &str) -> bool {
     let mut parts = id.rsplit('/').peekable();
     parts.next_if(|last| last.parse::<u32>().is_ok());
@@ -292,7 +292,7 @@ fn is_own(id: &str) -> bool {
     is_last && parts.next().is_some()
 }
 
-/// Finds the events of a transaction by its id, or of a transfer that belongs to none.
+/// Returns the events of the transaction or standalone transfer with this id.
 fn find<H: History>(ledger: &Ledger<H>, id: &str) -> Vec<Event> {
     let parts = parts(ledger, number_of(id));
     if !parts.is_empty() {
@@ -303,7 +303,7 @@ fn find<H: History>(ledger: &Ledger<H>, id: &str) -> Vec<Event> {
     transfer.filter(is_alone).into_iter().collect()
 }
 
-/// The id of a transaction that reverses another.
+/// Returns the id for an attempt to reverse a transaction.
 fn reversal(id: &str, attempt: u32) -> String {
     match attempt {
         1 => format!("{id}/reversal"),
@@ -451,7 +451,7 @@ async fn reverse(
         return known.await.map(|(reply, _)| reply.into());
     }
     let today = (asked.backend.host.unix_time().as_nanos() / DAY) as u32;
-    // The end of a period is taken back on its own day. Others are not reversed before their day.
+    // A closing entry is reversed on its own date. Other transactions are never reversed before their date.
     let day = day("date", Some(&original.date))?;
     let day = day.filter(|day| original.ends_period || *day > today);
     let sides = |account: fn(&Transfer) -> u128| -> Vec<Side> {
@@ -486,7 +486,7 @@ async fn reverse(
                 let booked = transaction(&asked, &id, Consistency::Stale);
                 return booked.await.map(|(reply, _)| reply.into());
             }
-            // This attempt was refused earlier, and can never succeed.
+            // This attempt was rejected earlier, and can never succeed.
             Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
             Err(cause) => {
                 return Err(refused_cause(&asked, &format!("`{id}`"), &cause).await);

@@ -1,4 +1,4 @@
-//! Transfers: make and read them, one or many at once.
+//! Operations that create and read transfers, singly or in batches.
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, WRITES,
@@ -19,7 +19,7 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most entries of a page.
+/// Maximum number of entries per page.
 pub(super) const PAGE: usize = 1_000;
 
 /// The kind of a transfer.
@@ -73,7 +73,7 @@ pub struct WriteRequest {
 }
 
 impl WriteRequest {
-    /// Looks up the accounts that some requests name, and the ledgers that they leave out.
+    /// Resolves the accounts named in `requests`, and any ledgers that they omit.
     async fn ids(asked: &RequestContext<'_>, requests: &[WriteRequest]) -> Result<Ids, Problem> {
         let accounts = requests.iter();
         let accounts = accounts.flat_map(|one| [&one.debit_account_id, &one.credit_account_id]);
@@ -94,7 +94,7 @@ impl WriteRequest {
         let amount = self.amount.map(|amount| amount.0).or(all);
         let missing =
             |name: &str| Problem::bad_request(format!("transfer {} is missing `{name}`", self.id));
-        // What ends a reservation takes the rest from it.
+        // A post or void inherits its other fields from the reservation.
         let ends = matches!(self.kind, TransferKind::Post | TransferKind::Void);
         let needed = match ends {
             true => &[("pending_id", self.pending_id.is_zero())][..],
@@ -203,7 +203,7 @@ impl From<Option<Outcome>> for ReservationState {
     }
 }
 
-/// Finds a transfer with the balances after it.
+/// Returns a transfer with the resulting balances.
 pub(super) fn event_of<H: History>(ledger: &Ledger<H>, id: u128) -> Option<Event> {
     let Found::Transfer(transfer) = ledger.history().find(id) else {
         return None;
@@ -224,7 +224,7 @@ pub(super) fn kind(transfer: &Transfer) -> TransferKind {
 }
 
 impl TransferReply {
-    /// The names or numbers of the debited and the credited account.
+    /// Returns the names or numbers of the debit and credit accounts.
     pub(super) fn accounts(&self) -> [String; 2] {
         let named =
             |name: &Option<String>, id: Number| name.clone().unwrap_or_else(|| id.to_string());

@@ -1,4 +1,4 @@
-//! Several indexes become one, a little at a time, so that no request waits for all of it.
+//! Incremental merging of indexes, so that no request waits for a whole merge.
 
 use super::{
     pairs::Pair,
@@ -9,22 +9,22 @@ use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_segments::{Segments, SegmentsError};
 
-/// The number of indexes that become one.
+/// The number of indexes per merge.
 pub(super) const JOINED: usize = 8;
 
-/// Indexes that are becoming one.
+/// A merge in progress.
 #[derive(Debug)]
 pub(super) struct Merge {
-    /// The place of the first record that they cover.
+    /// The position of the first record that the inputs cover.
     pub base: u64,
     inputs: Vec<Input>,
     builder: Builder,
 }
 
-/// The pairs of an index that are still to come.
+/// The remaining pairs of one input index.
 #[derive(Debug, Default)]
 struct Input {
-    /// Added to each place.
+    /// The offset added to each position.
     shift: u32,
     /// The next block to read.
     block: usize,
@@ -53,7 +53,7 @@ impl Input {
 }
 
 impl Merge {
-    /// Begins to join the indexes.
+    /// Starts merging `runs`.
     pub fn begin(
         disk: &mut dyn Disk,
         segments: &mut Segments,
@@ -81,7 +81,7 @@ impl Merge {
         })
     }
 
-    /// Copies some pairs. `runs` are those that it began with. Returns true once all pairs are copied.
+    /// Copies up to `pairs` pairs. `runs` must be the merge's original inputs. Returns true once all pairs are copied.
     pub fn go_on(
         &mut self,
         disk: &mut dyn Disk,
@@ -101,7 +101,7 @@ impl Merge {
         Ok(false)
     }
 
-    /// Returns the index that takes their place.
+    /// Returns the merged index that replaces the inputs.
     pub fn finish(
         self,
         disk: &mut dyn Disk,
@@ -110,7 +110,7 @@ impl Merge {
         self.builder.finish(disk, segments)
     }
 
-    /// Gives up.
+    /// Aborts the merge.
     pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
         self.builder.abandon(disk, segments);
     }

@@ -1,6 +1,6 @@
-//! A history that outgrows memory. Its newest part is in memory, all others are on the disk, with indexes.
+//! A history larger than memory. The newest part is in memory; older parts are on disk, with indexes.
 //!
-//! The parts never change. Indexes are merged as they become many, so that an id or an account is looked for in few of them.
+//! Parts are immutable. Indexes are merged as they accumulate, so that a lookup by id or account searches only a few.
 
 mod merge;
 mod pairs;
@@ -27,25 +27,25 @@ use std::{
 };
 pub use whole::Whole;
 
-/// The number of pairs that each merge copies for a new record. No record has as many, so that a merge ends before the next one of its
-/// size is due.
+/// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
+/// next one of its size is due.
 const MERGED_FOR_EACH: usize = 16;
-/// Bytes that are read of a state at once.
+/// The size of each read of the state, in bytes.
 const READ_BYTES: usize = 256 << 10;
 
-/// The part of a ledger's history that is on the disk, and the state beside it.
+/// The on-disk part of a ledger's history, and the state stored with it.
 #[derive(Debug)]
 pub(crate) struct Archive {
     segments: Segments,
     parts: Vec<Part>,
-    /// The indexes, each over the parts after those of the one before.
+    /// The indexes, which cover consecutive ranges of parts.
     runs: Vec<Run>,
     merges: Vec<Merge>,
     last_page: RefCell<LastPage>,
     mutant: Option<Mutant>,
 }
 
-/// The owner's note of a version. Its segments are the state, all parts and all indexes.
+/// The archive's metadata in a version, whose segments are the state, then all parts, then all indexes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Note {
     applied: Index,
@@ -54,7 +54,7 @@ struct Note {
 }
 
 impl Archive {
-    /// Opens an archive as it was committed last. `read` reads the state that was committed with it, if there is one.
+    /// Opens the last committed version of an archive. `read` decodes the state committed with it, if any.
     pub fn open<T>(
         disk: &mut dyn Disk,
         options: Options,
@@ -74,7 +74,7 @@ impl Archive {
         Ok((archive, state))
     }
 
-    /// Opens everything that the current version names.
+    /// Opens all segments of the current version.
     fn load<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -117,7 +117,7 @@ impl Archive {
         read.map(Some).map_err(|why| damaged(why).into())
     }
 
-    /// Writes a part of the history, and the index over it.
+    /// Writes a part of the history, and its index.
     pub fn add(&mut self, disk: &mut dyn Disk, history: &Memory) -> Result<(), SegmentsError> {
         let base = self
             .parts
@@ -160,7 +160,7 @@ impl Archive {
         self.begin_merges(disk)
     }
 
-    /// Begins to merge indexes of the same size as soon as there are enough of them.
+    /// Starts a merge wherever there are enough indexes of the same size.
     fn begin_merges(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
         let mut first = 0;
         while let Some(runs) = self.runs.get(first..first + JOINED) {
@@ -179,7 +179,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Goes on with the merges, in proportion to the number of new records.
+    /// Advances the merges in proportion to the number of new records.
     pub fn merge(&mut self, disk: &mut dyn Disk, records: usize) -> Result<(), SegmentsError> {
         let mut number = 0;
         while let Some(merge) = self.merges.get_mut(number) {
@@ -200,7 +200,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Makes everything durable, with the state that `write` writes.
+    /// Durably commits the archive, together with the state produced by `write`.
     pub fn commit(
         &mut self,
         disk: &mut dyn Disk,
@@ -234,7 +234,7 @@ impl Archive {
         &mut self.segments
     }
 
-    /// Gives up everything for what is in the file, which another replica held, and returns the state in it.
+    /// Replaces the archive with another replica's snapshot file, and returns the state in it.
     pub fn replace<T>(
         &mut self,
         disk: &mut dyn Disk,
@@ -277,13 +277,13 @@ impl Write for Sink<'_> {
     }
 }
 
-/// Reads a segment from the beginning to the end.
+/// A sequential reader for a segment.
 struct Source<'a> {
     disk: &'a mut dyn Disk,
     reader: &'a SegmentReader,
     at: u64,
     piece: io::Cursor<Vec<u8>>,
-    /// The error of the disk, which a parser would take for wrong content.
+    /// The disk error, kept separately because a parser would report it as invalid content.
     failed: Option<SegmentsError>,
 }
 

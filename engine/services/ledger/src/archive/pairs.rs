@@ -1,26 +1,26 @@
-//! Sorted pairs in blocks that can be read alone.
+//! Sorted pairs, stored in independently readable blocks.
 
 use holdfast_varint as varint;
 
-/// The key of a record, and the record's place. Both are positive or 0, and the key has at most 62 bits.
+/// A record's key and position. Both are non-negative, and the key has at most 62 bits.
 pub(super) type Pair = (u64, u32);
 
-/// Bytes of a block.
+/// The size of a block, in bytes.
 pub(super) const BLOCK: usize = 4 << 10;
-/// The most bytes that a pair takes.
+/// Maximum encoded size of a pair, in bytes.
 const MOST: usize = 15;
 
-/// Packs pairs, which come in ascending order, into blocks.
+/// Packs ascending pairs into blocks.
 #[derive(Debug, Default)]
 pub(super) struct Packer {
     block: Vec<u8>,
     last: Pair,
-    /// The first pair of each block. A block leaves it out.
+    /// The first pair of each block, which is not stored in the block itself.
     pub firsts: Vec<Pair>,
 }
 
 impl Packer {
-    /// Adds a pair. Returns the block before it if that is full.
+    /// Adds a pair. Returns the previous block if it is full.
     pub fn add(&mut self, pair: Pair) -> Option<Vec<u8>> {
         let is_first = self.firsts.is_empty();
         if is_first || self.block.len() + MOST > BLOCK {
@@ -39,7 +39,7 @@ impl Packer {
         None
     }
 
-    /// Ends a block. No pair begins with 0, so that zeros can fill it.
+    /// Finishes a block, padding it with zeros. No encoded pair starts with 0.
     fn cut(&mut self) -> Vec<u8> {
         self.block.resize(BLOCK, 0);
         std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK))
@@ -51,7 +51,7 @@ impl Packer {
     }
 }
 
-/// Unpacks a block whose first pair is known.
+/// Unpacks a block, given its first pair.
 pub(super) fn unpack(block: &[u8], first: Pair) -> Vec<Pair> {
     let mut pairs = Vec::with_capacity(block.len() / 4);
     pairs.push(first);

@@ -1,4 +1,4 @@
-//! A part of the history on the disk: its transfers, the reservations that ran out, and ids that were burnt.
+//! An on-disk part of the history: its transfers, expiries and burnt ids.
 
 use holdfast_host::Disk;
 use holdfast_ledger::{Memory, Packed};
@@ -8,22 +8,22 @@ use std::ops::Range;
 
 /// The number of events in a page.
 const PAGE: usize = 128;
-/// Bytes of a page in the list of all pages.
+/// The size of an entry in the page directory, in bytes.
 const ENTRY: usize = 12;
-/// Bytes of an id.
+/// The size of an id, in bytes.
 const ID: usize = 16;
 
-/// The facts of a part that are kept with it.
+/// The persisted metadata of a part.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct PartInfo {
-    /// The place of its first record among all.
+    /// The global position of its first record.
     pub base: u64,
     transfers: u32,
     expiries: u32,
     burnt: u32,
-    /// Bytes of all events.
+    /// The total size of its events, in bytes.
     bytes: u32,
-    /// The times of the last transfer and of the last expiry, 0 without one.
+    /// The timestamps of the last transfer and the last expiry, or 0 if there is none.
     last: [u64; 2],
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Part {
 #[derive(Clone, Copy, Debug)]
 struct Page {
     start: u32,
-    /// The time of its first event.
+    /// The timestamp of its first event.
     time: u64,
 }
 
@@ -48,7 +48,7 @@ pub(super) enum Record<'a> {
     Burnt(u128),
 }
 
-/// The page that was read last.
+/// A cache of the most recently read page.
 #[derive(Debug, Default)]
 pub(super) struct LastPage {
     /// The part's base, and the number of the page.
@@ -56,7 +56,7 @@ pub(super) struct LastPage {
     bytes: Vec<u8>,
 }
 
-/// The two kinds of events. Each is in order of time.
+/// The two kinds of events. Each is stored in timestamp order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Events {
     Transfers,
@@ -110,7 +110,7 @@ impl Part {
         })
     }
 
-    /// Opens a part that was written before.
+    /// Opens an existing part.
     pub fn open(
         disk: &mut dyn Disk,
         segments: &Segments,
@@ -137,7 +137,7 @@ impl Part {
         })
     }
 
-    /// The number of records.
+    /// Returns the number of records.
     pub fn len(&self) -> u64 {
         let PartInfo {
             transfers,
@@ -148,7 +148,7 @@ impl Part {
         u64::from(transfers) + u64::from(expiries) + u64::from(burnt)
     }
 
-    /// The numbers of all events of a kind.
+    /// Returns the range of record numbers for one kind of event.
     pub fn numbers(&self, events: Events) -> Range<u32> {
         let transfers = self.info.transfers;
         match events {
@@ -157,12 +157,12 @@ impl Part {
         }
     }
 
-    /// The time of the last event of a kind, 0 without one.
+    /// Returns the timestamp of the last event of a kind, or 0 if there is none.
     pub fn last(&self, events: Events) -> u64 {
         self.info.last[events as usize]
     }
 
-    /// Finds the pages of a kind, and the number of the first event in them.
+    /// Returns the pages for one kind of event, and the number of their first event.
     fn pages(&self, events: Events) -> (Range<usize>, u32) {
         let of_transfers = (self.info.transfers as usize).div_ceil(PAGE);
         match events {
@@ -199,7 +199,7 @@ impl Part {
         Ok(Record::Event(event.ok_or_else(|| self.cut_short())?))
     }
 
-    /// Finds the number of the first event of a kind that is not before a time.
+    /// Returns the number of the first event of a kind at or after `time`.
     pub fn since(
         &self,
         disk: &mut dyn Disk,

@@ -1,4 +1,4 @@
-//! Questions to the part of the history that is on the disk.
+//! Queries on the on-disk part of the history.
 
 use super::{
     Archive,
@@ -12,7 +12,7 @@ use holdfast_planted::planted;
 use holdfast_segments::{Segments, SegmentsError};
 use std::ops::{ControlFlow, Range, RangeInclusive};
 
-/// The records that have a value. They can have it in one of several fields.
+/// The records that have a value in any of several fields.
 struct List(Vec<Cursor>);
 
 impl List {
@@ -36,7 +36,7 @@ impl List {
     }
 }
 
-/// The lists that a transfer must be in to match a query.
+/// Returns the lists that a transfer must be in to match a query.
 fn lists(query: &Query) -> Vec<List> {
     let fields = query.keys.iter().enumerate();
     let fields = fields.filter(|(_, value)| **value != 0);
@@ -56,7 +56,7 @@ fn lists(query: &Query) -> Vec<List> {
 }
 
 impl Archive {
-    /// Reads a record, and gives it to `read`.
+    /// Reads a record and passes it to `read`.
     fn record<T>(
         &self,
         disk: &mut dyn Disk,
@@ -70,7 +70,8 @@ impl Archive {
         Ok(read(part.read(disk, &self.segments, last, number)?))
     }
 
-    /// Shows the records that have a key, until `show` has found the one that it looks for. Others can have the same key.
+    /// Passes each record with `key` to `show` until it returns a value. Keys can collide, so `show` must check the
+    /// record.
     fn look<T>(
         &self,
         disk: &mut dyn Disk,
@@ -91,7 +92,7 @@ impl Archive {
         Ok(None)
     }
 
-    /// Looks for an id.
+    /// Looks up a transfer id.
     pub fn find(
         &self,
         disk: &mut dyn Disk,
@@ -117,7 +118,7 @@ impl Archive {
         Ok(Found::Nothing)
     }
 
-    /// The end of a reservation.
+    /// Returns how a reservation ended.
     pub fn outcome(
         &self,
         disk: &mut dyn Disk,
@@ -146,7 +147,7 @@ impl Archive {
         Ok(None)
     }
 
-    /// Shows the transfers that a query asks for, and returns their number.
+    /// Calls `show` for each transfer that matches a query, and returns their count.
     pub fn transfers(
         &self,
         disk: &mut dyn Disk,
@@ -206,10 +207,10 @@ impl Archive {
         Ok(shown)
     }
 
-    /// The place of the first transfer that is not before a time.
+    /// Returns the position of the first transfer at or after `time`.
     fn place_of(&self, disk: &mut dyn Disk, time: u64) -> Result<u64, SegmentsError> {
         let kind = Events::Transfers;
-        // Those without a transfer have the time 0, and are passed over like older ones.
+        // Parts without transfers have timestamp 0, and are skipped like older parts.
         let part = self.parts.iter().find(|part| part.last(kind) >= time);
         let Some(part) = part else {
             return Ok(self
@@ -222,7 +223,7 @@ impl Archive {
         Ok(part.info.base + u64::from(number))
     }
 
-    /// The first events of a kind between two times, in order.
+    /// Returns the first `limit` events of a kind in `times`, in order.
     pub(super) fn events(
         &self,
         disk: &mut dyn Disk,
@@ -252,7 +253,7 @@ impl Archive {
     }
 }
 
-/// Finds the places that are in several lists, one after the other.
+/// An iterator over the intersection of several position lists.
 struct Next {
     places: Range<u32>,
     order: Order,
@@ -296,7 +297,7 @@ impl Next {
         Ok(None)
     }
 
-    /// Goes on behind a place.
+    /// Advances past `place`.
     fn pass(&mut self, place: u32) {
         match self.order {
             Order::OldestFirst => self.places.start = place + 1,

@@ -1,4 +1,4 @@
-//! An index over records that follow each other: for each value that can be asked for, the places of the records that have it.
+//! An index over a contiguous range of records. Maps each queryable value to the positions of the records that have it.
 
 use super::pairs::{self, BLOCK, Packer, Pair};
 use fastbloom::BloomFilter;
@@ -9,21 +9,21 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Bits of the filter for each id: fewer than one in a hundred ids pass that are not there.
+/// Bloom filter bits per id, for a false positive rate below 1%.
 const FILTER_BITS: usize = 12;
 const FILTER_HASHES: u32 = 6;
-/// Bits of a value's hash in a key.
+/// The number of hash bits in a key.
 const HASH_BITS: u32 = 44;
-/// Bytes of a pair in the list of all blocks.
+/// The size of a pair in the block directory, in bytes.
 const FIRST: usize = 12;
 /// The number of blocks that are read at once.
 pub(super) const READ_AT_ONCE: usize = 32;
 
-/// The fields by which records are found. A key begins with its kind.
+/// The indexed fields. The kind forms the high bits of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub(super) enum Kind {
-    /// The id of a transfer, or one that was burnt.
+    /// A transfer id or a burnt id.
     Id,
     /// The reservation that a transfer or an expiry has ended.
     Ended,
@@ -35,7 +35,7 @@ pub(super) enum Kind {
     Field,
 }
 
-/// Makes a key of a value. Different values can have the same one.
+/// Builds the index key for a value. Different values can collide.
 pub(super) fn key(kind: Kind, field: usize, value: u128) -> u64 {
     let hash = match kind {
         Kind::Debit | Kind::Credit => value as u64,
@@ -44,15 +44,15 @@ pub(super) fn key(kind: Kind, field: usize, value: u128) -> u64 {
     (kind as u64 + field as u64) << HASH_BITS | hash
 }
 
-/// Spreads the bits of an id's key over the 64 bits that a filter expects.
+/// Shifts the hash bits of an id's key to the top of the 64-bit hash that the Bloom filter expects.
 fn spread(key: u64) -> u64 {
     key << (u64::BITS - HASH_BITS)
 }
 
-/// The facts of an index that are kept with it.
+/// The persisted metadata of an index.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct RunInfo {
-    /// The place of the first record among all.
+    /// The global position of its first record.
     pub base: u64,
     /// The number of parts of the history that it covers.
     pub parts: u32,
@@ -72,7 +72,7 @@ pub(super) struct Run {
     ids: BloomFilter,
 }
 
-/// The block in which a key was found last.
+/// A search cursor for one key. Caches the most recently read block.
 pub(super) struct Cursor {
     key: u64,
     block: Option<(usize, Vec<Pair>)>,
@@ -83,14 +83,14 @@ impl Cursor {
         Cursor { key, block: None }
     }
 
-    /// Forgets the block, before another index is searched.
+    /// Clears the cached block. Must be called before searching another index.
     pub fn forget(&mut self) {
         self.block = None;
     }
 }
 
 impl Run {
-    /// Opens an index that was written before.
+    /// Opens an existing index.
     pub fn open(
         disk: &mut dyn Disk,
         segments: &Segments,
@@ -117,7 +117,7 @@ impl Run {
         };
         let is_id = |(key, _): &Pair| key >> HASH_BITS == Kind::Id as u64;
         let mut from = 0;
-        // Those of ids come first.
+        // Id keys sort first.
         while run.firsts.get(from).is_some_and(is_id) {
             for pair in run
                 .pairs(disk, segments, from)?
@@ -131,13 +131,13 @@ impl Run {
         Ok(run)
     }
 
-    /// Returns false if no record has this id.
+    /// Returns false if the id is definitely absent.
     pub fn may_have(&self, id: u128, key: u64) -> bool {
         let known = self.info.smallest_id..=self.info.largest_id;
         known.contains(&id) && self.ids.contains_hash(spread(key))
     }
 
-    /// Reads the pairs of some blocks from `block` on.
+    /// Reads the pairs of several blocks, starting at `block`.
     pub fn pairs(
         &self,
         disk: &mut dyn Disk,
@@ -156,7 +156,7 @@ impl Run {
             .collect())
     }
 
-    /// Finds the next place of a key in some order, `from` included.
+    /// Returns the next position of a key in the given order, starting at `from`, inclusive.
     pub fn seek(
         &self,
         disk: &mut dyn Disk,
@@ -168,7 +168,7 @@ impl Run {
         let wanted = (cursor.key, from);
         let after = self.firsts.partition_point(|first| *first <= wanted);
         if after == 0 {
-            // All pairs are behind it.
+            // All pairs sort after the target.
             let first = self.firsts.first().filter(|_| order == Order::OldestFirst);
             return Ok(first
                 .filter(|first| first.0 == cursor.key)
@@ -215,7 +215,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    /// Begins an index over `parts` parts from the record `base` on, with so many ids, all in a range.
+    /// Starts an index over `parts` parts from record `base`, with `ids` ids, all within `range`.
     pub fn begin(
         disk: &mut dyn Disk,
         segments: &mut Segments,
@@ -238,7 +238,7 @@ impl Builder {
         })
     }
 
-    /// Begins an index that takes the place of several.
+    /// Starts an index that replaces `runs`.
     pub fn joining(
         disk: &mut dyn Disk,
         segments: &mut Segments,
@@ -264,7 +264,7 @@ impl Builder {
         Ok(())
     }
 
-    /// Ends the index.
+    /// Finishes the index.
     pub fn finish(
         mut self,
         disk: &mut dyn Disk,
@@ -293,13 +293,13 @@ impl Builder {
         })
     }
 
-    /// Gives up.
+    /// Discards the unfinished index.
     pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
         segments.abandon(disk, self.writer);
     }
 }
 
-/// Collects what is needed to find an event. Returns the id of its transfer.
+/// Appends an event's index entries to `pairs`, and returns its transfer id.
 pub(super) fn keys_of(event: Packed<'_>, place: u32, pairs: &mut Vec<Pair>) -> u128 {
     let event = event.unpack(|_| 0);
     let transfer = &event.transfer;

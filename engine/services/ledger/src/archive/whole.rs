@@ -4,12 +4,12 @@ use holdfast_ledger::{Event, Found, History, Memory, Order, Outcome, Query, Tran
 use holdfast_segments::SegmentsError;
 use std::{cell::RefCell, ops::RangeInclusive};
 
-/// The whole history of a ledger: its newest part in memory, and the others on the disk.
+/// The full history of a ledger: the newest part in memory and the rest on disk.
 pub struct Whole<'a> {
     recent: Memory,
     archive: &'a Archive,
     disk: RefCell<&'a mut dyn Disk>,
-    /// The first error. Nothing that was answered since counts.
+    /// The first error. All later results are invalid.
     failed: RefCell<Option<SegmentsError>>,
 }
 
@@ -23,7 +23,7 @@ impl<'a> Whole<'a> {
         }
     }
 
-    /// Returns the part that is in memory, and the reason why the answers do not count, if there is one.
+    /// Returns the in-memory part, and the error that invalidated the results, if any.
     pub(crate) fn end(self) -> (Memory, Option<SegmentsError>) {
         (self.recent, self.failed.into_inner())
     }
@@ -61,7 +61,7 @@ impl History for Whole<'_> {
         match self.recent.find(id) {
             Found::Nothing => {
                 let found = self.ask(|disk, archive| archive.find(disk, id, &self.recent));
-                // After an error no id is good for a new transfer, so that nothing more changes.
+                // After an error every id is reported as burnt, so that no more transfers are created.
                 found.unwrap_or(Found::Burnt)
             }
             found => found,
@@ -118,7 +118,7 @@ impl History for Whole<'_> {
 
     fn events(&self, times: RangeInclusive<u64>, limit: usize, show: &mut dyn FnMut(&Event)) {
         let mut found = Vec::new();
-        // An imported transfer can be older than an expiry before it. So the first of each kind are needed.
+        // An imported transfer can be older than a preceding expiry, so read the first `limit` events of each kind.
         for kind in [Events::Transfers, Events::Expiries] {
             let old =
                 self.ask(|disk, archive| archive.events(disk, kind, &times, limit, &self.recent));

@@ -21,7 +21,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// All of them, in the order of their numbers in the tables.
+    /// All types, in the order of their codes in the tables.
     pub(crate) const ALL: [Class; 5] = [
         Class::Asset,
         Class::Liability,
@@ -30,12 +30,12 @@ impl Class {
         Class::Expense,
     ];
 
-    /// Returns true if the balance of an account of this type is debits less credits.
+    /// Returns whether the balance of this account type is debits minus credits.
     pub(crate) fn counts_debits(class: Option<Class>) -> bool {
         matches!(class, Some(Class::Asset | Class::Expense))
     }
 
-    /// Guesses the type from the first part of a name, such as `assets:bank`.
+    /// Infers the type from the first segment of a name, such as `assets:bank`.
     pub(crate) fn of_name(name: &str) -> Option<Class> {
         let first = name.split(':').next().unwrap_or_default();
         match &*first.to_lowercase() {
@@ -49,7 +49,7 @@ impl Class {
     }
 }
 
-/// A change of the words in the books.
+/// A command that changes the ledger's metadata.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Names an account.
@@ -61,51 +61,51 @@ pub enum Command {
         /// Its type.
         class: Option<Class>,
     },
-    /// Describes a transaction, before its transfers are made.
+    /// Records a transaction's description, before its transfers are created.
     Describe(Description),
-    /// Closes all periods up to a day: no other transaction can have a date in them.
+    /// Closes all periods through a day, so that no new transaction can be dated in them.
     Close {
-        /// The day, counted from 1970-01-01.
+        /// The last closed day, in days since 1970-01-01.
         day: u32,
     },
 }
 
-/// The words of a transaction.
+/// The metadata of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
-    /// The number that its transfers have in common.
+    /// The transaction number, shared by its transfers.
     pub id: u128,
-    /// The id that the client gave it.
+    /// The client-assigned id.
     pub name: String,
-    /// Its day in the books, counted from 1970-01-01. `None`: the day on which it is booked.
+    /// The accounting date in days since 1970-01-01, or `None` for the date of booking.
     pub day: Option<u32>,
-    /// A text that says what happened.
+    /// The description text.
     pub text: String,
-    /// Further notes by their names.
+    /// Key-value metadata.
     pub notes: BTreeMap<String, String>,
-    /// True if it empties the accounts of income and expenses at the end of a period.
+    /// Whether this is a closing entry, which zeroes the income and expense accounts.
     pub ends_period: bool,
 }
 
-/// The reason why a [`Command`] was refused.
+/// The reason that a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum JournalError {
     /// Another account has the name.
     #[error("the name is already used by account {0}")]
     NameTaken(u128),
-    /// The account has another name.
+    /// The account already has a different name.
     #[error("the account is already named `{0}`")]
     OtherName(String),
-    /// The account has another type.
+    /// The account already has a different type.
     #[error("the account already has the type `{}`", format!("{:?}", .0).to_lowercase())]
     OtherType(Class),
-    /// There is a transaction with this id, and it is another one.
+    /// A different transaction with this id already exists.
     #[error("its id has been used with another `{0}`")]
     OtherTransaction(String),
-    /// The period is closed. The number is its last day.
+    /// The period is closed. Holds the last closed day.
     #[error("the books are closed")]
     Closed(u32),
-    /// A period can be closed when its last day is over.
+    /// The last day of the period has not ended yet.
     #[error("the day has not ended yet")]
     NotOver,
 }

@@ -1,4 +1,5 @@
-//! The words of the books, as tables: names of accounts, and the dates and descriptions of transactions. The amounts are in the ledger.
+//! The ledger's metadata tables: account names, and transaction dates and descriptions. The amounts are in the ledger
+//! itself.
 
 mod command;
 mod service;

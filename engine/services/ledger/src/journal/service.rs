@@ -2,7 +2,7 @@ use super::{Class, Command, Description, JournalError};
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use std::collections::BTreeMap;
 
-/// Nanoseconds of a day.
+/// Nanoseconds per day.
 pub(crate) const DAY: u64 = 86_400_000_000_000;
 
 /// The tables of names and descriptions.
@@ -10,7 +10,8 @@ pub struct Journal;
 
 impl Service for Journal {
     type Command = Command;
-    /// The last closed day: after a period was closed, and for a transaction in a closed period that was described before.
+    /// The last closed day. Returned by a close, and for a previously described transaction whose date is in a closed
+    /// period.
     type Outcome = Option<u32>;
     type Refusal = JournalError;
 
@@ -46,15 +47,15 @@ fn key(id: u128) -> [u8; 16] {
 /// The effect of naming an account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Naming {
-    /// It has the name and the type already.
+    /// The account already has this name and type.
     Nothing,
-    /// It gets a type.
+    /// Sets the type.
     Type,
-    /// It gets a name, and a type if there is one.
+    /// Sets the name, and the type if one is given.
     Name,
 }
 
-/// Tells what naming an account would do.
+/// Returns the effect that naming an account would have.
 pub(crate) fn naming(
     reader: Reader<'_>,
     id: u128,
@@ -168,7 +169,7 @@ pub(crate) struct Named {
 }
 
 impl Named {
-    /// Reads the columns `name` and `class`, the first of them at `place`.
+    /// Reads the columns `name` and `class`, starting at column index `place`.
     fn read(row: &Row<'_>, place: usize) -> Result<Named, SqlError> {
         let class: Option<u8> = row.get(place + 1)?;
         Ok(Named {
@@ -178,13 +179,13 @@ impl Named {
     }
 }
 
-/// Finds the account that has a name.
+/// Returns the id of the account with this name.
 pub(crate) fn id_of(reader: Reader<'_>, name: &str) -> Result<Option<u128>, SqlError> {
     let sql = "SELECT id FROM ledger_accounts WHERE name = ?1";
     reader.first(sql, [name], |row| Ok(u128::from_be_bytes(row.get(0)?)))
 }
 
-/// Reads the names of some accounts. Those without a name are left out.
+/// Reads the names of the given accounts. Unnamed accounts are skipped.
 pub(crate) fn names(
     reader: Reader<'_>,
     ids: impl IntoIterator<Item = u128>,
@@ -199,14 +200,14 @@ pub(crate) fn names(
     Ok(known)
 }
 
-/// Reads the names of all accounts, and no more than `limit`.
+/// Reads up to `limit` account names.
 pub(crate) fn chart(reader: Reader<'_>, limit: usize) -> Result<BTreeMap<u128, Named>, SqlError> {
     let sql = "SELECT id, name, class FROM ledger_accounts LIMIT ?1";
     let read = |row: &Row<'_>| Ok((u128::from_be_bytes(row.get(0)?), Named::read(row, 1)?));
     Ok(reader.all(sql, [limit as i64], read)?.into_iter().collect())
 }
 
-/// Reads the descriptions of some transactions. Those without one are left out.
+/// Reads the descriptions of the given transactions. Those without one are skipped.
 pub(crate) fn described(
     reader: Reader<'_>,
     ids: impl IntoIterator<Item = u128>,
@@ -233,7 +234,7 @@ pub(crate) fn described(
     Ok(known)
 }
 
-/// A transaction that may have another day in the books than that on which it was booked.
+/// A transaction whose accounting date may differ from its booking date.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moved {
     pub id: u128,
@@ -241,15 +242,15 @@ pub(crate) struct Moved {
     pub ends_period: bool,
 }
 
-/// Finds transactions whose day and whose time may lie on different sides of the end of `day`, and all that end a period. Returns no
-/// more than `limit`.
+/// Returns up to `limit` transactions: closing entries, and those whose accounting date and booking time may be on
+/// opposite sides of the end of `day`.
 pub(crate) fn moved(
     reader: Reader<'_>,
     day: Option<u32>,
     limit: usize,
 ) -> Result<Vec<Moved>, SqlError> {
     let end = day.map(|day| (i64::from(day) + 1) * DAY as i64);
-    // A day more on each side: the clock of the ledger's leader may differ from that of the tables' leader.
+    // Allow a day of margin on each side for clock skew between the ledger's leader and the tables' leader.
     let around = |days: i64| end.map(|end| end + days * DAY as i64);
     reader.all(
         "SELECT id, day, ends_period FROM ledger_transactions
@@ -267,7 +268,7 @@ pub(crate) fn moved(
     )
 }
 
-/// The last day of the last closed period, if there is one.
+/// Returns the last day of the most recently closed period, if any.
 pub(crate) fn closed_until(reader: Reader<'_>) -> Result<Option<u32>, SqlError> {
     reader.first("SELECT day FROM ledger_closed", [], |row| row.get(0))
 }

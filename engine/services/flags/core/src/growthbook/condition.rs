@@ -8,7 +8,7 @@ use crate::{
 use serde_json::{Map, Value};
 use std::{borrow::Cow, cell::Cell};
 
-/// Lists of values that conditions refer to, and doubts about these conditions.
+/// The saved groups that conditions refer to, and warnings about those conditions.
 pub(super) struct Groups {
     groups: Map<String, Value>,
     warnings: Vec<String>,
@@ -22,7 +22,7 @@ impl Groups {
         }
     }
 
-    /// The doubts since the last call.
+    /// Returns the warnings recorded since the last call.
     pub fn take_warnings(&mut self) -> Vec<String> {
         std::mem::take(&mut self.warnings)
     }
@@ -32,7 +32,7 @@ impl Groups {
             .push(format!("a condition never matches: {reason}"));
     }
 
-    /// The values of a group. Groups that are not there have none.
+    /// Returns the values of a group. An unknown group is empty.
     fn values(&mut self, id: &Value) -> Option<Vec<Value>> {
         let id = id.as_str()?;
         let found = self.groups.get(id).map(|group| {
@@ -52,7 +52,7 @@ impl Groups {
     }
 }
 
-/// Attributes of a user, and the steps that are left.
+/// A user's attributes and the remaining step budget.
 #[derive(Clone, Copy)]
 pub(super) struct Scope<'c> {
     pub attributes: &'c Value,
@@ -60,14 +60,14 @@ pub(super) struct Scope<'c> {
 }
 
 impl<'c> Scope<'c> {
-    /// Returns false if there are not so many steps left.
+    /// Deducts `steps` from the budget. Returns false if it is exhausted.
     pub fn spend(self, steps: usize) -> bool {
         let steps = u32::try_from(steps).unwrap_or(u32::MAX);
         self.steps.set(self.steps.get().saturating_sub(steps));
         self.steps.get() > 0
     }
 
-    /// The attribute at a path with dots. The user's id is also known as the targeting key.
+    /// Returns the attribute at a dotted path. `id` falls back to `targetingKey`.
     pub fn get(self, path: &str) -> &'c Value {
         let member = |value: &'c Value, name: &str| match value {
             Value::Array(items) => items.get(name.parse::<usize>().ok()?),
@@ -84,7 +84,7 @@ impl<'c> Scope<'c> {
     }
 }
 
-/// A condition for the attributes of a user.
+/// A condition on a user's attributes.
 #[derive(Debug)]
 pub(super) enum Condition {
     All(Vec<Condition>),
@@ -94,12 +94,12 @@ pub(super) enum Condition {
     Never,
 }
 
-/// A condition for one value.
+/// A condition on one value.
 #[derive(Debug)]
 pub(super) enum Test {
     All(Vec<Test>),
     Not(Box<Test>),
-    /// An equal value, or a text that looks like it.
+    /// Loose equality: an equal value, or a string that converts to it.
     Like(Value, Case),
     Same(Value),
     Order(Range, Value),
@@ -110,7 +110,7 @@ pub(super) enum Test {
     Size(Box<Test>),
     Element(Box<Test>),
     Member(Box<Condition>),
-    /// Each of these holds for some item.
+    /// Each test matches at least one item.
     Each(Vec<Test>),
     Regex(Pattern),
     Type(Box<str>),
@@ -172,7 +172,7 @@ impl Condition {
         }
     }
 
-    /// Returns true if the condition holds.
+    /// Returns whether the condition matches.
     pub fn holds(&self, scope: Scope<'_>) -> bool {
         scope.spend(1)
             && match self {
@@ -350,7 +350,7 @@ fn is_equal(one: &Value, other: &Value, case: Case) -> bool {
     }
 }
 
-/// Compares a value with one that stands in a condition without an operator.
+/// Compares a value with a literal that appears in a condition without an operator.
 fn is_like(value: &Value, wanted: &Value, case: Case) -> bool {
     match wanted {
         Value::Bool(wanted) => !value.is_null() && Val::from(value).is_true() == *wanted,
@@ -373,8 +373,8 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
-/// Writes a version so that texts are in the order of versions: numbers have spaces before them, and a version without a
-/// pre-release has a `~`, which is behind all letters.
+/// Formats a version so that string order equals version order: numbers are left-padded with spaces, and a version
+/// without a pre-release gets a `~`, which sorts after all letters.
 fn padded(version: &Value) -> String {
     let text = match version {
         Value::String(text) if !text.is_empty() => text.clone(),

@@ -18,7 +18,7 @@ pub(super) struct FeatureFile {
     default_value: Value,
     #[serde(default)]
     rules: Option<Vec<RuleFile>>,
-    /// GrowthBook's files have only features that are on. Ours say so where one is switched off.
+    /// An extension that marks disabled features. GrowthBook's own files contain only enabled ones.
     #[serde(default = "is_on")]
     pub enabled: bool,
 }
@@ -36,7 +36,7 @@ struct RuleFile {
     parent_conditions: Option<Vec<ParentFile>>,
     #[serde(default)]
     filters: Option<Vec<Filter>>,
-    /// Null is a value, too.
+    /// An explicit null is distinct from an absent member.
     #[serde(default, deserialize_with = "present")]
     force: Option<Value>,
     coverage: Option<f64>,
@@ -72,7 +72,7 @@ struct Meta {
     passthrough: bool,
 }
 
-/// Users whose place under a seed is in one of some ranges.
+/// Matches users whose hash under `seed` is in one of `ranges`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Filter {
@@ -84,10 +84,10 @@ struct Filter {
     hash_version: Option<u64>,
 }
 
-/// A feature of GrowthBook.
+/// A GrowthBook feature.
 #[derive(Debug)]
 pub(crate) struct Feature {
-    /// `None`: the caller's default.
+    /// The default value, or `None` to use the caller's default.
     default: Option<Variant>,
     rules: Vec<Rule>,
 }
@@ -101,16 +101,16 @@ struct Rule {
     then: Then,
 }
 
-/// Another feature that must have some value.
+/// A prerequisite: another feature whose value must match a condition.
 #[derive(Debug)]
 struct Parent {
     feature: Box<str>,
     condition: Condition,
-    /// Without that value there are no further rules, and no default.
+    /// Whether a mismatch ends evaluation, skipping later rules and the default.
     is_gate: bool,
 }
 
-/// The attribute and the seed that place a user.
+/// The attribute and the seed used to bucket a user.
 #[derive(Debug)]
 struct Unit {
     attribute: Box<str>,
@@ -122,11 +122,11 @@ struct Unit {
 enum Then {
     Force(Option<Variant>, Share),
     Draw(Draw),
-    /// The rule says nothing.
+    /// The rule has no effect.
     Pass,
 }
 
-/// A part of all users.
+/// The fraction of users that a rule covers.
 #[derive(Clone, Copy, Debug)]
 enum Share {
     All,
@@ -134,21 +134,21 @@ enum Share {
     Range([f64; 2]),
 }
 
-/// Variants, and the range of places of each.
+/// An experiment: variants and the hash range of each.
 #[derive(Debug)]
 struct Draw {
     namespace: Option<(String, f64, f64)>,
     ranges: Vec<[f64; 2]>,
     variants: Vec<Option<Variant>>,
-    /// Users of these variants go on to the next rule.
+    /// For each variant, whether its users fall through to the next rule.
     passing: Vec<bool>,
 }
 
 /// The value of a feature for a user.
 enum Found<'a> {
-    /// The feature needs itself.
+    /// The feature has a circular dependency.
     Circle,
-    /// Null, for which callers have their own default.
+    /// Null: callers use their own default.
     Nothing,
     Variant(&'a Variant, Reason),
 }
@@ -176,7 +176,7 @@ fn is_in(place: f64, [start, end]: [f64; 2]) -> bool {
 }
 
 impl Feature {
-    /// Reads a feature. Doubts about its conditions are left in `groups`.
+    /// Compiles a feature. Warnings about its conditions are recorded in `groups`.
     pub(super) fn new(key: &str, file: FeatureFile, groups: &mut Groups) -> Feature {
         let rules = file.rules.unwrap_or_default().into_iter();
         Feature {
@@ -185,12 +185,12 @@ impl Feature {
         }
     }
 
-    /// The name of its default value.
+    /// Returns the name of the default value.
     pub fn default_name(&self) -> Option<Box<str>> {
         self.default.as_ref().map(|variant| variant.name.clone())
     }
 
-    /// All values that it may have, each with its own text as its name.
+    /// Returns all possible values, each named by its string form.
     pub fn variants(&self) -> Box<[(Box<str>, Value)]> {
         let of_rules = self.rules.iter().flat_map(|rule| match &rule.then {
             Then::Force(variant, _) => std::slice::from_ref(variant),
@@ -204,7 +204,7 @@ impl Feature {
         all.into_iter().collect()
     }
 
-    /// Says what the feature is in a context.
+    /// Evaluates the feature for a context.
     pub fn evaluate<'a>(&'a self, set: &'a FlagSet, flag: &'a Flag, context: &Value) -> Answer<'a> {
         let steps = Cell::new(MAX_STEPS);
         let scope = Scope {
@@ -219,7 +219,7 @@ impl Feature {
         }
     }
 
-    /// `above` has the names of the features that need this one, and its own.
+    /// Evaluates the rules. `above` is the dependency path, ending with this feature.
     fn find<'a>(
         &'a self,
         set: &'a FlagSet,
@@ -330,7 +330,7 @@ impl Rule {
         }
     }
 
-    /// The value that the rule gives a user. `None`: it says nothing for this one.
+    /// Returns the rule's value for a user, or `None` if the rule does not apply.
     fn choose(&self, scope: Scope<'_>) -> Option<&Option<Variant>> {
         let is_let_in = self.filters.iter().all(|filter| filter.lets_in(scope));
         if !is_let_in || !self.condition.holds(scope) {
@@ -365,7 +365,7 @@ impl Rule {
     }
 }
 
-/// The text of an attribute that places a user.
+/// Returns the string to hash for a bucketing attribute.
 fn hashed<'c>(scope: Scope<'c>, attribute: &str) -> Option<Cow<'c, str>> {
     let value = Val::from(scope.get(attribute));
     let is_usable = value.is_true() && !matches!(value, Val::Json(_));
@@ -387,7 +387,7 @@ impl Filter {
     }
 }
 
-/// The ranges of places of variations with these weights. Weights that do not make one together count as equal ones.
+/// Returns the hash range of each variation. Weights that do not sum to 1 are replaced by equal weights.
 fn ranges(count: usize, coverage: f64, weights: Option<&[f64]>) -> Vec<[f64; 2]> {
     let equal = vec![1.0 / count as f64; count];
     let sum = |weights: &[f64]| weights.iter().sum::<f64>();

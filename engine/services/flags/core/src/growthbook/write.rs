@@ -10,13 +10,13 @@ use crate::{
 };
 use serde_json::{Map, Value, json};
 
-/// Texts that are versions. To these libraries, others have an order, too.
+/// Matches valid versions. These libraries would also compare other strings as versions.
 const VERSION: &str = "^v?[0-9]+\\.[0-9]+\\.[0-9]+([-+][0-9A-Za-z.+-]+)?$";
 
-/// A flag as a feature that gives the same values.
+/// Converts a flag to an equivalent feature.
 ///
 /// # Errors
-/// When these libraries cannot evaluate it: the reason.
+/// Returns the reason if these libraries cannot evaluate the flag.
 pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     let value = |name: Option<&str>| {
         let name = name.or(flag.default.as_deref());
@@ -24,7 +24,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
             .map(|(_, value)| value)
     };
     let mut rules = Vec::new();
-    // To the library for Python, a rule that forces null is none. So later rules say that they are not for these users.
+    // The Python library ignores a rule that forces null, so later rules exclude these users explicitly.
     let mut off: Vec<Value> = Vec::new();
     for case in cases(set, flag)? {
         let own = condition(&case.when);
@@ -62,7 +62,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     Ok(json!({"defaultValue": value(None), "rules": rules}))
 }
 
-/// GrowthBook's name of an attribute.
+/// Returns GrowthBook's name for an attribute.
 fn renamed(attribute: &str) -> &str {
     match attribute {
         "targetingKey" => "id",
@@ -78,7 +78,7 @@ fn condition(condition: &Condition<'_>) -> Value {
             [only] => self::condition(only),
             all => json!({"$and": list(all)}),
         },
-        // An empty list would hold for everybody.
+        // An empty list would match all users.
         Condition::Any(any) if any.is_empty() => json!({"$not": {}}),
         Condition::Any(any) => json!({"$or": list(any)}),
         Condition::Not(inner) => json!({"$not": self::condition(inner)}),
@@ -88,7 +88,7 @@ fn condition(condition: &Condition<'_>) -> Value {
             let matches = |regex: String| is(json!({"$type": "string", "$regex": regex}));
             match test {
                 Test::In(values) => is(json!({"$in": values})),
-                // Also a text that looks like it.
+                // Also match the number as a string.
                 Test::Number(Range::Same, number) => {
                     is(json!({"$in": [number, Val::Number(*number).into_text()]}))
                 }

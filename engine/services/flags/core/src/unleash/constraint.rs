@@ -19,12 +19,12 @@ pub(super) struct Context<'c> {
     pub all: &'c Value,
     /// Seconds since the epoch.
     pub time: u64,
-    /// The counter that is hashed for a random draw.
+    /// The counter that is hashed to pick a random bucket.
     pub draws: Option<&'c AtomicU64>,
 }
 
 impl<'c> Context<'c> {
-    /// A field as text. `None`: it is missing or empty.
+    /// Returns a field as a string, or `None` if it is missing or empty.
     pub fn get(self, name: &str) -> Option<Cow<'c, str>> {
         let find = |name: &str| {
             let own = self.all.get(name);
@@ -38,7 +38,7 @@ impl<'c> Context<'c> {
         Some(text).filter(|text| !text.is_empty())
     }
 
-    /// The current time in nanoseconds since the epoch.
+    /// Returns the current time in nanoseconds since the epoch.
     fn now(self) -> Option<i128> {
         match self.get("currentTime") {
             Some(text) => date(&text),
@@ -50,7 +50,7 @@ impl<'c> Context<'c> {
 /// Parses an RFC 3339 timestamp, with any character in place of the `T`, into nanoseconds since the epoch.
 fn date(text: &str) -> Option<i128> {
     let (day, time) = match text.split_at_checked(10)? {
-        // A date alone is its beginning in UTC, as in JavaScript.
+        // A date without a time means midnight UTC, as in JavaScript.
         (day, "") => (day, "00:00:00Z"),
         (day, rest) => (day, rest.get(1..)?),
     };
@@ -58,7 +58,7 @@ fn date(text: &str) -> Option<i128> {
         return rfc3339_nanos(&format!("{day}T{time}"));
     }
 
-    // A leap second ends a month in UTC, and counts as its last nanosecond.
+    // A leap second is valid only at the end of a UTC month, and maps to the month's last nanosecond.
     let before = rfc3339_nanos(&format!("{day}T{}59{}", &time[..6], &time[8..]))?;
     let second = before.div_euclid(NANOS_PER_SECOND);
     let utc = DateTime::constant(1970, 1, 1, 0, 0, 0, 0)
@@ -68,7 +68,7 @@ fn date(text: &str) -> Option<i128> {
     ends_month.then_some((second + 1) * NANOS_PER_SECOND - 1)
 }
 
-/// A text, which people also write as a number, true or false.
+/// A string that may also be written as a number or a boolean.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Text(pub String);
 
@@ -98,7 +98,7 @@ pub(super) struct ConstraintFile {
     inverted: bool,
 }
 
-/// A condition for one field of a context.
+/// A condition on one field of a context.
 #[derive(Clone, Debug)]
 pub(super) struct Constraint {
     field: Box<str>,
@@ -115,7 +115,7 @@ enum Test {
     Version(Range, Version),
     Regex(Pattern),
     Network(Vec<Network>),
-    /// Holds for nobody.
+    /// Never matches.
     Never,
 }
 
@@ -133,7 +133,7 @@ enum Case {
 }
 
 impl Constraint {
-    /// Reads constraints, and notes where they can never hold.
+    /// Compiles constraints, and warns about those that can never match.
     pub fn all(files: Vec<ConstraintFile>, field: &str, notes: &mut Notes<'_>) -> Vec<Constraint> {
         let files = files.into_iter().enumerate();
         let read = files.map(|(at, file)| {
@@ -209,7 +209,7 @@ impl Constraint {
         })
     }
 
-    /// Returns true if the constraint holds in a context.
+    /// Returns whether the constraint matches a context.
     pub fn holds(&self, context: Context<'_>) -> bool {
         self.test(context) != self.is_inverted
     }
@@ -265,14 +265,14 @@ fn comparison(name: &str) -> Option<Range> {
     })
 }
 
-/// Addresses with the same first bits.
+/// An IP network in CIDR form.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Network {
     first: IpAddr,
     bits: u32,
 }
 
-/// Reads networks such as `10.0.0.0/8`, and addresses. Others are left out.
+/// Parses networks such as `10.0.0.0/8`, and single addresses. Invalid entries are skipped.
 pub(super) fn networks<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<Network> {
     let read = |text: &str| {
         let (address, bits) = text.split_once('/').unwrap_or((text, "128"));
@@ -283,7 +283,7 @@ pub(super) fn networks<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<Network>
     texts.filter_map(read).collect()
 }
 
-/// Returns true for an address in one of the networks.
+/// Returns whether `address` is in one of the networks.
 pub(super) fn is_in(address: &str, networks: &[Network]) -> bool {
     let Ok(address) = address.trim().parse::<IpAddr>() else {
         return false;

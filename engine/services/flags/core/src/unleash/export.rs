@@ -3,13 +3,13 @@
 use crate::Fault;
 use serde_json::{Map, Value, json};
 
-/// The members of a file that tell an export from what clients are sent.
+/// The members that distinguish an export from a client API response.
 const OWN: [&str; 2] = ["featureStrategies", "featureEnvironments"];
 
-/// Writes an export as the file that Unleash's clients are sent. `None`: the text is something else.
+/// Converts an export to Unleash's client API format. Returns `None` if the text is not an export.
 ///
 /// # Errors
-/// When the export leaves out what decides who gets a feature.
+/// Fails if the export lacks information needed for targeting.
 pub(crate) fn for_clients(text: &str) -> Option<Result<String, Fault>> {
     if !OWN.iter().any(|name| text.contains(name)) {
         return None;
@@ -37,7 +37,7 @@ fn fault(field: String, reason: impl Into<String>) -> Fault {
     }
 }
 
-/// The parts of a list that belong to a feature.
+/// Returns the entries of `list` that belong to a feature.
 fn parts<'f>(file: &'f Map<String, Value>, list: &str, key: &str, name: &Value) -> Vec<&'f Value> {
     let all = file.get(list).and_then(Value::as_array);
     let own = all.into_iter().flatten();
@@ -78,7 +78,7 @@ fn feature(file: &Map<String, Value>, given: &Value) -> Result<Value, Fault> {
         }
         strategies.push(strategy);
     }
-    // Without any strategy, a feature is on for all. With disabled ones only, it is off.
+    // A feature without strategies is on for all users. One with only disabled strategies is off.
     let is_on = environment["enabled"] == true && (disabled.is_empty() || !used.is_empty());
     let variants = match &environment["variants"] {
         Value::Array(variants) if !variants.is_empty() => json!(variants),

@@ -61,7 +61,7 @@ struct Payload {
     value: Text,
 }
 
-/// Values of a field that always get a variant.
+/// Field values that force a variant.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Override {
@@ -70,7 +70,7 @@ struct Override {
     values: Vec<Text>,
 }
 
-/// Another feature that has to be in some state.
+/// A dependency on the state of another feature.
 #[derive(Debug, Deserialize)]
 struct Parent {
     feature: String,
@@ -84,7 +84,7 @@ fn is_wanted_on() -> bool {
     true
 }
 
-/// A feature of Unleash.
+/// An Unleash feature.
 #[derive(Debug)]
 pub(crate) struct Toggle {
     parents: Vec<Parent>,
@@ -92,7 +92,7 @@ pub(crate) struct Toggle {
     variants: Draw,
 }
 
-/// A way to switch a feature on for some users.
+/// An activation strategy, which enables a feature for some users.
 #[derive(Debug)]
 struct Strategy {
     constraints: Vec<Constraint>,
@@ -113,7 +113,7 @@ enum Who {
     Nobody,
 }
 
-/// Variants that are drawn by their weights.
+/// A weighted choice of variants.
 #[derive(Debug, Default)]
 struct Draw {
     group: String,
@@ -129,7 +129,7 @@ enum State<'a> {
 }
 
 impl Toggle {
-    /// Reads a feature, and notes parts that switch it on for nobody.
+    /// Compiles a feature, and warns about parts that never match.
     pub(super) fn new(file: ToggleFile, segments: &Segments, notes: &mut Notes<'_>) -> Toggle {
         let name = &file.name;
         let strategies = file.strategies.unwrap_or_default().into_iter().enumerate();
@@ -144,7 +144,8 @@ impl Toggle {
         }
     }
 
-    /// The names and values of all variants: those of the feature and of its strategies, or else on and off.
+    /// Returns the names and values of the variants of the feature and its strategies, or `on` and `off` if there are
+    /// none.
     pub fn variants(&self) -> Box<[(Box<str>, Value)]> {
         let own = self.strategies.iter().map(|strategy| &strategy.variants);
         let own = own.chain([&self.variants]).flat_map(|draw| &draw.variants);
@@ -163,7 +164,7 @@ impl Toggle {
             .any(|draw| !draw.variants.is_empty())
     }
 
-    /// Says what the feature is in a context: its variant, or on and off if it has none.
+    /// Evaluates the feature for a context: to a variant, or to `on` or `off` if it has no variants.
     pub fn evaluate<'a>(
         &'a self,
         set: &'a FlagSet,
@@ -213,7 +214,7 @@ impl Parent {
         let Rules::Unleash(toggle) = &flag.rules else {
             return false;
         };
-        // Unleash has no parents of parents.
+        // Unleash does not support transitive dependencies.
         if !toggle.parents.is_empty() {
             return false;
         }
@@ -255,7 +256,7 @@ impl Strategy {
             let names = names.split(',').map(|name| name.trim().to_owned());
             names.collect::<Vec<_>>()
         };
-        // Some libraries take a part of a percent for none.
+        // Some libraries treat a fractional percentage as zero.
         let percent = match file.name.as_str() {
             "flexibleRollout" => "rollout",
             _ => "percentage",
@@ -332,8 +333,9 @@ impl Strategy {
     }
 }
 
-/// The text that places a user: a field, or the first of `usual` that is there. Where Unleash's libraries would draw lots, it is
-/// the next draw, or the whole context if the evaluation must be repeatable. `None`: the field is missing.
+/// Returns the string used to bucket a user: a field, or the first of `usual` that is present. Where Unleash's
+/// libraries would pick at random, returns the next counter value, or the whole context if evaluation must be
+/// repeatable. Returns `None` if the field is missing.
 fn unit<'c>(context: Context<'c>, by: &str, usual: &[&str]) -> Option<Cow<'c, str>> {
     let usual = match by {
         "default" => usual.iter().find_map(|name| context.get(name)),

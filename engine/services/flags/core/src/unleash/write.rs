@@ -10,22 +10,22 @@ use crate::{
 };
 use serde_json::{Value, json};
 
-/// Most strategies of a feature.
+/// Maximum number of strategies per feature.
 const MAX_STRATEGIES: usize = 200;
 
-/// Constraints that hold together.
+/// Constraints that must all match.
 type Row = Vec<Value>;
 
-/// A flag as a feature. A flag of true and false is the feature's state; any other has variants with their values.
+/// Converts a flag to a feature. A boolean flag maps to the feature's state; other flags map to variants with payloads.
 ///
 /// # Errors
-/// When these libraries cannot evaluate it: the reason.
+/// Returns the reason if these libraries cannot evaluate the flag.
 pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     let is_boolean = flag
         .variants()
         .all(|(_, value)| Kind::of(value) == Some(Kind::Boolean));
     let mut strategies = Vec::new();
-    // The first strategy that holds counts, but none says that the feature is off.
+    // The first matching strategy wins, but none can turn a feature off, so later ones exclude these cases.
     let mut off = Vec::new();
     let default = flag.default.as_deref();
     for Case { when, then } in cases(set, flag)? {
@@ -85,7 +85,7 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     Ok(json!({
         "name": flag.key,
         "type": "release",
-        // Without strategies, a feature would be on for everybody.
+        // Without strategies, a feature would be on for all users.
         "enabled": !strategies.is_empty(),
         "strategies": strategies,
         "variants": [],
@@ -106,7 +106,7 @@ fn variant(name: &str, value: &Value, weight: u32, stickiness: &str) -> Value {
     })
 }
 
-/// The percentage of users who get true.
+/// Returns the percentage of users who get true.
 fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
     let value = |name: &str| flag.variant(name).is_some_and(|(_, value)| *value == true);
     let is_first = shares
@@ -129,7 +129,7 @@ fn percent(flag: &Flag, shares: &Shares<'_>) -> Result<u32, String> {
     Ok(on.map(|(_, weight)| weight).sum())
 }
 
-/// Unleash's name of an attribute.
+/// Returns Unleash's name for an attribute.
 fn renamed(attribute: &str) -> Result<&str, String> {
     match attribute {
         "targetingKey" => Ok("userId"),
@@ -144,7 +144,7 @@ enum Sign {
     Negated,
 }
 
-/// The constraints of each strategy that is needed for a condition.
+/// Converts a condition to disjunctive normal form: one row of constraints per strategy.
 fn rows(condition: &Condition<'_>, sign: Sign) -> Result<Vec<Row>, String> {
     match (condition, sign) {
         (Condition::Not(inner), Sign::Plain) => rows(inner, Sign::Negated),
@@ -188,7 +188,7 @@ fn constraint(name: &str, test: &Test<'_>, sign: Sign) -> Result<Value, String> 
             let mut values = Vec::new();
             for value in wanted {
                 match value {
-                    // As the libraries for Node.js and Python write them.
+                    // The spellings used by the Node.js and Python libraries.
                     Value::Bool(true) => values.extend(["true".to_owned(), "True".to_owned()]),
                     Value::Bool(false) => values.extend(["false".to_owned(), "False".to_owned()]),
                     value => values.push(text(&Val::from(*value).into_text())?),
