@@ -1,6 +1,6 @@
 //! A fast hash that is the same on every machine and in every run.
 
-/// Arbitrary constants: digits of pi.
+/// Arbitrary odd constants, taken from the digits of pi.
 const KEYS: [u64; 4] = [
     0x243f_6a88_85a3_08d3,
     0x1319_8a2e_0370_7345,
